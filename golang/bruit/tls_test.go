@@ -69,7 +69,7 @@ func filesOf(t *testing.T, name string, authorities ...*identity) *bruit.TLS {
 	return files
 }
 
-// ban returns the authority's note against a name, as docs/internals/wire/tls.md describes it.
+// ban returns the authority's note against a name, as docs/spec/wire/tls.md describes it.
 func (i *identity) ban(name string) []byte {
 	order := append(make([]byte, 16), byte(len(pattern)))
 	order = append(append(order, pattern...), byte(len(name)))

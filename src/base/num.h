@@ -3,7 +3,7 @@
  *
  * All members of a cluster must compute the same timeouts, and a recorded run must replay on any machine with any
  * compiler. libm does not guarantee this, because its last bit differs between versions. So log, exp and sqrt use
- * plain IEEE double operations in a fixed order. The formulas are those of docs/internals/wire/memberlist.md (7.7, 8.3
+ * plain IEEE double operations in a fixed order. The formulas are those of docs/spec/wire/memberlist.md (7.7, 8.3
  * and 9.1), with the rounding of Go: log10(1000) is slightly below 3 there, and counts as that.
  */
 #ifndef BR_BASE_NUM_H

@@ -5,7 +5,7 @@
  * request, calls the agent, and writes its result as text and as JSON. br_command_run() prints the form that the user
  * chose and frees everything, so the function may return at any point. commands/event.c is a short example.
  *
- * Texts and exit codes are those of Serf (docs/internals/wire/serf-agent.md section 7), because scripts read them.
+ * Texts and exit codes are those of Serf (docs/spec/wire/serf-agent.md section 7), because scripts read them.
  */
 #ifndef BR_CLI_COMMAND_H
 #define BR_CLI_COMMAND_H

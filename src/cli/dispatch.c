@@ -1,4 +1,4 @@
-/* The list of all commands, and the choice of one by the command line (docs/internals/wire/serf-agent.md section 1). */
+/* The list of all commands, and the choice of one by the command line (docs/spec/wire/serf-agent.md section 1). */
 #include "cli/command.h"
 
 #include "agent/agent.h"

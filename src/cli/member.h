@@ -1,4 +1,4 @@
-/* The members in an agent's reply or in a stream record (docs/internals/wire/serf-rpc.md section 4.5). */
+/* The members in an agent's reply or in a stream record (docs/spec/wire/serf-rpc.md section 4.5). */
 #ifndef BR_CLI_MEMBER_H
 #define BR_CLI_MEMBER_H
 

@@ -1,5 +1,5 @@
 /*
- * The client side of an RPC connection to a bruit or Serf agent (docs/internals/wire/serf-rpc.md). All calls block.
+ * The client side of an RPC connection to a bruit or Serf agent (docs/spec/wire/serf-rpc.md). All calls block.
  *
  *     from     event                                                     to
  *     CLOSED   br_session_open() connects                                OPEN

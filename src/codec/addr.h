@@ -2,7 +2,7 @@
  * Addresses in memberlist's form: conversion from and to raw bytes, comparison, text, parsing.
  *
  * An IPv4 address may have 4 bytes or its 16-byte mapped form. For memberlist these are two addresses
- * (docs/internals/wire/memberlist.md section 1), so the received form is kept and sent on unchanged. br_addr_unmapped
+ * (docs/spec/wire/memberlist.md section 1), so the received form is kept and sent on unchanged. br_addr_unmapped
  * returns a 4-byte copy for sockets and for display. This code does not resolve names.
  */
 #ifndef BR_CODEC_ADDR_H

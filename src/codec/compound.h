@@ -1,5 +1,5 @@
 /*
- * The compound message: several messages in one packet (docs/internals/wire/memberlist.md section 3.3):
+ * The compound message: several messages in one packet (docs/spec/wire/memberlist.md section 3.3):
  *
  *     07  count:u8  length[0]:u16 ... length[count-1]:u16  part[0] ... part[count-1]
  *

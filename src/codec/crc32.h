@@ -1,5 +1,5 @@
 /*
- * CRC-32/IEEE, the checksum of memberlist's hasCrc frame (docs/internals/wire/memberlist.md section 3.4): reflected
+ * CRC-32/IEEE, the checksum of memberlist's hasCrc frame (docs/spec/wire/memberlist.md section 3.4): reflected
  * polynomial edb88320, initial value and final xor ffffffff. The check value of "123456789" is cbf43926.
  */
 #ifndef BR_CODEC_CRC32_H

@@ -1,5 +1,5 @@
 /*
- * Stream framing (docs/internals/wire/memberlist.md sections 4.4, 4.6 and 5.1).
+ * Stream framing (docs/spec/wire/memberlist.md sections 4.4, 4.6 and 5.1).
  *
  *     opened by us:     [f4 len label]  [0a length:u32 envelope] or plain
  *     accepted:                         [0a length:u32 envelope] or plain

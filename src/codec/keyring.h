@@ -1,5 +1,5 @@
 /*
- * The keyring: an ordered list of different AES keys (docs/internals/wire/memberlist.md section 4.5). The first key
+ * The keyring: an ordered list of different AES keys (docs/spec/wire/memberlist.md section 4.5). The first key
  * encrypts; for decryption all are tried in order. Without keys, nothing is encrypted.
  *
  * To replace a key in a cluster, add the new one everywhere, then use it everywhere, then remove the old one

@@ -1,5 +1,5 @@
 /*
- * The label header. Labels separate clusters that share a network (docs/internals/wire/memberlist.md section 3.2).
+ * The label header. Labels separate clusters that share a network (docs/spec/wire/memberlist.md section 3.2).
  *
  *     f4  length:u8 (1..255)  label bytes  then the rest
  *

@@ -1,5 +1,5 @@
 /*
- * The values of three keys that only bruit has (docs/internals/wire/watch.md).
+ * The values of three keys that only bruit has (docs/spec/wire/watch.md).
  *
  * "Life", in alives, pings, acks and syncs, describes a member's process. It is omitted if it is 0.
  *

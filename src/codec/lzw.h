@@ -1,6 +1,6 @@
 /*
  * LZW in the form of Go's standard library (LSB order, 8-bit literals), as used by the compress message
- * (docs/internals/wire/memberlist.md section 3.5).
+ * (docs/spec/wire/memberlist.md section 3.5).
  *
  *     codes 0..255 literals, 256 clear, 257 end, from 258 on learned strings; 9 to 12 bits, least
  *     significant bit first; the last byte is padded with zero bits

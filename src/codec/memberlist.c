@@ -1,5 +1,5 @@
 /*
- * memberlist's messages: docs/internals/wire/memberlist.md sections 2.1 and 2.2.
+ * memberlist's messages: docs/spec/wire/memberlist.md sections 2.1 and 2.2.
  *
  * Each message has one table for its reader and its writer. The rows are in ascending order of the keys, which is the
  * order in the message. The number in a row is the position of the field in memberlist's declaration; it is needed

@@ -1,5 +1,5 @@
 /*
- * memberlist's messages, field by field (docs/internals/wire/memberlist.md sections 2.1 and 2.2).
+ * memberlist's messages, field by field (docs/spec/wire/memberlist.md sections 2.1 and 2.2).
  *
  * Decoders take the body after the type byte; encoders also write the type byte. Decoded slices point into the body.
  * Decoders check the format but not the meaning: the caller checks whether an address has 4 or 16 bytes, a version
@@ -42,7 +42,7 @@ enum br_message_type {
     BR_HAS_LABEL = 244,
 };
 
-/* The versions of memberlist's protocol that we understand: all of them (docs/internals/wire/memberlist.md section
+/* The versions of memberlist's protocol that we understand: all of them (docs/spec/wire/memberlist.md section
  * 11.1). */
 #define BR_PROTOCOL_MIN 1
 #define BR_PROTOCOL_MAX 5

@@ -1,6 +1,6 @@
 /*
  * MessagePack as memberlist and Serf use it. The reader accepts what their Go decoders accept, and the writer
- * produces the forms of their encoders (docs/internals/wire/memberlist.md section 2.3, serf.md section 2).
+ * produces the forms of their encoders (docs/spec/wire/memberlist.md section 2.3, serf.md section 2).
  *
  * The reader accepts integers of any width and sign that fit; fixstr, str8/16/32 and bin8/16/32 for text and for
  * bytes; nil as the zero value of any type; structs as maps in any order of keys (unknown keys are skipped, the last

@@ -1,5 +1,5 @@
 /*
- * The layers of a datagram (docs/internals/wire/memberlist.md sections 3.1 to 3.5, 4.3, 8.1 and 8.4).
+ * The layers of a datagram (docs/spec/wire/memberlist.md sections 3.1 to 3.5, 4.3, 8.1 and 8.4).
  *
  *     label [ encrypted [ checksum [ compress [ compound [ message message ... ]]]]]
  *

@@ -1,5 +1,5 @@
 /*
- * The full state exchange (docs/internals/wire/memberlist.md sections 2.2 and 5.2), and the encoded identities of
+ * The full state exchange (docs/spec/wire/memberlist.md sections 2.2 and 5.2), and the encoded identities of
  * members.
  *
  * An entry differs from an alive message only in the key of the name and in the State before Vsn, so one fragment

@@ -1,5 +1,5 @@
 /*
- * The full state exchange, memberlist's message 6 (docs/internals/wire/memberlist.md section 5.2), and the encoded
+ * The full state exchange, memberlist's message 6 (docs/spec/wire/memberlist.md section 5.2), and the encoded
  * identity of a member, from which its entry there and its alive message are written.
  *
  *     06  header map  entry map * Nodes  UserStateLen raw bytes

@@ -1,5 +1,5 @@
 /*
- * The encryption envelope (docs/internals/wire/memberlist.md sections 4.1 and 4.2), AES-GCM:
+ * The encryption envelope (docs/spec/wire/memberlist.md sections 4.1 and 4.2), AES-GCM:
  *
  *     version:u8  nonce[12]  ciphertext[n]  tag[16]
  *

@@ -1,5 +1,5 @@
 /*
- * Serf's messages: docs/internals/wire/serf.md sections 3 (messages), 7.3 (filters), 9 (tags) and 10.1 (coordinates).
+ * Serf's messages: docs/spec/wire/serf.md sections 3 (messages), 7.3 (filters), 9 (tags) and 10.1 (coordinates).
  *
  * Each struct has one table for reader and writer, with the rows in wire order and the numbers of the declaration
  * (see memberlist.c). The numbers matter here, because real agents send some structs as arrays.

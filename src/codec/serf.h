@@ -1,5 +1,5 @@
 /*
- * Serf's messages, which are sent inside memberlist's (docs/internals/wire/serf.md sections 3, 9 and 10.1).
+ * Serf's messages, which are sent inside memberlist's (docs/spec/wire/serf.md sections 3, 9 and 10.1).
  *
  * Each has a type byte and one MessagePack struct in the old-spec profile. Decoders take the body after the type
  * byte; encoders also write the type byte. Slices point into the message. Callers must forward messages with a

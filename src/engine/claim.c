@@ -1,5 +1,5 @@
 /*
- * Claims: handles alive, suspect, dead and left messages about members (docs/internals/wire/memberlist.md sections 6.3
+ * Claims: handles alive, suspect, dead and left messages about members (docs/spec/wire/memberlist.md sections 6.3
  * to 6.6 and 9.3).
  *
  * Each claim is first checked for validity and access, then looked up in the transition table. Then the verdict is

@@ -1,7 +1,7 @@
 /*
  * The profiles and the checks of the configuration (<bruit/config.h>).
  *
- * The numbers of the profiles are memberlist's (docs/internals/wire/memberlist.md section 10). Settings that memberlist
+ * The numbers of the profiles are memberlist's (docs/spec/wire/memberlist.md section 10). Settings that memberlist
  * does not have are explained at their place.
  */
 #include "base/bytes.h"
@@ -15,7 +15,7 @@
 #define EARLY_SYNC_BUDGET 32768
 
 /*
- * Of heartbeats: docs/internals/heartbeats.md gives their reasons. Arrivals of one member's beats scatter with loss,
+ * Of heartbeats: docs/spec/heartbeats.md gives their reasons. Arrivals of one member's beats scatter with loss,
  * and a tail that the normal distribution does not have; less than this deviation, and 20 % loss convicts the living.
  */
 #define HEARTBEAT_DEVIATION_MIN BRUIT_SECOND

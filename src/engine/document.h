@@ -1,5 +1,5 @@
 /*
- * Serf's push/pull document, composed of the values that modules provide by key (docs/internals/wire/serf.md, sections
+ * Serf's push/pull document, composed of the values that modules provide by key (docs/spec/wire/serf.md, sections
  * 3.3 and 6).
  */
 #ifndef BR_ENGINE_DOCUMENT_H

@@ -1,6 +1,6 @@
 /*
  * The push/pull message: writes our state, and checks and merges that of the other side
- * (docs/internals/wire/memberlist.md, 5.2, 6.7, 11.2).
+ * (docs/spec/wire/memberlist.md, 5.2, 6.7, 11.2).
  *
  * Nothing is merged before the whole message is decoded and the versions of all members fit. A member that the other
  * side considers dead is only suspected, with us as the accuser, so that it can refute. A member that has left is

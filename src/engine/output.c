@@ -2,7 +2,7 @@
  * Outputs: datagrams are written when the driver asks for them.
  *
  * Answers come first, since somebody is waiting for them; then our own probes; then direct messages of modules; then
- * gossip. Any packet is filled up with news (docs/internals/wire/memberlist.md, 8.4): rumours first, then broadcasts of
+ * gossip. Any packet is filled up with news (docs/spec/wire/memberlist.md, 8.4): rumours first, then broadcasts of
  * modules.
  */
 #include "engine/engine.h"

@@ -1,5 +1,5 @@
 /*
- * Streams: one request and at most one answer each (docs/internals/wire/memberlist.md section 5).
+ * Streams: one request and at most one answer each (docs/spec/wire/memberlist.md section 5).
  *
  *     we dial      opening -> asking (our message goes out) -> reading (the answer) -> closed
  *                  a module's message has no answer:        -> closed, or reading until they close

@@ -1,5 +1,5 @@
 /*
- * What is said over a stream, whichever side dialled it (docs/internals/wire/memberlist.md section 5): a ping and its
+ * What is said over a stream, whichever side dialled it (docs/spec/wire/memberlist.md section 5): a ping and its
  * ack, a module's message, or the whole state of one member for that of the other.
  */
 #include "engine/stream.h"

@@ -1,5 +1,5 @@
 /*
- * The bytes of a link (docs/internals/wire/links.md).
+ * The bytes of a link (docs/spec/wire/links.md).
  *
  * Each side first sends a hello, as the one message of an ordinary stream, so labels and keys apply. Records follow:
  *

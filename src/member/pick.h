@@ -1,7 +1,7 @@
 /*
  * Random selection of members, as gossip targets, relays or partners for a sync.
  *
- * It works like memberlist (docs/internals/wire/memberlist.md 8.2, as of June 2026). Small lists are shuffled, so that
+ * It works like memberlist (docs/spec/wire/memberlist.md 8.2, as of June 2026). Small lists are shuffled, so that
  * no suitable member is missed. From large ones, members are drawn with replacement, at most three times as often as
  * there are members, and this may find fewer than exist, but at least one.
  */

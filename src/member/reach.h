@@ -1,4 +1,4 @@
-/* Who counts when a member asks whether it is cut off. docs/reference/verdicts.md states the rule. */
+/* Who counts when a member asks whether it is cut off. docs/spec/membership.md states the rule. */
 #ifndef BR_MEMBER_REACH_H
 #define BR_MEMBER_REACH_H
 

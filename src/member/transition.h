@@ -4,7 +4,7 @@
  * A *claim* is an alive, suspect, dead or left message. Its effect depends on three things: the claim, its
  * incarnation compared with the known one, and the current state. Claims about ourselves have a table of their own.
  * These are the precedence rules of SWIM (Das et al. 2002, section 4.2) in memberlist's form
- * (docs/internals/wire/memberlist.md, 6.3 to 6.5). Addresses, conflicts and filters are checked before, in
+ * (docs/spec/wire/memberlist.md, 6.3 to 6.5). Addresses, conflicts and filters are checked before, in
  * engine/claim.c.
  */
 #ifndef BR_MEMBER_TRANSITION_H

@@ -1,6 +1,6 @@
 /*
  * Broadcasts: messages of modules to all members. They travel in the room that rumours leave in a packet, and are sent
- * as often as rumours are (docs/internals/wire/memberlist.md 8.5; docs/internals/wire/serf.md, the three queues).
+ * as often as rumours are (docs/spec/wire/memberlist.md 8.5; docs/spec/wire/serf.md, the three queues).
  *
  * There is a queue for each of three *orders* of urgency: what is in the first one goes into a packet before what is in
  * the second. Another queue for each capability holds what only members with that capability, the *peers*, may be told.

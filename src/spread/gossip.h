@@ -1,6 +1,6 @@
 /*
  * Gossip: news of members is sent to a few members at a time, until it has been sent often enough to reach everybody
- * (SWIM section 4.1; docs/internals/wire/memberlist.md 8.1, 8.3, 8.4).
+ * (SWIM section 4.1; docs/spec/wire/memberlist.md 8.1, 8.3, 8.4).
  *
  * A *rumour* is an alive, suspect or dead message that waits to be sent. There is at most one about each member: a
  * newer one replaces the older. Only refutations, which are about ourselves, are kept apart, as memberlist does: a

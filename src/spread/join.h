@@ -1,6 +1,6 @@
 /*
  * Joins that are under way: the targets of each, and what became of them. The engine's streams do the work. A join has
- * succeeded when one of its targets was reached (docs/internals/wire/memberlist.md 6.9).
+ * succeeded when one of its targets was reached (docs/spec/wire/memberlist.md 6.9).
  */
 #ifndef BR_SPREAD_JOIN_H
 #define BR_SPREAD_JOIN_H

@@ -1,6 +1,6 @@
 /*
  * The transmit-limited queue: decides which messages go into the next packet, and when a message has been sent often
- * enough (SWIM section 4.1; docs/internals/wire/memberlist.md 8.3).
+ * enough (SWIM section 4.1; docs/spec/wire/memberlist.md 8.3).
  *
  * Items are small numbers of the caller's, from 1. Those with the fewest transmissions come first, then the longest,
  * then the newest. Items with equally many transmissions are a *tier*. br_queue_take() goes through the tiers and picks

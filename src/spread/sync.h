@@ -1,6 +1,6 @@
 /*
  * Full state exchange (push/pull): when it takes place, with whom, and what is sent. This is the anti-entropy of Demers
- * et al. (1987); docs/internals/wire/memberlist.md sections 5.2, 6.7, 9.1, 9.2 and 11.2.
+ * et al. (1987); docs/spec/wire/memberlist.md sections 5.2, 6.7, 9.1, 9.2 and 11.2.
  *
  * There are two schedules. The *periodic* exchange is memberlist's: with one random live member every
  * push_pull_interval, which grows with the logarithm of the number of members. The *early* ones are ours: each join

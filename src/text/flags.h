@@ -9,7 +9,7 @@
  *     a text           may be empty                               must not be empty
  *     is shown as      -name=value                                --name VALUE
  *
- * bruit needs Go's style and error messages, because scripts for Serf use them (docs/internals/wire/serf-agent.md
+ * bruit needs Go's style and error messages, because scripts for Serf use them (docs/spec/wire/serf-agent.md
  * section 1).
  */
 #ifndef BR_TEXT_FLAGS_H

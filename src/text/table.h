@@ -1,5 +1,5 @@
 /*
- * Aligns columns of text, in the layout of Serf's command line (docs/internals/wire/serf-agent.md section 7).
+ * Aligns columns of text, in the layout of Serf's command line (docs/spec/wire/serf-agent.md section 7).
  *
  * Rows are written as text, with '|' between the cells and a newline at the end. Cells are trimmed, separated by two
  * blanks, and padded to the widest of their column; only the last cell of a row gets no blanks behind it.

@@ -1,7 +1,7 @@
 /*
  * Parses values from users: durations in Go's syntax, keys in base64, key=value pairs, levels.
  *
- * Errors have the words of the Go libraries that Serf uses (docs/internals/wire/serf-agent.md 3.2), because people
+ * Errors have the words of the Go libraries that Serf uses (docs/spec/wire/serf-agent.md 3.2), because people
  * search for them. The caller adds what to do.
  */
 #ifndef BR_TEXT_VALUE_H

@@ -1,6 +1,6 @@
 /*
  * Whole agents as processes: how they start, what they say, how they end and with which exit code
- * (docs/internals/wire/serf-agent.md sections 3.5, 4.1, 4.2 and 4.4).
+ * (docs/spec/wire/serf-agent.md sections 3.5, 4.1, 4.2 and 4.4).
  *
  * Each runs in a child of the test and takes free ports, which it tells on its console. Under a sanitizer
  * a leak in an agent changes its exit code.

@@ -1,6 +1,6 @@
 /*
  * The messages of heartbeat gossip: what was written is what is read, what is malformed is refused as a whole, and
- * the bytes are those that docs/concepts/heartbeats.md draws.
+ * the bytes are those that docs/spec/heartbeats.md draws.
  */
 #include "codec/heartbeat.h"
 

@@ -482,7 +482,7 @@ static void decode_stream(struct test_wire *t, const struct vector *v)
 
 /*
  * go-msgpack 2.1 writes a Go int of 128 to 32767 as d1; we write the unsigned form, which everybody reads
- * (docs/internals/wire/memberlist.md section 2.3). Only here is the other one needed, at the header's last key.
+ * (docs/spec/wire/memberlist.md section 2.3). Only here is the other one needed, at the header's last key.
  */
 static void write_header_number(struct br_writer *w, const struct vector *v, uint64_t value)
 {

@@ -1,6 +1,6 @@
 """Agents with HTTP for the tests of service discovery. Processes and waiting are in tests/interop/support.py.
 
-A test named test_http_11_12_what or test_dns_3_what covers those items of docs/internals/wire/consul-*.md.
+A test named test_http_11_12_what or test_dns_3_what covers those items of docs/spec/wire/consul-*.md.
 """
 import json
 import os

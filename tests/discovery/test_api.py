@@ -1,4 +1,4 @@
-"""Consul's HTTP API, item by item (docs/internals/wire/consul-http.md). test_recorded.py compares whole answers."""
+"""Consul's HTTP API, item by item (docs/spec/wire/consul-http.md). test_recorded.py compares whole answers."""
 import json
 import time
 from urllib.parse import quote

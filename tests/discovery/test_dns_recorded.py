@@ -20,7 +20,7 @@ def recorded(state):
 
 
 def as_intended(entry, negative_ttl):
-    """Consul's reply with the differences that docs/internals/wire/consul-dns.md lists."""
+    """Consul's reply with the differences that docs/spec/wire/consul-dns.md lists."""
     reply = Message(bytes.fromhex(entry["answer_hex"]))
     name, kind, domain = reply.questions[0][0], entry["question"].split()[-1], "consul."
     reply.answers = [record for record in reply.answers if record.data != "consul-network-segment="]

@@ -1,6 +1,6 @@
 """Replays the recorded requests of tests/vectors/consul/http, and compares each answer with Consul's, field by field.
 
-Every exception below is an intended difference of docs/internals/wire/consul-http.md.
+Every exception below is an intended difference of docs/spec/wire/consul-http.md.
 """
 import base64
 import glob

@@ -11,7 +11,7 @@ CONFIGURE = "operating/configure.md"
 FROM_CONSUL = "operating/from-consul.md"
 MONITORING = "operating/monitoring.md"
 PROCESSES = "operating/processes.md"
-TOPICS = "operating/topics.md"
+TOPICS = "concepts/topics.md"
 TROUBLESHOOTING = "operating/troubleshooting.md"
 AS_CONSUL = 'mkdir -p /usr/local/bin; ln -sf "$(command -v bruit)" /usr/local/bin/consul; PATH=/usr/local/bin:$PATH\n'
 HAPROXY = """

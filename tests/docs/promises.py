@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""Checks the table in docs/internals/promises.md against the rules of docs/spec/ and the tests. It needs no build."""
+"""Checks the table in docs/spec/promises.md against the rules of docs/spec/ and the tests. It needs no build."""
 import re
 import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs/internals/promises.md"
-ROW = re.compile(r"^\| \[([A-Z]\d+)\]\(\.\./spec/([\w-]+\.md)\) \| `([\w/]+)` \| (.+) \|$", re.MULTILINE)
+PAGE = ROOT / "docs/spec/promises.md"
+ROW = re.compile(r"^\| \[([A-Z]\d+)\]\(([\w-]+\.md)\) \| `([\w/]+)` \| (.+) \|$", re.MULTILINE)
 
 
 def rules() -> list[tuple[str, str]]:

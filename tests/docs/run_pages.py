@@ -34,7 +34,7 @@ from sentences import find_untested_commands  # noqa: E402
 HERE = Path(__file__).resolve().parent
 CLIENTS = DOCS.parent / "build/clients/bin"    # tools/clients puts Prometheus, Consul and others there
 # Each page works on the cluster that the pages before it have left.
-PAGES = ["start.md", "operating/configure.md", "concepts/events-and-queries.md", "operating/troubleshooting.md",
+PAGES = ["start.md", "operating/configure.md", "concepts/events.md", "operating/troubleshooting.md",
          "operating/security.md", "operating/upgrade.md", "operating/certificates.md"]
 LONG_PAGES = ["operating/backup.md"]    # each leave of an agent takes seconds
 OPERATING_PAGES = sorted(str(path.relative_to(DOCS)) for path in DOCS.glob("operating/*.md"))

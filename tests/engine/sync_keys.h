@@ -1,4 +1,4 @@
-/* A peer's side of the keys that bruit adds to Serf's push/pull document (docs/internals/wire/watch.md). */
+/* A peer's side of the keys that bruit adds to Serf's push/pull document (docs/spec/wire/watch.md). */
 #ifndef BR_TEST_ENGINE_SYNC_KEYS_H
 #define BR_TEST_ENGINE_SYNC_KEYS_H
 

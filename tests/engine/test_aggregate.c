@@ -962,7 +962,7 @@ static void test_a_newcomer_goes_the_way_of_the_others(void **state)
     world_free(w);
 }
 
-/* ---- these tests can fail: docs/internals/promises.md ---- */
+/* ---- these tests can fail: docs/spec/promises.md ---- */
 
 enum bug {
     NO_BUG,

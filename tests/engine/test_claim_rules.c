@@ -1,4 +1,4 @@
-/* What the engine keeps, and tells its modules, of capabilities, lives and causes (docs/internals/wire/watch.md). */
+/* What the engine keeps, and tells its modules, of capabilities, lives and causes (docs/spec/wire/watch.md). */
 #include "engine/recorder.h"
 
 #define CRASHED br_cause_make(BRUIT_CAUSE_CRASHED, BRUIT_EVIDENCE_WITNESSED)

@@ -1,5 +1,5 @@
 /*
- * What is said of members, by gossip: docs/internals/wire/memberlist.md sections 6.2 to 6.6. One member of ours, n0,
+ * What is said of members, by gossip: docs/spec/wire/memberlist.md sections 6.2 to 6.6. One member of ours, n0,
  * and a peer that says things to it.
  */
 #include "engine/engine.h"

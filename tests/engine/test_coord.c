@@ -1,5 +1,5 @@
 /*
- * Network coordinates between whole members, and with a peer that sends nonsense (docs/internals/wire/serf.md, section
+ * Network coordinates between whole members, and with a peer that sends nonsense (docs/spec/wire/serf.md, section
  * 10).
  */
 #include "codec/serf.h"

@@ -1,4 +1,4 @@
-/* The rules of docs/internals/wire/direct.md, and the limits of <bruit/direct.h>. The test plays the other member. */
+/* The rules of docs/spec/wire/direct.md, and the limits of <bruit/direct.h>. The test plays the other member. */
 #include "engine/caller.h"
 
 /* ---- their calls ---- */

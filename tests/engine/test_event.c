@@ -1,5 +1,5 @@
 /*
- * User events: taken once, in the order of their clock, by everybody (docs/internals/wire/serf.md, sections 6 and 7.1).
+ * User events: taken once, in the order of their clock, by everybody (docs/spec/wire/serf.md, sections 6 and 7.1).
  *
  * A small cluster of members with the event module, and a testing peer who says what a Serf agent could say.
  */
@@ -750,7 +750,7 @@ static void test_an_event_is_passed_on_after_a_sync_brought_it(void **state)
     world_free(w);
 }
 
-/* ---- these tests can fail: docs/internals/promises.md ---- */
+/* ---- these tests can fail: docs/spec/promises.md ---- */
 
 enum bug {
     NO_BUG,

@@ -1,5 +1,5 @@
 /*
- * What is told, to whom, how often, and in how large packets: docs/internals/wire/memberlist.md sections 8 and 9. One
+ * What is told, to whom, how often, and in how large packets: docs/spec/wire/memberlist.md sections 8 and 9. One
  * member of ours, n0, whose datagrams are all read.
  */
 #include "support/scene.h"

@@ -1,5 +1,5 @@
 /*
- * Bad input: each item of docs/internals/wire/memberlist.md section 12, told to a whole engine with Serf's module. What
+ * Bad input: each item of docs/spec/wire/memberlist.md section 12, told to a whole engine with Serf's module. What
  * is refused is counted under the reason that its test names, and nothing else happens: no member changes, no rumour
  * starts, no memory stays. Each is said many times over, since what leaks a little is found by saying it again.
  */

@@ -1,5 +1,5 @@
 /*
- * Joining, and repairing early what gossip lost: docs/internals/wire/memberlist.md sections 6.8 and 6.9;
+ * Joining, and repairing early what gossip lost: docs/spec/wire/memberlist.md sections 6.8 and 6.9;
  * docs/reference/differences.md on early syncs.
  */
 #include "support/peer.h"

@@ -1,5 +1,5 @@
 /*
- * The keys of a cluster, changed on every member at once (docs/internals/wire/serf.md, 8.2 and 8.3), in virtual time.
+ * The keys of a cluster, changed on every member at once (docs/spec/wire/serf.md, 8.2 and 8.3), in virtual time.
  */
 #include "codec/addr.h"
 #include "codec/serf.h"

@@ -1,5 +1,5 @@
 /*
- * Leaving: docs/internals/wire/memberlist.md section 6.9. The goodbye is told to those who live, the program hears when
+ * Leaving: docs/spec/wire/memberlist.md section 6.9. The goodbye is told to those who live, the program hears when
  * that is done or took too long, and the one who left goes on answering until it is gone.
  */
 #include "support/peer.h"

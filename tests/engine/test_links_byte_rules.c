@@ -1,4 +1,4 @@
-/* Links (docs/internals/wire/links.md) when bytes come in any pieces, frames are short, or memory is. */
+/* Links (docs/spec/wire/links.md) when bytes come in any pieces, frames are short, or memory is. */
 #include "engine/link_end.h"
 #include "support/puppet.h"
 

@@ -1,4 +1,4 @@
-/* The offer of TLS in the first message of a stream without it (docs/internals/wire/tls.md). */
+/* The offer of TLS in the first message of a stream without it (docs/spec/wire/tls.md). */
 #include "codec/heartbeat.h"
 #include "link/offer.h"
 

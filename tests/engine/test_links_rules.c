@@ -1,5 +1,5 @@
 /*
- * The rules of docs/internals/wire/links.md, one by one. The test plays the other end of n0's links, byte by byte.
+ * The rules of docs/spec/wire/links.md, one by one. The test plays the other end of n0's links, byte by byte.
  * Among whole engines a new dial repairs whatever a rule has missed, so only the time or the traffic would show it.
  */
 #include "engine/engine.h"

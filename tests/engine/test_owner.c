@@ -345,7 +345,7 @@ static void test_without_memory_nobody_is_named(void **state)
     world_free(w);
 }
 
-/* ---- these tests can fail: docs/internals/promises.md ---- */
+/* ---- these tests can fail: docs/spec/promises.md ---- */
 
 enum bug {
     NO_BUG,

@@ -1,5 +1,5 @@
 /*
- * Probing and answering, as the network sees it: docs/internals/wire/memberlist.md section 7. One member of ours, n0,
+ * Probing and answering, as the network sees it: docs/spec/wire/memberlist.md section 7. One member of ours, n0,
  * and peers whose datagrams are looked at. What the machines decide is tests/detect's; here it is who is sent what, and
  * when.
  */

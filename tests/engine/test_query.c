@@ -1,5 +1,5 @@
 /*
- * Queries: asked once, answered by those they are meant for, until their deadline (docs/internals/wire/serf.md, 7.2 to
+ * Queries: asked once, answered by those they are meant for, until their deadline (docs/spec/wire/serf.md, 7.2 to
  * 8.1).
  *
  * A small cluster of members with the query module, and a testing peer who says what a Serf agent could say.
@@ -1526,7 +1526,7 @@ static void test_the_query_clock_follows_syncs(void **state)
     world_free(w);
 }
 
-/* ---- these tests can fail: docs/internals/promises.md ---- */
+/* ---- these tests can fail: docs/spec/promises.md ---- */
 
 enum bug {
     NO_BUG,

@@ -1,5 +1,5 @@
 /*
- * Serf's member status: what intents, deaths and syncs make of the roll (docs/internals/wire/serf.md, sections 4 to 6
+ * Serf's member status: what intents, deaths and syncs make of the roll (docs/spec/wire/serf.md, sections 4 to 6
  * and 13).
  *
  * A small cluster of members with the status module, and a testing peer who says what a Serf agent could say.

@@ -1,5 +1,5 @@
 /*
- * The status module's table, events and timers at their exact times (docs/internals/wire/serf.md, sections 5, 6 and 13,
+ * The status module's table, events and timers at their exact times (docs/spec/wire/serf.md, sections 5, 6 and 13,
  * and <bruit/status.h>). The members a, b, ... exist only in what the test says, so no refutation repairs a mistake.
  */
 #include "codec/serf.h"

@@ -1092,7 +1092,7 @@ static void test_stop_waits_for_the_answer_to_a_request_that_was_taken(void **st
     assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_DIRECT_DONE)->error, 0);
 }
 
-/* ---- these tests can fail: docs/internals/promises.md ---- */
+/* ---- these tests can fail: docs/spec/promises.md ---- */
 
 enum bug {
     NO_BUG,

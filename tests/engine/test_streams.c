@@ -1,5 +1,5 @@
 /*
- * Streams, both ways: docs/internals/wire/memberlist.md sections 5, 6.7 and 11.2. One member of ours, n0, and a peer
+ * Streams, both ways: docs/spec/wire/memberlist.md sections 5, 6.7 and 11.2. One member of ours, n0, and a peer
  * that dials it, or is dialled.
  */
 #include "support/scene.h"

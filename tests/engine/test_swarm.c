@@ -122,7 +122,7 @@ static void calm(struct swarm *s)
 /*
  * Alive; or leaving with the very time that the member has of itself. The latter is a tie that Serf's rules cannot
  * break: a process that was killed while it said goodbye, and came back so soon that its join has the time of its
- * leave (docs/internals/wire/serf.md section 5.6: an equal time does nothing).
+ * leave (docs/spec/wire/serf.md section 5.6: an equal time does nothing).
  */
 static bool is_here(const struct world *w, uint32_t a, uint32_t b)
 {

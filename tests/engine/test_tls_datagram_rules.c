@@ -1,4 +1,4 @@
-/* What the age in an envelope decides, to the millisecond (docs/internals/wire/tls.md). */
+/* What the age in an envelope decides, to the millisecond (docs/spec/wire/tls.md). */
 #include "codec/tls/envelope.h"
 #include "engine/engine.h"
 #include "engine/tls/state.h"

@@ -1,4 +1,4 @@
-/* The frames inside TLS and the datagram key (docs/internals/wire/tls.md), against a peer that the test plays. */
+/* The frames inside TLS and the datagram key (docs/spec/wire/tls.md), against a peer that the test plays. */
 #include "codec/tls/envelope.h"
 #include "engine/engine.h"
 #include "engine/tls_stand_in.h"

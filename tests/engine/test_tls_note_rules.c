@@ -1,4 +1,4 @@
-/* What notes ban, what a member reports of them, trials, and the check of new files (docs/internals/wire/tls.md). */
+/* What notes ban, what a member reports of them, trials, and the check of new files (docs/spec/wire/tls.md). */
 #include "codec/tls/report.h"
 #include "engine/engine.h"
 #include "engine/tls/state.h"

@@ -723,7 +723,7 @@ static void test_a_leave_right_after_the_join_hands_the_messages_over(void **sta
     assert_int_equal(readers[0].messages, 2);
 }
 
-/* ---- these tests can fail: docs/internals/promises.md ---- */
+/* ---- these tests can fail: docs/spec/promises.md ---- */
 
 enum bug {
     NO_BUG,

@@ -1,5 +1,5 @@
 /*
- * The rules of docs/internals/wire/topics.md, one by one. n0 has the topic module, and the test plays its neighbours.
+ * The rules of docs/spec/wire/topics.md, one by one. n0 has the topic module, and the test plays its neighbours.
  * Among whole engines one rule often makes up for another, so that only the time or the traffic shows a broken one.
  */
 #include "engine/topic/neighbours.h"

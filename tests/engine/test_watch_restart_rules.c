@@ -1,4 +1,4 @@
-/* The rules of docs/internals/wire/watch.md about restarts. n0 watches, and the test plays the other members. */
+/* The rules of docs/spec/wire/watch.md about restarts. n0 watches, and the test plays the other members. */
 #include "engine/actors.h"
 
 #define RESTARTING ((LIFE ^ BR_TRAIT_WATCH) | BR_TRAIT_RESTARTING)

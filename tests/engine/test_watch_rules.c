@@ -1,5 +1,5 @@
 /*
- * The rules of docs/internals/wire/watch.md, one by one. n0 watches, and the test plays the members a to h, their
+ * The rules of docs/spec/wire/watch.md, one by one. n0 watches, and the test plays the members a to h, their
  * kernels included. Among whole engines another watcher or SWIM repairs whatever a rule has missed.
  */
 #include "engine/actors.h"

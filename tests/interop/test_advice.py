@@ -117,7 +117,7 @@ def test_cloned_writer(lab):
     agent = lab.agent("ours")
     bruit(lab, agent, "kv put", "key", "original")
     actor = bytes.fromhex(json.loads(bruit(lab, agent, "kv stat", "-format=json")[1])["actor"])
-    # What a copy of this machine would gossip: another first write of the same actor (docs/internals/wire/kv.md).
+    # What a copy of this machine would gossip: another first write of the same actor (docs/spec/wire/kv.md).
     write = b"\x08\xb1\1\1\0" + b"\0\3key" + actor + b"\1" + (1).to_bytes(8, "big") + b"\4copy"
     host, port = agent.gossip_address.rsplit(":", 1)
     with socket.socket(type=socket.SOCK_DGRAM) as copy:

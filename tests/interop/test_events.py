@@ -55,7 +55,7 @@ def ask(agent, seconds_max=20, **body):
             rpc.close()
             return sorted(acks), sorted(responses)
         if record["From"] == "":
-            continue        # a race of the real program, docs/internals/wire/serf-rpc.md section 4.9
+            continue        # a race of the real program, docs/spec/wire/serf-rpc.md section 4.9
         if record["Type"] == "ack":
             acks.append(record["From"])
         else:
@@ -94,7 +94,7 @@ def send(agent, number):
 
 # Who: a burst of five events of one name that may be coalesced, sent by either kind. Both kinds tell only the last. The
 # syncs that follow a join come first: what they bring does not say that it may be coalesced
-# (docs/internals/wire/serf.md).
+# (docs/spec/wire/serf.md).
 @interop(KINDS)
 def test_events_of_one_name_are_told_as_one(lab, kind):
     lab.cluster(real=2, ours=2)

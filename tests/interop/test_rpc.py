@@ -185,7 +185,7 @@ def replay_query(lab, agent, name, agents):
 
 
 # Serf takes the body of a command that came before the token for another header, and answers twice; the specification
-# wants it skipped (docs/internals/wire/serf-rpc.md 2.3): the second of the two answers is left out.
+# wants it skipped (docs/spec/wire/serf-rpc.md 2.3): the second of the two answers is left out.
 RECORDED = {
     "handshake-bad-version": {}, "handshake-twice": {}, "members-filtered": {},
     # Serf refuses a token that it does not need. We take it, so that clients can get their tokens first.

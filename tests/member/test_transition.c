@@ -1,6 +1,6 @@
 /*
  * The transition table, rule by rule: SWIM's precedence (Das et al. 2002, section 4.2) as memberlist has it
- * (docs/internals/wire/memberlist.md, 6.3 to 6.5). What is not named here as moving must not move.
+ * (docs/spec/wire/memberlist.md, 6.3 to 6.5). What is not named here as moving must not move.
  */
 #include "member/transition.h"
 

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The LAN profile of docs/internals/wire/memberlist.md section 10, written out because config.c belongs to a higher
+/* The LAN profile of docs/spec/wire/memberlist.md section 10, written out because config.c belongs to a higher
  * layer. */
 static struct bruit_config lan_config(uint64_t seed)
 {

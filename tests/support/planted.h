@@ -1,5 +1,5 @@
 /*
- * Planted bugs, which prove that a check can fail (docs/internals/promises.md).
+ * Planted bugs, which prove that a check can fail (docs/spec/promises.md).
  *
  * The linker plants them: calls between the engine's files come to a function of the test first (cmake/tests.cmake).
  */

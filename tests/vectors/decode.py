@@ -2,7 +2,7 @@
 """Independent decoder / re-encoder for the memberlist wire protocol vectors.
 
 Pure standard library (Python 3.11).  Written from the specification text in
-docs/internals/wire/memberlist.md, not from any Go source.
+docs/spec/wire/memberlist.md, not from any Go source.
 
   decode.py --check DIR            verify every *.json vector below DIR (exit 1 on failure)
   decode.py --formulas FILE        verify memberlist-formulas.json

@@ -96,8 +96,8 @@ LESSONS.forEach(({ title, steps, gauge, question, command }, index) => {
   });
 });
 
-test("the scenario and the commands of docs/simulator/learn.md work", () => {
-  const page = readFileSync(`${ROOT}docs/simulator/learn.md`, "utf8");
+test("the scenario and the commands of docs/simulator/start.md work", () => {
+  const page = readFileSync(`${ROOT}docs/simulator/start.md`, "utf8");
   const scenario = page.split("```scenario\n")[1].split("```")[0];
   assert.equal(runNative(scenario).status, 0);
   assert.equal(runNative(scenario.replace("within 20s", "within 2s")).status, 2);

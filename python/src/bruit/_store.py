@@ -1,4 +1,4 @@
-"""Replicated key-value state; docs/concepts/state.md has the guarantees."""
+"""Replicated key-value state; docs/concepts/keys.md has the guarantees."""
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Iterator

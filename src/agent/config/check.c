@@ -1,7 +1,7 @@
 /*
  * Checks the options and converts them for the engine; see options.h.
  *
- * The order of the checks is Serf's (docs/internals/wire/serf-agent.md section 3.4), so both report the same first
+ * The order of the checks is Serf's (docs/spec/wire/serf-agent.md section 3.4), so both report the same first
  * error.
  */
 #include "agent/config/options.h"
@@ -27,7 +27,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* The versions of Serf's protocol that its agents speak (docs/internals/wire/serf.md section 14). */
+/* The versions of Serf's protocol that its agents speak (docs/spec/wire/serf.md section 14). */
 #define PROTOCOL_MIN 2
 #define PROTOCOL_MAX 5
 

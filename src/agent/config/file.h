@@ -2,7 +2,7 @@
  * Configuration files: JSON or HCL, read into the same options as the flags.
  *
  * The caller's table defines the keys and their targets; the same table defines flags and help. The rules and error
- * messages are Serf's, which are those of Go's libraries (docs/internals/wire/serf-agent.md section 3.2): only the
+ * messages are Serf's, which are those of Go's libraries (docs/spec/wire/serf-agent.md section 3.2): only the
  * first value counts, keys match in any case, null means absent, numbers are truncated to integers, nothing else is
  * converted, unknown keys are refused, and all errors of a file are reported together.
  */

@@ -297,7 +297,7 @@ static const struct br_option table[] = {
     KEY("checks", BR_FLAG_SWITCH, ignored, NULL, "A list of health checks."),
     KEY("service", BR_FLAG_SWITCH, ignored, NULL, "A service of this node."),
     KEY("services", BR_FLAG_SWITCH, ignored, NULL, "A list of services."),
-    /* Serf reads these and does nothing with them (docs/internals/wire/serf-agent.md section 3.3). */
+    /* Serf reads these and does nothing with them (docs/spec/wire/serf-agent.md section 3.3). */
     KEY("disable_coordinates", BR_FLAG_SWITCH, ignored, NULL, NULL),
     KEY("enable_compression", BR_FLAG_SWITCH, ignored, NULL, NULL),
     KEY("msgpackusenewtimeformat", BR_FLAG_SWITCH, ignored, NULL, NULL),
@@ -451,7 +451,7 @@ static void merge_zero(struct br_options *target, const struct br_option *option
     br_options_note_no_effect(target, name, place, "0 means not given. Give a small value instead.");
 }
 
-/* Empty values override nothing, and lists are appended (docs/internals/wire/serf-agent.md section 3.1). */
+/* Empty values override nothing, and lists are appended (docs/spec/wire/serf-agent.md section 3.1). */
 static int merge_source(struct br_options *target, struct br_options *source, char *why)
 {
     BR_ASSERT(target != source);

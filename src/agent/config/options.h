@@ -1,7 +1,7 @@
 /*
  * The options of `bruit agent` from the command line and from configuration files.
  *
- * Flags and keys have Serf's names, meanings and rules for merging (docs/internals/wire/serf-agent.md sections 2 and
+ * Flags and keys have Serf's names, meanings and rules for merging (docs/spec/wire/serf-agent.md sections 2 and
  * 3). Only the table in options.c knows them. The checks and their order are those of section 3.4. Error messages begin
  * with Serf's words and add what to do.
  */

@@ -2,7 +2,7 @@
  * Parses event handlers, `[FILTERS=]SCRIPT`, and selects those for an event. agent/events/handler.c runs them.
  *
  * The syntax is Serf's, including its trap: the first `=` ends the filters, so a script that contains `=` and has no
- * filter must be written as `*=script` (docs/internals/wire/serf-agent.md section 5.1).
+ * filter must be written as `*=script` (docs/spec/wire/serf-agent.md section 5.1).
  */
 #ifndef BR_AGENT_CONFIG_SCRIPT_H
 #define BR_AGENT_CONFIG_SCRIPT_H

@@ -2,7 +2,7 @@
  * A set of tags: from -tag, from the metadata of a member, or from the RPC.
  *
  * It is sorted by key, with one value for each. Go's maps have no order; a fixed one makes output comparable. A set
- * is a value on the stack with borrowed bytes. To keep it longer, encode it (docs/internals/wire/serf.md section 9).
+ * is a value on the stack with borrowed bytes. To keep it longer, encode it (docs/spec/wire/serf.md section 9).
  */
 #ifndef BR_AGENT_CONFIG_TAGS_H
 #define BR_AGENT_CONFIG_TAGS_H

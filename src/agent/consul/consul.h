@@ -1,4 +1,4 @@
-/* Consul's HTTP API (docs/internals/wire/consul-http.md): its state and its handlers. feature.c has the
+/* Consul's HTTP API (docs/spec/wire/consul-http.md): its state and its handlers. feature.c has the
  * routes. */
 #ifndef BR_AGENT_CONSUL_CONSUL_H
 #define BR_AGENT_CONSUL_CONSUL_H

@@ -1,4 +1,4 @@
-/* The start of the agent, in Serf's order and with its messages (docs/internals/wire/serf-agent.md sections 3.4 and
+/* The start of the agent, in Serf's order and with its messages (docs/spec/wire/serf-agent.md sections 3.4 and
  * 3.5). */
 #include "agent/core/agent.h"
 

@@ -1,5 +1,5 @@
 /*
- * The tags file and the keyring file, which the agent keeps over a restart (docs/internals/wire/serf-agent.md sections
+ * The tags file and the keyring file, which the agent keeps over a restart (docs/spec/wire/serf-agent.md sections
  * 6.1 and 6.2).
  *
  * They are JSON, as written by Serf. Existing files are overwritten in place, so that links, mounts and modes remain.

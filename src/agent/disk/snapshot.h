@@ -1,5 +1,5 @@
 /*
- * The snapshot file: the known members and the clocks, for the next start of this agent (docs/internals/wire/serf.md
+ * The snapshot file: the known members and the clocks, for the next start of this agent (docs/spec/wire/serf.md
  * section 12).
  *
  * It is text in Serf's format, so either program can continue with the file of the other: `alive: NAME ADDR`,

@@ -1,4 +1,4 @@
-/* The option -dns-addr: answers DNS queries from the catalogue (docs/internals/wire/consul-dns.md). */
+/* The option -dns-addr: answers DNS queries from the catalogue (docs/spec/wire/consul-dns.md). */
 #include "agent/dns/feature.h"
 
 #include "agent/catalog/feature.h"

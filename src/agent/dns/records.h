@@ -1,4 +1,4 @@
-/* Writes the records that the catalogue has for a question (docs/internals/wire/consul-dns.md, "Records"). */
+/* Writes the records that the catalogue has for a question (docs/spec/wire/consul-dns.md, "Records"). */
 #ifndef BR_AGENT_DNS_RECORDS_H
 #define BR_AGENT_DNS_RECORDS_H
 

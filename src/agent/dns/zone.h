@@ -1,4 +1,4 @@
-/* The settings of the DNS server, and the meaning of names (docs/internals/wire/consul-dns.md, "Names"). */
+/* The settings of the DNS server, and the meaning of names (docs/spec/wire/consul-dns.md, "Names"). */
 #ifndef BR_AGENT_DNS_ZONE_H
 #define BR_AGENT_DNS_ZONE_H
 

@@ -1,5 +1,5 @@
 /*
- * Coalesces events before streams and handlers receive them (docs/internals/wire/serf.md section 11).
+ * Coalesces events before streams and handlers receive them (docs/spec/wire/serf.md section 11).
  *
  * Events are collected for a period after the first, or a third of it after the latest. There is no clock and no timer
  * here: the caller passes the time, and flushes at the deadline. Member events and user events have a coalescer each.

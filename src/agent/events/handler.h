@@ -1,5 +1,5 @@
 /*
- * Event handlers: scripts that the agent runs for events (docs/internals/wire/serf-agent.md section 5).
+ * Event handlers: scripts that the agent runs for events (docs/spec/wire/serf-agent.md section 5).
  *
  * In Serf, one script that hangs blocks all handlers, all RPC streams and the responses to queries. Here each handler
  * has a bounded queue of its own, and a limited number of handlers run in parallel. When idle, there is no process,

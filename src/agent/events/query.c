@@ -1,5 +1,5 @@
 /*
- * Queries that clients send to the cluster (docs/internals/wire/serf-rpc.md section 4.9).
+ * Queries that clients send to the cluster (docs/spec/wire/serf-rpc.md section 4.9).
  *
  * Acks and responses come back as records of a stream. The last record, "done", is never dropped.
  */

@@ -1,4 +1,4 @@
-/* The environment variables and the standard input of an event handler (docs/internals/wire/serf-agent.md section
+/* The environment variables and the standard input of an event handler (docs/spec/wire/serf-agent.md section
  * 5). */
 #ifndef BR_AGENT_EVENTS_SCRIPT_INPUT_H
 #define BR_AGENT_EVENTS_SCRIPT_INPUT_H

@@ -1,5 +1,5 @@
 /*
- * Subscriptions of clients (docs/internals/wire/serf-rpc.md section 4): `stream` for events, `monitor` for the log,
+ * Subscriptions of clients (docs/spec/wire/serf-rpc.md section 4): `stream` for events, `monitor` for the log,
  * `stop` for both, and `respond` for the queries that a stream has delivered. The id of a subscription is its sequence
  * number.
  */

@@ -1,4 +1,4 @@
-/* Network coordinates, from which `bruit rtt` estimates round-trip times (docs/internals/wire/serf-rpc.md section
+/* Network coordinates, from which `bruit rtt` estimates round-trip times (docs/spec/wire/serf-rpc.md section
  * 4.15). */
 #include "agent/features/list.h"
 

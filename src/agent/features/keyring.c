@@ -1,6 +1,6 @@
 /*
  * Encryption: the cipher, the keyring file, and the commands that change or list the keys of the whole cluster
- * (docs/internals/wire/serf.md section 8.2). One such command runs at a time, and collects the answers of the members.
+ * (docs/spec/wire/serf.md section 8.2). One such command runs at a time, and collects the answers of the members.
  * A reload changes only this agent's keys.
  */
 #include "agent/features/list.h"

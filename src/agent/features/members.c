@@ -1,4 +1,4 @@
-/* Serf's member status, and the commands that list members (docs/internals/wire/serf-rpc.md section 4). */
+/* Serf's member status, and the commands that list members (docs/spec/wire/serf-rpc.md section 4). */
 #include "agent/features/list.h"
 
 #include "agent/core/release.h"

@@ -6,7 +6,7 @@
 #include "codec/addr.h"
 
 /* Maximum number of keys in a request. At 10,000 members they take about 10 ms of the loop
- * (docs/concepts/ownership.md). */
+ * (docs/concepts/sharding.md). */
 #define KEYS_MAX 256
 
 struct owner_args {

@@ -1,5 +1,5 @@
 /*
- * Serf's warning about long broadcast queues (docs/internals/wire/serf.md sections 13 and 16).
+ * Serf's warning about long broadcast queues (docs/spec/wire/serf.md sections 13 and 16).
  *
  * The timer runs only while a queue is long. The engine itself reports the broadcasts that it drops.
  */

@@ -1,5 +1,5 @@
 /*
- * Reloads the configuration after SIGHUP, PUT /v1/agent/reload or the RPC command (docs/internals/wire/serf-agent.md
+ * Reloads the configuration after SIGHUP, PUT /v1/agent/reload or the RPC command (docs/spec/wire/serf-agent.md
  * section 4.3). A job reads the files; then they are validated, and only then applied.
  *
  *     reload   -> {Warnings: [...]}

@@ -1,4 +1,4 @@
-/* SIGINT and SIGTERM end the agent, and SIGHUP reloads its configuration (docs/internals/wire/serf-agent.md section
+/* SIGINT and SIGTERM end the agent, and SIGHUP reloads its configuration (docs/spec/wire/serf-agent.md section
  * 4). */
 #include "agent/features/list.h"
 #include "agent/features/reload.h"

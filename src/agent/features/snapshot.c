@@ -1,5 +1,5 @@
 /*
- * Keeps members and clocks in the file of -snapshot, or else in DATA-DIR/members.state (docs/internals/wire/serf.md
+ * Keeps members and clocks in the file of -snapshot, or else in DATA-DIR/members.state (docs/spec/wire/serf.md
  * section 12.5). rejoin.c hands those members to the engine after a restart.
  */
 #include "agent/features/list.h"

@@ -1,5 +1,5 @@
 /*
- * The agent's orderly stop, for a leave and for a restart (docs/concepts/stopping.md). The engine hands over what we
+ * The agent's orderly stop, for a leave and for a restart (docs/operating/restart.md). The engine hands over what we
  * have accepted. This file begins that, and turns its result into the exit code and the answer to `leave`.
  */
 #include "agent/features/list.h"

@@ -1,5 +1,5 @@
 /*
- * An invitation: the files of one member in one line of text (docs/internals/wire/invitation.md).
+ * An invitation: the files of one member in one line of text (docs/spec/wire/invitation.md).
  *
  *     line    "bruit1-invite-"  base32(size:u32  body[size]  crc32:u32)
  *     body    size:u8 name  size:u8 pattern  size:u32 key  and four lists: seeds, authorities, certificates, notes

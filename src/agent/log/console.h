@@ -1,7 +1,7 @@
 /*
  * The console output of the agent, and its last log lines.
  *
- * A line is `YYYY/MM/DD HH:MM:SS [LEVEL] component: text` in local time (docs/internals/wire/serf-agent.md section
+ * A line is `YYYY/MM/DD HH:MM:SS [LEVEL] component: text` in local time (docs/spec/wire/serf-agent.md section
  * 3.6). The lines of the engine are trace records as text; the agent adds its own. The last 512 lines of all levels are
  * kept for `monitor`. Lines that pass the configured level go to the console with four leading blanks. Messages of the
  * program itself begin with `==> `.

@@ -1,5 +1,5 @@
 /*
- * Writes the log to syslog (docs/internals/wire/serf-agent.md section 3.6).
+ * Writes the log to syslog (docs/spec/wire/serf-agent.md section 3.6).
  *
  * It writes to the socket without waiting. The C library's function may block, and peers accuse a blocked agent.
  * Lines that the socket does not accept are lost and counted.

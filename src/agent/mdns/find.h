@@ -2,7 +2,7 @@
  * Collects the addresses of agents from received mDNS records.
  *
  * An agent is found when its instance has an address, a port and a text, in one or several messages
- * (docs/internals/wire/serf-agent.md section 4.5). Instances of other services are ignored. A limited number of
+ * (docs/spec/wire/serf-agent.md section 4.5). Instances of other services are ignored. A limited number of
  * incomplete instances is kept, and each causes one more request.
  */
 #ifndef BR_AGENT_MDNS_FIND_H

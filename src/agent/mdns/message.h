@@ -1,6 +1,6 @@
 /*
  * Messages of multicast DNS (RFC 6762, in the format of RFC 1035), as far as an agent needs them to announce itself:
- * docs/internals/wire/serf-agent.md section 4.5.
+ * docs/spec/wire/serf-agent.md section 4.5.
  *
  * The writer does not compress; our messages have some 300 bytes. This code uses neither sockets nor time.
  */

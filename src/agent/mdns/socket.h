@@ -1,6 +1,6 @@
 /*
  * Discovery by multicast DNS: agents on one link with the same cluster name find each other, including Serf agents
- * (docs/internals/wire/serf-agent.md section 4.5).
+ * (docs/spec/wire/serf-agent.md section 4.5).
  *
  * The responder listens on port 5353 of both multicast groups and answers by unicast with our address. The requester
  * asks both groups for our service at the start and every minute, and listens for a second. It returns each address

@@ -1,5 +1,5 @@
 /*
- * Serf's metrics (docs/internals/wire/serf.md section 15), and where they are sent.
+ * Serf's metrics (docs/spec/wire/serf.md section 15), and where they are sent.
  *
  * The last minute is kept in intervals of ten seconds, for SIGUSR1. Each value also goes to the configured sinks
  * (sink.h). An interval begins when something is counted, so an idle agent does nothing. Names may contain data from

@@ -1,6 +1,6 @@
 /*
  * Sends metrics to statsd (lines in datagrams) and statsite (the same lines over TCP);
- * docs/internals/wire/serf-agent.md section 3.3, `statsd_addr` and `statsite_addr`.
+ * docs/spec/wire/serf-agent.md section 3.3, `statsd_addr` and `statsite_addr`.
  *
  * A line is `NAME:VALUE|TYPE` with the types g, c and ms. Lines are collected for 100 ms. Names are resolved and
  * connections made in the background. If the receiver does not accept the lines, they are lost: the agent does not

@@ -1,5 +1,5 @@
 /*
- * RPC commands, and the decoder of their requests (docs/internals/wire/serf-rpc.md sections 1 and 3).
+ * RPC commands, and the decoder of their requests (docs/spec/wire/serf-rpc.md sections 1 and 3).
  *
  * A client writes a header and, for some commands, a body, without lengths. So the decoder must find the end of each
  * MessagePack object in bytes that arrive in pieces of any size. It looks the command up in a table, whose row

@@ -1,5 +1,5 @@
 /*
- * The RPC server: Serf's protocol, for the command line and all other clients (docs/internals/wire/serf-rpc.md).
+ * The RPC server: Serf's protocol, for the command line and all other clients (docs/spec/wire/serf-rpc.md).
  *
  * It handles connections, the handshake, authentication and limits. All other commands come from a table (request.h).
  * An idle client holds no buffer. A client that sends invalid data is disconnected. While a client does not read, its

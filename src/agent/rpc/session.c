@@ -1,4 +1,4 @@
-/* Handshake, authentication and dispatch, checked in Serf's order (docs/internals/wire/serf-rpc.md section 2). */
+/* Handshake, authentication and dispatch, checked in Serf's order (docs/spec/wire/serf-rpc.md section 2). */
 #include "agent/rpc/client.h"
 
 #include "agent/rpc/child.h"

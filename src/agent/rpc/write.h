@@ -1,5 +1,5 @@
 /*
- * The parts of RPC answers that several commands write, on top of text/pack.h (docs/internals/wire/serf-rpc.md section
+ * The parts of RPC answers that several commands write, on top of text/pack.h (docs/spec/wire/serf-rpc.md section
  * 1).
  *
  * The blob remembers a failed allocation, and the server checks that before it sends. Serf writes keys in alphabetical

@@ -1,5 +1,5 @@
 /*
- * The file of `bruit backup` (docs/internals/wire/backup.md): a head, the revocations, one record for each value in the
+ * The file of `bruit backup` (docs/spec/wire/backup.md): a head, the revocations, one record for each value in the
  * order of the keys, and an end. Each part has a checksum that also covers all parts before it. Both directions hold
  * one record, and all revocations.
  */

@@ -1,6 +1,6 @@
 /*
  * bruit heartbeat: the heartbeats that an agent receives, and the state of members, in clusters with
- * -detector=heartbeat (docs/concepts/heartbeats.md).
+ * -detector=heartbeat (docs/spec/heartbeats.md).
  *
  * Without a subcommand it lists the heartbeats. Flags may come before or after the subcommand.
  */

@@ -1,4 +1,4 @@
-/* bruit info: what an agent says about itself, as text or as JSON (docs/internals/wire/serf-agent.md section 7.1). */
+/* bruit info: what an agent says about itself, as text or as JSON (docs/spec/wire/serf-agent.md section 7.1). */
 #include "cli/command.h"
 
 /* Writes one map of the agent's statistics, such as "runtime", sorted by key. */

@@ -1,4 +1,4 @@
-/* bruit keys: manages the encryption keys of the whole cluster (docs/internals/wire/serf-agent.md section 7.3). */
+/* bruit keys: manages the encryption keys of the whole cluster (docs/spec/wire/serf-agent.md section 7.3). */
 #include "cli/command.h"
 
 struct options {

@@ -1,5 +1,5 @@
 /*
- * bruit members: lists the members as a table or as JSON (docs/internals/wire/serf-agent.md section 7.2).
+ * bruit members: lists the members as a table or as JSON (docs/spec/wire/serf-agent.md section 7.2).
  *
  * The agent matches the patterns, so their syntax depends on the agent.
  */

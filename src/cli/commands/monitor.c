@@ -1,5 +1,5 @@
 /*
- * bruit monitor: prints the log and the events of an agent as they happen (docs/internals/wire/serf-agent.md section
+ * bruit monitor: prints the log and the events of an agent as they happen (docs/spec/wire/serf-agent.md section
  * 7.5).
  *
  * One connection carries a monitor and a stream of all events. Events are printed as in Serf,

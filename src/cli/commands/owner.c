@@ -1,5 +1,5 @@
 /*
- * bruit owner: prints the members that own a key, and the shares of all members (docs/concepts/ownership.md).
+ * bruit owner: prints the members that own a key, and the shares of all members (docs/concepts/sharding.md).
  *
  * The agent computes the answer; many keys need several requests. Agents with the same `view` in the JSON output give
  * the same answers.

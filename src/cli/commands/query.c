@@ -1,5 +1,5 @@
 /*
- * bruit query: sends a query to the cluster and prints the answers as they arrive (docs/internals/wire/serf-agent.md
+ * bruit query: sends a query to the cluster and prints the answers as they arrive (docs/spec/wire/serf-agent.md
  * section 7.4).
  */
 #include "cli/query.h"

@@ -1,4 +1,4 @@
-/* bruit reachability: checks whether all alive members answer a ping query (docs/internals/wire/serf-agent.md section
+/* bruit reachability: checks whether all alive members answer a ping query (docs/spec/wire/serf-agent.md section
  * 7.6). */
 #include "cli/command.h"
 

@@ -1,5 +1,5 @@
 /* bruit rtt: estimates the round-trip time between two members from their coordinates
- * (docs/internals/wire/serf-agent.md). */
+ * (docs/spec/wire/serf-agent.md). */
 #include "cli/command.h"
 
 #include <bruit/coord.h>

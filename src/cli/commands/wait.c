@@ -3,7 +3,7 @@
  *
  * It reads the agent's list of members, and reads it again when data arrives on one of two more connections: a
  * stream of member events, and the log. The log is needed because events are delayed for seconds to be combined, and
- * log lines are not (docs/internals/wire/serf-agent.md section 5). The data of both is ignored, so the wording of the
+ * log lines are not (docs/spec/wire/serf-agent.md section 5). The data of both is ignored, so the wording of the
  * log does not matter. Changes without a log line, such as a member that begins to leave, are found by one check a
  * second.
  *

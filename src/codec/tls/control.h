@@ -1,5 +1,5 @@
 /*
- * The frames inside a TLS connection between members (docs/internals/wire/tls.md).
+ * The frames inside a TLS connection between members (docs/spec/wire/tls.md).
  *
  *     frame    type:u8  size:u24  body[size]
  *     hello    size:u8 name  size:u8 label  ledger  size:u8 pattern  mode:u8

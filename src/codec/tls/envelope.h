@@ -1,5 +1,5 @@
 /*
- * The envelope of a datagram between members with TLS (docs/internals/wire/tls.md), AES-GCM:
+ * The envelope of a datagram between members with TLS (docs/spec/wire/tls.md), AES-GCM:
  *
  *     kind:u8  key_id:u32  nonce[12]  sealed( age:u32  datagram )  tag[16]
  *

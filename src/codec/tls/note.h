@@ -1,5 +1,5 @@
 /*
- * A note: a signed revocation (docs/internals/wire/tls.md). This file has its bytes; the provider checks the signature.
+ * A note: a signed revocation (docs/spec/wire/tls.md). This file has its bytes; the provider checks the signature.
  *
  *     note    "bruit note 1\n"  is_crl:u8  authority[32]  size:u32  body[size]  size:u16  signature[size]  chain
  *     order   nonce[16]  size:u8 pattern  size:u8 name  count:u8 marks[32]...  lift:u8  count:u8 notes[32]...

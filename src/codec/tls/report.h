@@ -1,5 +1,5 @@
 /*
- * The internal query by which a member is asked about its TLS, and its answer (docs/internals/wire/tls.md).
+ * The internal query by which a member is asked about its TLS, and its answer (docs/spec/wire/tls.md).
  *
  *     question   mark[32]  name          the mark is the ID of a note, a key, or 24 zeros and the ID of a trial
  *     report     mode:u8  flags:u8  seconds_left:u32  key[32]  in_chain:u16  count:u8 authorities[8]...

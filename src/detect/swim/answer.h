@@ -1,6 +1,6 @@
 /*
  * Answers to probes: the ack to a ping; and as a relay, the ping to the target, and the ack or nack to whoever asked
- * (docs/internals/wire/memberlist.md 2.2, 7.3 and 12 item 20).
+ * (docs/spec/wire/memberlist.md 2.2, 7.3 and 12 item 20).
  *
  * Anybody is answered, member or not. Answers wait in a bounded ring until they are sent. When it is full a further
  * ping is not answered, and counted (BRUIT_DROP_ANSWERS_FULL); likewise for pings to be relayed

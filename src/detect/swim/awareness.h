@@ -3,7 +3,7 @@
  *
  * The score is 0 (healthy) to config.awareness_max - 1. It increases when our probes fail in a way that suggests a
  * local problem, and when we had to refute a suspicion. It only stretches the probe interval.
- * docs/internals/wire/memberlist.md 7.4 lists the changes of the score; probe.h applies all of them except the
+ * docs/spec/wire/memberlist.md 7.4 lists the changes of the score; probe.h applies all of them except the
  * refutation.
  */
 #ifndef BR_DETECT_SWIM_AWARENESS_H

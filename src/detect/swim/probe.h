@@ -1,6 +1,6 @@
 /*
  * The prober: pings one member after the other, in rounds of random order (SWIM: Das et al. 2002, sections 3.1 and 4.3;
- * Lifeguard 4.1; docs/internals/wire/memberlist.md 7.1, 7.2, 7.4 and 7.5).
+ * Lifeguard 4.1; docs/spec/wire/memberlist.md 7.1, 7.2, 7.4 and 7.5).
  *
  * There is one probe at a time. Its ping is sent, and an ack is waited for until the probe timeout. Then relays are
  * asked to ping the member for us, and we may ping it over a stream. Without any answer by the end of the probe

@@ -1,7 +1,7 @@
 /*
  * Suspicions: how long each suspect has to refute before it is declared dead.
  *
- * This is Lifeguard's dynamic timeout (docs/internals/wire/memberlist.md 7.7). A suspicion begins with the longest
+ * This is Lifeguard's dynamic timeout (docs/spec/wire/memberlist.md 7.7). A suspicion begins with the longest
  * timeout. Each further member that accuses the same suspect shortens it, down to the shortest timeout when k of them
  * have. This file only keeps the time: the engine declares the suspect dead. view.suspicion[slot] is an index into this
  * table.

@@ -1,5 +1,5 @@
 /*
- * The datagrams of watching (docs/internals/wire/watch.md). They go only to members that watch.
+ * The datagrams of watching (docs/spec/wire/watch.md). They go only to members that watch.
  *
  *     49  kind:u8  number:u32  from:name  and by kind:
  *

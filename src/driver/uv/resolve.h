@@ -5,7 +5,7 @@
  * *Contacting*: bruit_join() with up to 64 addresses at a time, so that a name with a thousand addresses does not
  * open a thousand connections.
  *
- * The rules are in docs/internals/wire/memberlist.md section 6.9. memberlist's additional query over TCP is omitted,
+ * The rules are in docs/spec/wire/memberlist.md section 6.9. memberlist's additional query over TCP is omitted,
  * because the system's resolver uses TCP when needed.
  */
 #ifndef BR_UV_RESOLVE_H

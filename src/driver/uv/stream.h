@@ -4,7 +4,7 @@
  * A table finds open streams by number. If the engine closes a stream whose bytes are not all sent, the stream leaves
  * the table, because another one may get its number. It stays open until the bytes are sent, or until the engine's
  * stream timeout. Outgoing connections are not bound to an address, as in memberlist
- * (docs/internals/wire/memberlist.md, facts before section 1).
+ * (docs/spec/wire/memberlist.md, facts before section 1).
  */
 #ifndef BR_UV_STREAM_H
 #define BR_UV_STREAM_H

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* As much as memberlist asks for, halved until the kernel agrees (docs/internals/wire/memberlist.md section 1). */
+/* As much as memberlist asks for, halved until the kernel agrees (docs/spec/wire/memberlist.md section 1). */
 #define RECEIVE_BUFFER (2 * 1024 * 1024)
 #define RECEIVE_BUFFER_MIN (16 * 1024)
 

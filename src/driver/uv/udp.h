@@ -20,7 +20,7 @@
 #include <sys/uio.h>
 
 #define BR_UDP_BATCH_MAX 64
-#define BR_UDP_DATAGRAM_MAX 65536 /* memberlist's receive buffer (docs/internals/wire/memberlist.md section 1) */
+#define BR_UDP_DATAGRAM_MAX 65536 /* memberlist's receive buffer (docs/spec/wire/memberlist.md section 1) */
 
 #if defined(__linux__)
 #define br_message mmsghdr

@@ -1,5 +1,5 @@
 /*
- * Heartbeat gossip: carries out what an entry says of a member (docs/internals/heartbeats.md).
+ * Heartbeat gossip: carries out what an entry says of a member (docs/spec/heartbeats.md).
  *
  * detect/heartbeat/silence.h compares the numbers of the entry with ours. What follows from that depends on who is
  * meant:

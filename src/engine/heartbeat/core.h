@@ -1,5 +1,5 @@
 /*
- * Heartbeat gossip in the engine (docs/concepts/heartbeats.md): the declarations shared by its files. engine.h has
+ * Heartbeat gossip in the engine (docs/spec/heartbeats.md): the declarations shared by its files. engine.h has
  * those for other files.
  *
  *      round.c     our own part: start and end, rounds, and who is declared dead

@@ -1,5 +1,5 @@
 /*
- * Heartbeat gossip: reads the message of a datagram (docs/internals/heartbeats.md; the format is in codec/heartbeat.h).
+ * Heartbeat gossip: reads the message of a datagram (docs/spec/heartbeats.md; the format is in codec/heartbeat.h).
  *
  * An *entry* is about one member: see claim.c. A *bucket* is about all members whose ids begin with the same bits,
  * and has a checksum:

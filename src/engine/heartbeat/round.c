@@ -1,5 +1,5 @@
 /*
- * Heartbeat gossip, our own part (docs/internals/heartbeats.md): we start, increment our heartbeat each round, declare
+ * Heartbeat gossip, our own part (docs/spec/heartbeats.md): we start, increment our heartbeat each round, declare
  * silent members dead, and leave. At the end stands the table of detect/detector.h.
  */
 #include "base/check.h"

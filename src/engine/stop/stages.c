@@ -2,7 +2,7 @@
  * The orderly stop (docs/internals/decisions/0075-orderly-stop.md). It begins with the hand-over (handover.c), which is
  * the same for both kinds.
  *
- *     a leave      HANDOVER -> MODULES -> MEMBER -> DONE        docs/internals/wire/memberlist.md 6.9
+ *     a leave      HANDOVER -> MODULES -> MEMBER -> DONE        docs/spec/wire/memberlist.md 6.9
  *     a restart    HANDOVER -> ANNOUNCED -> DONE
  *
  * Timer: one deadline, for the next look of the hand-over or for the end of a later stage.

@@ -1,5 +1,5 @@
 /*
- * TLS between members: its state, and what its files do for each other (docs/internals/wire/tls.md).
+ * TLS between members: its state, and what its files do for each other (docs/spec/wire/tls.md).
  *
  *     tunnel.c   TLS around one stream or link        opening.c   the frames with which a tunnel begins
  *     notes.c    revocations, and whom they ban       keys.c      the rules of the datagram key

@@ -22,7 +22,7 @@
 
 #include <bruit/direct.h>
 
-/* docs/internals/wire/direct.md */
+/* docs/spec/wire/direct.md */
 enum br_direct_frame {
     BR_DIRECT_MESSAGE,
     BR_DIRECT_REQUEST,

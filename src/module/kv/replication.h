@@ -1,5 +1,5 @@
 /*
- * How writes travel between members. docs/internals/wire/kv.md has the formats.
+ * How writes travel between members. docs/spec/wire/kv.md has the formats.
  *
  *     replication/message.c     peers, sending, and dispatching what arrives
  *     replication/link.c        large messages travel on links where the peer has them

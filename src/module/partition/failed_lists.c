@@ -1,5 +1,5 @@
 /*
- * The lists of failed members in a sync (docs/internals/wire/watch.md), which otherwise brings only the live ones.
+ * The lists of failed members in a sync (docs/spec/wire/watch.md), which otherwise brings only the live ones.
  *
  *     key        sent                   names
  *     Unreached  by a minority          the failed members that count; after a restart, those presumed to (rejoin.c)

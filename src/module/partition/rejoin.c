@@ -1,6 +1,6 @@
 /*
  * Finds the cluster again after a restart, through the remembered members (remembered.h, and
- * docs/internals/wire/serf.md section 12.5).
+ * docs/spec/wire/serf.md section 12.5).
  *
  * A *round* tries each member that we do not know as alive or left. It goes on after a success, because members that
  * restart together would otherwise form islands. Rounds are repeated while we are alone.

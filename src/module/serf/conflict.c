@@ -1,6 +1,6 @@
 /*
  * Name conflicts: a module that asks the cluster who has our name, when another address claims it
- * (docs/internals/wire/serf.md, section 8.1).
+ * (docs/spec/wire/serf.md, section 8.1).
  *
  * Serf quits without a majority of its own, so a tie ends both members. We quit for a majority of the rival. If neither
  * has one, we vote again while the rival lives, and then the two apply the same order, which ends only one.

@@ -1,5 +1,5 @@
 /*
- * Network coordinates: a module that estimates the round trip between any two members (docs/internals/wire/serf.md,
+ * Network coordinates: a module that estimates the round trip between any two members (docs/spec/wire/serf.md,
  * 10.1).
  *
  * Our coordinate is part of every ack that we send. When an ack to a probe of ours comes, its round trip and the other

@@ -1,5 +1,5 @@
 /*
- * User events: a module (docs/internals/wire/serf.md, sections 4, 6 and 7.1).
+ * User events: a module (docs/spec/wire/serf.md, sections 4, 6 and 7.1).
  *
  * Each event is given to the program once and passed on to other members as the bytes that came. We remember its
  * Lamport time and content, to recognise copies. State exchanges contain all events that are remembered. What comes

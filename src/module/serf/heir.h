@@ -1,5 +1,5 @@
 /*
- * The search of a stopping member for an heir of its user events (docs/internals/wire/watch.md, "The key Stopping").
+ * The search of a stopping member for an heir of its user events (docs/spec/wire/watch.md, "The key Stopping").
  *
  * Gossip has no receipts. But a sync carries all remembered events, and its answer has the event clock of the other
  * side, so we sync with one member after the other. A member that stops too says so in its syncs, under the key

@@ -1,5 +1,5 @@
 /*
- * Key rotation: a module that changes the keyring of all members at once (docs/internals/wire/serf.md, sections 8.2 and
+ * Key rotation: a module that changes the keyring of all members at once (docs/spec/wire/serf.md, sections 8.2 and
  * 8.3). A change is sent as a question. Each member applies it to its own keyring, has the program save it, and
  * answers. When the primary key changes, the answer is already sealed with the new one.
  */

@@ -1,5 +1,5 @@
 /*
- * Lamport clocks (Lamport 1978) as in Serf (docs/internals/wire/serf.md, section 4): a counter that starts at 1 and
+ * Lamport clocks (Lamport 1978) as in Serf (docs/spec/wire/serf.md, section 4): a counter that starts at 1 and
  * moves past every time that it sees.
  */
 #ifndef BR_MODULE_SERF_LAMPORT_H

@@ -1,7 +1,7 @@
 /*
  * Recall: the events or queries of the last 512 Lamport times, by which copies are recognised.
  *
- * Serf has such a ring for events and one for queries (docs/internals/wire/serf.md, 7.1 and 7.3). What is older than
+ * Serf has such a ring for events and one for queries (docs/spec/wire/serf.md, 7.1 and 7.3). What is older than
  * the ring is refused, since it could be a copy. Ours is bounded in two more ways, because a hostile peer can make up
  * any number of items: in the items of one time, and in bytes. When there are too many bytes the oldest time is
  * dropped, and everything as old as that is refused from then on. So nothing is ever accepted twice.

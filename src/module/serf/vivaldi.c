@@ -1,5 +1,5 @@
 /*
- * Vivaldi; see vivaldi.h. The constants are Serf's (docs/internals/wire/serf.md, 10.2), which follow the papers: ce and
+ * Vivaldi; see vivaldi.h. The constants are Serf's (docs/spec/wire/serf.md, 10.2), which follow the papers: ce and
  * cc from Vivaldi's evaluation, gravity and adjustment from Ledlie, Gardner, Seltzer (2007) and Lee et al. (2010).
  */
 #include "module/serf/vivaldi.h"

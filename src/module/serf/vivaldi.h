@@ -1,5 +1,5 @@
 /*
- * Vivaldi: the arithmetic of network coordinates (docs/internals/wire/serf.md, 10.2 to 10.5), without members or
+ * Vivaldi: the arithmetic of network coordinates (docs/spec/wire/serf.md, 10.2 to 10.5), without members or
  * messages.
  *
  * A client has a position and moves it after each measured round trip to another position, like a body on springs

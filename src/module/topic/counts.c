@@ -1,5 +1,5 @@
 /*
- * The final counts of a member that stops, in datagrams (docs/internals/wire/topics.md, "Stopping").
+ * The final counts of a member that stops, in datagrams (docs/spec/wire/topics.md, "Stopping").
  *
  * On a link they wait behind the data, and a second signal may end the process before that is through. So they also go
  * ahead as datagrams, which hold the same haves. Nobody confirms these, so there are several *passes*. Each tells one

@@ -1,5 +1,5 @@
 /*
- * The frames of topics (docs/internals/wire/topics.md). Each is one message on a link. `n` is an unsigned LEB128
+ * The frames of topics (docs/spec/wire/topics.md). Each is one message on a link. `n` is an unsigned LEB128
  * number, and ages are milliseconds.
  *
  *     hello    0  flags:u8  [mark]  [notice_age:n]

@@ -482,7 +482,7 @@ static void show_notes(struct br_report *report, const struct search *search)
         br_report_note(
             report,
             "Crashes: among %u nodes, each time taken as %.2f s longer, which is how much longer a suspicion "
-            "lasts among %u (docs/internals/wire/memberlist.md 7.7); \"at least\": with 95 %% confidence.",
+            "lasts among %u (docs/spec/wire/memberlist.md 7.7); \"at least\": with 95 %% confidence.",
             (unsigned)e->few_nodes, e->shift, (unsigned)goals->nodes);
     if (e->many_crashes > 0)
         br_report_note(

@@ -1,5 +1,5 @@
 /*
- * When an owned or expiring value may end, by docs/concepts/state.md. Until then it is checked like any other value.
+ * When an owned or expiring value may end, by docs/concepts/keys.md. Until then it is checked like any other value.
  *
  * An expiring value may end when its time is over, and an owned one when its owner has stopped. A store may hide an
  * owned value at any time, but must keep it, and show it again after the faults. A wrong clock changes when a value

@@ -1,5 +1,5 @@
 /*
- * The driver of one engine, as docs/library/drivers.md has it, without sockets: pass the inputs, pull all outputs,
+ * The driver of one engine, as docs/library/extending.md has it, without sockets: pass the inputs, pull all outputs,
  * set the timer.
  *
  * If a node is running and idle, its engine gets arriving data at once. Otherwise the data waits in the sockets (the

@@ -32,7 +32,7 @@ OTHERWISE = {
     "config-validate-names": ("==> mDNS interface specified without enabling mDNS discovery", 1,
                               "newer Serf has these keys, and so have we; the case was recorded with an older one"),
 }
-# The words behind these are a library's (docs/internals/wire/serf-agent.md section 3.2): ours has others.
+# The words behind these are a library's (docs/spec/wire/serf-agent.md section 3.2): ours has others.
 LIBRARY = ["Error decoding '@/a.json': invalid character", "Invalid network interface: ", "Syslog setup failed: "]
 # What the people who recorded did to the agent meanwhile, and where goroutines raced: the last are those of a retry
 # that came during a leave.

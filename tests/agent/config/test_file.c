@@ -1,5 +1,5 @@
 /*
- * Configuration files and how sources are merged (docs/internals/wire/serf-agent.md sections 3.1 to 3.3). Whole
+ * Configuration files and how sources are merged (docs/spec/wire/serf-agent.md sections 3.1 to 3.3). Whole
  * recorded cases are replayed by cases.py; here is what those do not show.
  */
 #include <setjmp.h>

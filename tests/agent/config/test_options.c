@@ -335,7 +335,7 @@ static void test_keys_of_16_24_and_32_bytes_are_taken(void **state)
     assert_int_equal(options.key_size, 32);
 }
 
-/* An operator asks for intervals that would flood the network (docs/internals/wire/serf-agent.md, item 13). */
+/* An operator asks for intervals that would flood the network (docs/spec/wire/serf-agent.md, item 13). */
 /* conformance: agent 13 */
 static void test_low_intervals_are_raised_with_a_warning(void **state)
 {

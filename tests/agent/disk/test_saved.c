@@ -1,4 +1,4 @@
-/* The tags file and the keyring file: formats, modes and errors (docs/internals/wire/serf-agent.md sections 6.1 and
+/* The tags file and the keyring file: formats, modes and errors (docs/spec/wire/serf-agent.md sections 6.1 and
  * 6.2). */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 /*
  * The snapshot file: what real agents wrote is read as they read it, what happens is written as they write it, and
- * nothing that can become of a file does harm (docs/internals/wire/serf.md section 12).
+ * nothing that can become of a file does harm (docs/spec/wire/serf.md section 12).
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -111,7 +111,7 @@ static void test_a_flood_is_delivered_early(void **state)
     br_user_coalescer_flush(&c);
 }
 
-/* ---- these tests can fail: docs/internals/promises.md ---- */
+/* ---- these tests can fail: docs/spec/promises.md ---- */
 
 enum bug {
     NO_BUG,

@@ -1,4 +1,4 @@
-/* Event handlers with the real shell: input, output, order and limits (docs/internals/wire/serf-agent.md section 5). */
+/* Event handlers with the real shell: input, output, order and limits (docs/spec/wire/serf-agent.md section 5). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

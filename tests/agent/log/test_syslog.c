@@ -1,4 +1,4 @@
-/* The log in syslog (docs/internals/wire/serf-agent.md section 3.6). A socket of the test stands in for the daemon. */
+/* The log in syslog (docs/spec/wire/serf-agent.md section 3.6). A socket of the test stands in for the daemon. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,5 +1,5 @@
 /*
- * The driver of docs/library/drivers.md, examples/poll_driver.c, where its own run does not come: people copy
+ * The driver of docs/library/extending.md, examples/poll_driver.c, where its own run does not come: people copy
  * it, so it has to keep the rules that the page gives. Its engine plays along, and its clock is the test's.
  */
 #include "driver/uv/fake_engine.h"

@@ -1,4 +1,4 @@
-/* The rules of docs/internals/heartbeats.md for buckets, lists, the budget of answers, and our own rounds. */
+/* The rules of docs/spec/heartbeats.md for buckets, lists, the budget of answers, and our own rounds. */
 #include "engine/heartbeat/core.h"
 #include "engine/heartbeat/scene.h"
 

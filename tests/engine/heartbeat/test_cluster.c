@@ -1,5 +1,5 @@
 /*
- * Clusters whose members hear each other's hearts (docs/concepts/heartbeats.md): they gather, find out who crashed,
+ * Clusters whose members hear each other's hearts (docs/spec/heartbeats.md): they gather, find out who crashed,
  * believe who comes back, say goodbye, and keep the other detector out. Members of ours alone, on a network that delays
  * and loses.
  */
@@ -1000,7 +1000,7 @@ static void test_nobody_makes_us_count_for_ever(void **state)
     world_free(w);
 }
 
-/* ---- these tests can fail: docs/internals/promises.md ---- */
+/* ---- these tests can fail: docs/spec/promises.md ---- */
 
 enum bug {
     NO_BUG,

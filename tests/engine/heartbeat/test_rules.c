@@ -1,5 +1,5 @@
 /*
- * The rules of docs/internals/heartbeats.md, one by one: what n0 believes of an entry, and what it answers. Among whole
+ * The rules of docs/spec/heartbeats.md, one by one: what n0 believes of an entry, and what it answers. Among whole
  * engines the next round repairs whatever a rule has missed.
  */
 #include "engine/heartbeat/scene.h"

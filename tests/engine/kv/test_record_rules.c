@@ -1,5 +1,5 @@
 /*
- * The records of docs/internals/wire/kv.md: when each is written, and what a start makes of it. In a cluster the peers
+ * The records of docs/spec/wire/kv.md: when each is written, and what a start makes of it. In a cluster the peers
  * give back what a disk has lost, so these tests read the disk itself, or restart a member that stays alone.
  */
 #include "engine/kv/records.h"

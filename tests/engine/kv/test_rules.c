@@ -1,5 +1,5 @@
 /*
- * The rules of docs/internals/wire/kv.md, one by one. n0 has the kv module, and the test plays its peers. Among whole
+ * The rules of docs/spec/wire/kv.md, one by one. n0 has the kv module, and the test plays its peers. Among whole
  * engines a comparison repairs whatever another rule has missed, so only the time or the traffic would show it.
  */
 #include "engine/kv/puppets.h"

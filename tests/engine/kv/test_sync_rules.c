@@ -1,6 +1,6 @@
 /*
  * The rules of comparisons that are larger than one question: trees, pushes, mirrors, archives and the budget
- * (docs/internals/wire/kv.md). The next comparison would repair a mistake in any of them, so we look at each message.
+ * (docs/spec/wire/kv.md). The next comparison would repair a mistake in any of them, so we look at each message.
  */
 #include "engine/kv/puppets.h"
 

@@ -1,4 +1,4 @@
-/* A newcomer copies the failed members of its first sync (docs/internals/wire/watch.md, "The key Unreached"). */
+/* A newcomer copies the failed members of its first sync (docs/spec/wire/watch.md, "The key Unreached"). */
 #include "engine/status/others.h"
 
 static const struct br_remembered lost = {.has_failed = true, .age = S, .fate = {.cause = BRUIT_CAUSE_SILENT}};

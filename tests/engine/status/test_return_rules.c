@@ -1,4 +1,4 @@
-/* What a member does with news of a name that has ended (docs/internals/wire/watch.md). */
+/* What a member does with news of a name that has ended (docs/spec/wire/watch.md). */
 #include "codec/addr.h"
 #include "engine/status/others.h"
 

@@ -1,4 +1,4 @@
-/* The counts and warnings of a member that stops, on both sides (docs/internals/wire/topics.md, "Stopping"). */
+/* The counts and warnings of a member that stops, on both sides (docs/spec/wire/topics.md, "Stopping"). */
 #include "module/topic/state.h"
 #include "support/peer.h"
 

@@ -1,4 +1,4 @@
-/* docs/internals/wire/topics.md: the rings, and the exact times and fields of sessions, rounds and parents. */
+/* docs/spec/wire/topics.md: the rings, and the exact times and fields of sessions, rounds and parents. */
 #include "engine/engine.h"
 #include "link/parts.h"
 #include "module/topic/state.h"

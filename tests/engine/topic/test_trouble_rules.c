@@ -1,4 +1,4 @@
-/* Topics when a member stops, memory is short, or a neighbour cannot be reached (docs/internals/wire/topics.md). */
+/* Topics when a member stops, memory is short, or a neighbour cannot be reached (docs/spec/wire/topics.md). */
 #include "engine/topic/neighbours.h"
 
 #include <stdio.h>

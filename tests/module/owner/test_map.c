@@ -400,7 +400,7 @@ static void test_nobody_owns_anything_in_an_empty_cluster(void **state)
     assert_int_equal(owner, 99);
 }
 
-/* ---- these tests can fail: docs/internals/promises.md ---- */
+/* ---- these tests can fail: docs/spec/promises.md ---- */
 
 enum bug {
     NO_BUG,

@@ -1,7 +1,7 @@
 /*
  * Each check of what users read finds the bug that it is there for, in a story that expects nothing by itself.
  *
- * docs/internals/promises.md says which promise each bug breaks.
+ * docs/spec/promises.md says which promise each bug breaks.
  */
 #include "detect/watch/parts.h"
 #include "engine/engine.h"

@@ -557,7 +557,7 @@ static void test_all_agree_after_random_faults(void **state)
     }
 }
 
-/* ---- these tests can fail: docs/internals/promises.md ---- */
+/* ---- these tests can fail: docs/spec/promises.md ---- */
 
 enum bug {
     NO_BUG,

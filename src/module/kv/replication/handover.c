@@ -1,5 +1,5 @@
 /*
- * The store's part of an orderly stop (docs/internals/wire/kv.md, "Stopping").
+ * The store's part of an orderly stop (docs/spec/wire/kv.md, "Stopping").
  *
  * We ask peers for their context, with the first question of a comparison. The stop is done when a peer that stays has
  * all writes that we had at its start. If the peer lacks some, it becomes the *heir*: we give it the turn to compare

@@ -28,7 +28,7 @@
  * also merges the contexts.
  *
  * Cost: some 80 bytes on each level of a path that differs, and some 60 for each key plus its contents.
- * docs/concepts/state.md has figures.
+ * docs/concepts/keys.md has figures.
  */
 #include "base/bytes.h"
 #include "base/check.h"

@@ -1,5 +1,5 @@
 /*
- * Queries of others (docs/internals/wire/serf.md, sections 7.3 and 7.4).
+ * Queries of others (docs/spec/wire/serf.md, sections 7.3 and 7.4).
  *
  * A query is handled once and passed on. If we pass its filters we acknowledge it and give it to the program. What is
  * needed to answer it is kept until too many later queries have come. An answer goes straight to the member that asked

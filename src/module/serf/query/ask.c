@@ -1,5 +1,5 @@
 /*
- * Our own queries (docs/internals/wire/serf.md, sections 7.2 and 7.5), which the program or a module asks. A query is
+ * Our own queries (docs/spec/wire/serf.md, sections 7.2 and 7.5), which the program or a module asks. A query is
  * encoded and sent to everybody, ourselves included, and its answers are collected until its deadline (collect.h).
  *
  * Timers: the deadline of each query; and, at once, a module's question that our own modules have to be asked.

@@ -1,5 +1,5 @@
 /*
- * Collectors: our own queries that are running, and who has answered each (docs/internals/wire/serf.md, section 7.5).
+ * Collectors: our own queries that are running, and who has answered each (docs/spec/wire/serf.md, section 7.5).
  *
  * An answer names the Lamport time of its query. It may come several times, through relays or because packets are
  * repeated; of each member one acknowledgement and one response count. Names are remembered as keyed hashes of 64 bits.

@@ -1,5 +1,5 @@
 /*
- * The filters of a query, which select the addressed members (docs/internals/wire/serf.md, section 7.3).
+ * The filters of a query, which select the addressed members (docs/spec/wire/serf.md, section 7.3).
  *
  * A member has to pass all of them. They come from the network, so their number and the cost of matching are bounded.
  * As with Serf, nobody passes a filter that cannot be understood.

@@ -1,5 +1,5 @@
 /*
- * Serf's member status: what members announce of themselves (docs/internals/wire/serf.md, sections 5.6, 5.7 and 6).
+ * Serf's member status: what members announce of themselves (docs/spec/wire/serf.md, sections 5.6, 5.7 and 6).
  *
  * A join or leave *intent* has the Lamport time at which its member made it, and only a newer one than the last changes
  * anything. Intents come as messages, which are passed on, and with push/pulls, which are not.

@@ -2,7 +2,7 @@
  * The roll: Serf's table of members, with their Serf status.
  *
  * The engine forgets a member half a minute after its death, but the roll keeps it for a day as failed or left
- * (docs/internals/wire/serf.md, 5.1 and 13). Name, metadata and address are read from the engine as long as it knows
+ * (docs/spec/wire/serf.md, 5.1 and 13). Name, metadata and address are read from the engine as long as it knows
  * the member, and copied to the roll when it forgets it.
  */
 #ifndef BR_MODULE_SERF_STATUS_MEMBER_TABLE_H

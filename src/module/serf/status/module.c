@@ -1,5 +1,5 @@
 /*
- * Serf's member status: a module based on the engine's membership (docs/internals/wire/serf.md, sections 4 to 6 and
+ * Serf's member status: a module based on the engine's membership (docs/spec/wire/serf.md, sections 4 to 6 and
  * 13).
  *
  * The roll (member_table.h) is Serf's list of members. It follows what the engine finds out (joined, failed, left,

@@ -2,7 +2,7 @@
  * Recent intents: join and leave intents of members that we do not know yet.
  *
  * An intent can arrive before the alive message of its member. It is kept for a while and applied when the member is
- * known (docs/internals/wire/serf.md, 5.2). Of each name only the intent with the greatest Lamport time is kept. Their
+ * known (docs/spec/wire/serf.md, 5.2). Of each name only the intent with the greatest Lamport time is kept. Their
  * number is bounded, since anybody can make up names.
  */
 #ifndef BR_MODULE_SERF_STATUS_RECENT_INTENTS_H

@@ -1,6 +1,6 @@
 /*
  * Budgets: no datagram is longer than packet_size_max allows, and no engine sends a rumour about a member more often
- * than the retransmit limit (SWIM section 4.1; docs/internals/wire/memberlist.md 8.3).
+ * than the retransmit limit (SWIM section 4.1; docs/spec/wire/memberlist.md 8.3).
  *
  * A member may also answer each suspicion with the suspect's alive, or with its goodbye, and so may a witness each ask.
  * Its own goodbye, or the alive that announces its restart, may go once more to each other member. An alive

@@ -2,7 +2,7 @@
  * Convergence: after the faults, every running node considers exactly the running nodes alive.
  *
  * Two parts of a cluster that have declared each other dead find together because members contact failed ones again
- * (Serf's reconnect: every 30 s with the probability failed : alive; docs/internals/wire/serf.md section 6). So the
+ * (Serf's reconnect: every 30 s with the probability failed : alive; docs/spec/wire/serf.md section 6). So the
  * status module must be present, and this takes minutes. On links with packet loss suspicions come and go, so a suspect
  * counts as running.
  *

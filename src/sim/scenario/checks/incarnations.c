@@ -2,7 +2,7 @@
  * Incarnations never decrease (SWIM section 4.2). The incarnation of a member that one engine knows only increases,
  * until the engine forgets the member. And no engine accepts an incarnation that the member never had.
  *
- * If a name returns at another address, memberlist's rules start again (docs/internals/wire/memberlist.md 6.3, step 5),
+ * If a name returns at another address, memberlist's rules start again (docs/spec/wire/memberlist.md 6.3, step 5),
  * so such names are excluded. The second rule requires that messages cannot be forged: no corruption, or encryption.
  *
  * Nor does a member refute without end, as it would if another ignored each refutation and asked for the next.
