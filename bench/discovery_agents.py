@@ -25,6 +25,7 @@ class Kind:
     program: str
     network: int    # the agents are at 127.NETWORK.0.x
     listens: bool = True
+    has_disk: bool = False  # Consul always has one
 
 
 def wait_for(condition: Callable[[], object], what: str) -> None:
@@ -48,6 +49,7 @@ class Agent:
             self.argv.append("-config-file=" + self.write_consul_config(count, os.path.join(folder, self.ip)))
         else:
             self.argv.append("-rpc-addr=%s:%d" % (self.ip, RPC_PORT))
+            self.argv += ["-data-dir=" + os.path.join(folder, self.ip)] if kind.has_disk else []
             if kind.listens:
                 self.argv += ["-http-addr=%s:%d" % (self.ip, HTTP_PORT), "-dns-addr=%s:%d" % (self.ip, DNS_PORT)]
         self.start()
