@@ -40,7 +40,7 @@ set(BRUIT_TEST_LINK_cipher br-cipher br-codec br-base)
 set(BRUIT_TEST_LINK_member br-member br-codec br-cipher br-base)
 set(BRUIT_TEST_LINK_detect br-detect br-link br-member br-codec br-cipher br-base)
 set(BRUIT_TEST_LINK_spread br-spread br-member br-codec br-cipher br-base)
-set(BRUIT_TEST_LINK_module br-module br-member br-codec br-cipher br-base)
+set(BRUIT_TEST_LINK_module br-engine br-cipher) # an engine hosts the module
 set(BRUIT_TEST_LINK_engine br-engine br-cipher)
 set(BRUIT_TEST_LINK_sim br-sim-tool br-sim-model br-sim br-engine br-cipher)
 set(BRUIT_TEST_LINK_text br-text)

@@ -59,8 +59,7 @@ foreign_hash() {
 # Reads of uninitialised memory, which the sanitizers do not see: what reaches the wire or a hash must be written.
 under_valgrind() {
     # Not those of uv, agent and cli, which run in real time. Random tests make two runs instead of hundreds, but for
-    # those of kv_store, which would still take minutes: engine/test-kv* run the
-    # same code.
+    # those of kv_store, which would still take minutes: the other tests of module/kv run the same code.
     find build/dev/tests/base build/dev/tests/codec build/dev/tests/member build/dev/tests/detect \
         build/dev/tests/spread build/dev/tests/module build/dev/tests/engine -name 'test-*' \
         -not -name test-module-kv-store-map 2>/dev/null | sort |

@@ -38,22 +38,23 @@ CAMPAIGNS = {"campaign/stories": "stories --nodes 3 --steps 2",
              "campaign/state": "state --nodes 10 --keys 20 --seeds 24"}
 
 ALL_MODULES = r"engine/(limits|shortage|memory|stop|misuse)|sim/world/(stop|verify)|"
-MEMBERSHIP = (r"member/|detect/|spread/|engine/(?!kv/(?!synced)|aggregate|owner|topic|direct)|scenario/(?!topic)"
+MEMBERSHIP = (r"member/|detect/|spread/|engine/|module/(serf|partition|service|delegate|kv/synced)|scenario/(?!topic)"
               r"|sim/world/(watch|life|faults|forming|hosts|stop|path|delivery|heartbeat|verify|service)"
               r"|fuzz/(engine|watch|heartbeat|remembered|snapshot)|campaign/(stories|swarm)")
-TOPICS = ALL_MODULES + r"engine/(topic|links)|scenario/(topic|stop|message)|fuzz/topic|campaign/(topics|stories)"
+TOPICS = ALL_MODULES + r"engine/links|(module|scenario|fuzz)/topic|scenario/shutdown|campaign/(topics|stories)"
 # The folders of src/ that get bugs, and the names of their trials.
 ROOMS = {
     "member": MEMBERSHIP,
     "detect": MEMBERSHIP,
-    "link": TOPICS + r"|engine/(direct|hostile|watch|kv/(burst|rules))|sim/world/watch|fuzz/(watch|direct|link)",
-    "spread": MEMBERSHIP + r"|engine/kv/rules",
-    "engine": MEMBERSHIP + r"|engine/|fuzz/(direct|topic|kv_module|tunnel)|campaign/tls",
-    "module/kv": ALL_MODULES + r"module/kv/|engine/(kv/|service)|sim/world/(store|service)|scenario/(?!topic)"
+    "link": TOPICS + r"|engine/(hostile|watch)|module/(direct|kv/(burst|flood|rules))|sim/world/watch"
+            r"|fuzz/(watch|direct|link)",
+    "spread": MEMBERSHIP + r"|module/kv/rules",
+    "engine": MEMBERSHIP + r"|module/|fuzz/(direct|topic|kv_module|tunnel)|campaign/tls",
+    "module/kv": ALL_MODULES + r"module/(kv|service)/|sim/world/(store|service)|scenario/(?!topic)"
                  r"|fuzz/kv|campaign/(state|stories|swarm)",
     "module/topic": TOPICS,
-    "module/direct": ALL_MODULES + r"engine/(direct|requests|links)|fuzz/direct|campaign/stories",
-    "module/service": ALL_MODULES + r"engine/service|sim/world/service|scenario/(?!topic)|fuzz/service"
+    "module/direct": ALL_MODULES + r"module/direct|engine/(requests|links)|fuzz/direct|campaign/stories",
+    "module/service": ALL_MODULES + r"module/service|sim/world/service|scenario/(?!topic)|fuzz/service"
                       r"|campaign/(stories|longer-stories|swarm)",
     "module/serf/status": MEMBERSHIP,
     "module/partition": MEMBERSHIP,

@@ -1,6 +1,6 @@
 /*
  * Placing keys on members: how evenly, in what proportion to weights, over which zones, and what moves when a member
- * comes, goes or changes. Members are made up; how the module finds them is tests/engine/test_owner.c's.
+ * comes, goes or changes. Members are made up; how the module finds them is tests/module/owner/test_cluster.c's.
  */
 #include <setjmp.h>
 #include <stdarg.h>
