@@ -203,9 +203,9 @@ endif()
 
 # Scenarios from real incidents. What stands in known-gaps must be found to fail: when one does not any more, it moves.
 if(TARGET bruit-sim-program AND NOT BRUIT_FUZZ)
-    file(GLOB scenarios CONFIGURE_DEPENDS tests/scenarios/*.scn tests/scenarios/known-gaps/*.scn)
+    file(GLOB_RECURSE scenarios CONFIGURE_DEPENDS tests/scenarios/*.scn)
     foreach(source IN LISTS scenarios)
-        get_filename_component(name ${source} NAME_WE)
+        string(REGEX REPLACE "^.*/tests/scenarios/(.+)\\.scn$" "\\1" name ${source})
         add_test(NAME scenario/${name} COMMAND bruit-sim-program run ${source})
         set_tests_properties(scenario/${name} PROPERTIES LABELS "unit;scenario" TIMEOUT 1800
             FAIL_REGULAR_EXPRESSION "Warning:")

@@ -56,7 +56,7 @@ static const struct br_tool_usage usage = {
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],
     .tables = "totals|findings",
-    .examples = "  bruit sim run tests/scenarios/split-for-two-minutes.scn\n"
+    .examples = "  bruit sim run tests/scenarios/partitions/split-for-two-minutes.scn\n"
                 "  bruit sim run --seed 7 --trace FILE.scn\n"
                 "  bruit sim run --record n5=n5.rec FILE.scn\n"
                 "  bruit sim run --language\n",

@@ -57,7 +57,7 @@ static const struct br_tool_usage usage = {
     .flag_count = sizeof flags / sizeof flags[0],
     .examples = "  bruit sim watch --nodes 1000 --loss 5%         press k, and wait for the verdict\n"
                 "  bruit sim watch --rumour                       how news spreads: press n for each round\n"
-                "  bruit sim watch tests/scenarios/split-for-two-minutes.scn   a scenario, as it happens\n"
+                "  bruit sim watch tests/scenarios/partitions/split-for-two-minutes.scn\n"
                 "  bruit sim watch --nodes 100 --for 10s --speed 100 > log   a line a second\n",
 };
 
