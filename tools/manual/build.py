@@ -1,6 +1,7 @@
 """Builds the manual as a site in build/site, which works from any file server and from the disk.
 
 It fails if a link is broken, if docs/README.md lacks a page, or if the site would load anything from the network.
+It warns if a page of the guide or a release in the changelog is too long.
 MkDocs is installed into build/site-tools.
 """
 import argparse
@@ -10,6 +11,8 @@ import shutil
 import subprocess
 import sys
 
+from lengths import length_warnings
+from links import broken_links
 from pages import ROOT, copy_pages, navigation
 
 PYTHON_TOOLS = ["mkdocs==1.6.1", "mkdocs-material==9.8.3", "Markdown==3.11.4", "pymdown-extensions==14.0.1",
@@ -60,10 +63,31 @@ def check_offline() -> None:
             sys.exit(f"{page.relative_to(ROOT)} loads from the network: {found[0]}")
 
 
+def check_search() -> None:
+    """The exact rules use the guide's words more often than the guide does, so they would bury it in the results."""
+    for entry in json.loads((SITE / "search/search_index.json").read_text())["docs"]:
+        if entry["location"].startswith("spec/"):
+            sys.exit(f"The search finds {entry['location']}, which belongs to the specification.")
+
+
+def check_markdown() -> None:
+    for warning in length_warnings(ROOT):
+        print(warning, file=sys.stderr)
+    broken = broken_links(ROOT)
+    if broken:
+        sys.exit("\n".join(broken))
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(prog="tools/site", description=__doc__)
     parser.add_argument("--keep-web", action="store_true", help="take the simulator in build/web as it is")
+    parser.add_argument("--links", action="store_true",
+                        help="only check the links, anchors and lengths of the Markdown files; build nothing")
     options = parser.parse_args()
+    check_markdown()
+    if options.links:
+        print("No link is broken.")
+        return
     if not options.keep_web or not (ROOT / "build/web").exists():
         subprocess.run(["sh", "tools/web"], cwd=ROOT, check=True)
     if not shutil.which("npm"):
@@ -72,6 +96,7 @@ def main() -> None:
     gather_sources()
     subprocess.run([TOOLS / "bin/mkdocs", "build"], cwd=ROOT, check=True)
     check_offline()
+    check_search()
     print("open build/site/index.html")
 
 

@@ -9,6 +9,7 @@ from headers import header_page
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
 HEADERS = ROOT / "include/bruit"
+NOT_SEARCHED = "---\nsearch: {exclude: true}\n---\n"
 IMAGES = (".png", ".gif", ".svg")
 # Code comes first, so that brackets inside it are not taken for a link.
 CODE_OR_LINK = re.compile(r"^```.*?^```|`[^`\n]*`|\]\((?![a-z]+:|#)([^)\s#]+)", re.DOTALL | re.MULTILINE)
@@ -42,7 +43,7 @@ def adapt_markdown(text: str) -> str:
 
 
 def source_page(source: Path) -> str:
-    title = f"---\nsearch: {{exclude: true}}\n---\n# `{source.relative_to(ROOT)}`\n\n"
+    title = f"{NOT_SEARCHED}# `{source.relative_to(ROOT)}`\n\n"
     if source.is_dir():
         return title + "".join(f"- [`{file.name}`]({source.name}/{file.name})\n"
                                for file in sorted(source.iterdir()) if file.is_file())
@@ -77,7 +78,8 @@ def copy_pages(folder: Path) -> None:
         elif source.parent == HEADERS:
             target.write_text(header_page(source.name, source.read_text()))
         elif source.suffix == ".md":
-            target.write_text(relink(source, adapt_markdown(source.read_text()), waiting))
+            head = NOT_SEARCHED if source.is_relative_to(DOCS / "spec") else ""
+            target.write_text(head + relink(source, adapt_markdown(source.read_text()), waiting))
         elif source.is_dir():
             target.write_text(relink(source, source_page(source), waiting))
         else:
@@ -98,4 +100,5 @@ def navigation() -> list[object]:
     sections["Simulator"].append({"Run it here": "simulator/page/index.html"})
     sections["Reference"].append({"C headers": [{header.name: str(place_of(header))}
                                                 for header in sorted(HEADERS.glob("*.h"))]})
-    return [{"Home": "README.md"}, *({title: entries} for title, entries in sections.items())]
+    return [{"Home": "README.md"}, *({title: entries} for title, entries in sections.items() if entries),
+            {"Specification": "spec/README.md"}]
