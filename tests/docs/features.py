@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the table in docs/reference/features.md against the sources. It needs no build."""
+"""Checks the tables of features.md, http.md and rpc.md in docs/reference against the sources. It needs no build."""
 import ast
 import re
 import unittest
@@ -62,16 +62,55 @@ def command_names() -> set[str]:
             *re.findall(r"^\|.*?`(-[a-z-]+)", read("docs/reference/options.md"), re.MULTILINE)}
 
 
+def tables_in(text: str, struct: str) -> list[str]:
+    return re.findall(rf"struct {struct} \w+\[\] = {{(.*?)}};", text, re.DOTALL)
+
+
 def route_names() -> set[str]:
     """A file writes its paths whole, or behind a prefix that its macro adds. A refused route does not count."""
     names = set()
     for path in ROOT.glob("src/agent/**/*.c"):
         text = re.sub(r"REFUSE\(.*", "", path.read_text())
         prefixes = re.findall(r'"/v1/([a-z/]*)" \w', text)
-        for table in re.findall(r"struct br_http_route \w+\[\] = {(.*?)};", text, re.DOTALL):
-            names |= {prefix + rest for prefix in prefixes for rest in re.findall(r'"([^"]*)"', table)}
+        for table in tables_in(text, "br_http_route"):
+            rests = re.findall(r'\b[A-Z_]+\([^"()]*"([^"]*)"', table)
+            names |= {prefix + rest for prefix in prefixes for rest in rests}
             names |= set(re.findall(r'(?:{|\.path = )"/v1/([^"]+)",', text))
     return names
+
+
+def rpc_names() -> set[str]:
+    return {name for table in tables_in(read("src/agent/**/*.c"), "br_rpc_command")
+            for name in re.findall(r'(?:{|\.name =)\s*"([^"]+)"', table)}
+
+
+def first_cells(page: str, head: str) -> Iterator[tuple[str, str]]:
+    """The first cell of the head and of each row, for all tables whose head begins with `head`."""
+    for table in re.findall(r"(?:^\|.*\n)+", read(page), re.MULTILINE):
+        if table.startswith(head):
+            title, _, *cells = (row.split("|")[1].strip() for row in table.splitlines())
+            yield from ((title, cell) for cell in cells)
+
+
+def documented_routes() -> set[str]:
+    """The page writes a last part in capitals, such as NAME, where the source has a star."""
+    return {title.split("`")[1].removeprefix("/v1/") + re.sub(r"[A-Z]+$", "*", path)
+            for title, cell in first_cells("docs/reference/http.md", "| below `/v1/")
+            for path in re.findall(r"`(.+?)`", cell)}
+
+
+def documented_commands(page: str, head: str) -> set[str]:
+    return {name.strip("`") for _, cell in first_cells(page, head) for name in cell.split(", ")}
+
+
+class Interfaces(unittest.TestCase):
+    def test_the_page_has_exactly_the_routes_of_the_agent(self) -> None:
+        self.assertEqual(route_names(), documented_routes(), "first: src/agent, second: http.md")
+
+    def test_the_page_has_exactly_the_commands_that_the_agent_adds_to_those_of_serf(self) -> None:
+        of_serf = documented_commands("docs/spec/wire/serf-rpc.md", "| command | request body |")
+        added = documented_commands("docs/reference/rpc.md", "| command | body |")
+        self.assertEqual(rpc_names(), of_serf | added, "first: src/agent, second: rpc.md and serf-rpc.md")
 
 
 class Features(unittest.TestCase):
