@@ -1,6 +1,6 @@
 /*
  * Joining, and repairing early what gossip lost: docs/spec/wire/memberlist.md sections 6.8 and 6.9;
- * docs/reference/differences.md on early syncs.
+ * docs/spec/differences.md on early syncs.
  */
 #include "support/peer.h"
 

@@ -1,7 +1,7 @@
 /*
  * A stalled process accuses nobody: the scheduler held it, a laptop slept, somebody sent SIGSTOP. Its late tick is
  * proof of its own trouble: health worsens, pending deadlines get the gap back (docs/spec/wire/memberlist.md 7.4
- * knows no such rule; docs/reference/differences.md says why we have it).
+ * knows no such rule; docs/spec/differences.md says why we have it).
  */
 #include "support/peer.h"
 

@@ -31,7 +31,7 @@ def restart_and_see_alive(lab, seed, *victims):
 
 def mend_leaving(lab, seed, victims):
     """After 1 of some 250 returns a real agent goes on calling a real one leaving, until that one joins again: a flaw
-    of Serf's own (docs/reference/differences.md). So it joins again then, when everybody has agreed about all else."""
+    of Serf's own (docs/spec/differences.md). So it joins again then, when everybody has agreed about all else."""
     flaw = {"%s sees status of %s as 'leaving', not 'alive'" % (agent, victim) for agent in lab.of("real")
             for victim in victims if victim.kind == "real"}
 

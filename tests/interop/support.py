@@ -138,7 +138,7 @@ CONFLICT_TALK = [r"memberlist: Conflicting address for", r"serf: Name conflict f
 KEY_TALK = [r"memberlist: failed to receive: No installed keys could decrypt", r"memberlist: Decrypt packet failed",
             r"failed to receive: (Encryption is configured but|Remote state is encrypted and)", r"error joining"]
 # From one who takes the place of one of ours at its address, until the others hear of it
-# (docs/reference/differences.md).
+# (docs/spec/differences.md).
 REPLACED_TALK = [r"serf: Received message of unknown type: 17[78]$"]
 # The areas whose tests tell stories of members. In the others real agents are sent nonsense on purpose.
 STORIES = {"doctor", "events", "files", "keys", "membership", "mixed", "network", "rest", "start", "state", "variants"}

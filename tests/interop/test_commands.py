@@ -3,7 +3,7 @@
 Four pairs, each of the programs with each of the agents, must give one answer (commands.py). Only what nobody can hold
 still is put in order or replaced before: rows that Go prints in the order of a map, clocks and durations, the address
 or name of the agent that is asked. What the programs mean to say differently (the usage, the sentence about a wrong
-flag, the version) is compared in what a script can hold on to; docs/reference/differences.md lists it.
+flag, the version) is compared in what a script can hold on to; docs/spec/differences.md lists it.
 """
 import os
 import re

@@ -128,7 +128,7 @@ def come_back_and_be_seen(lab, leaver, watchers, seed):
 
     The time of a left member creeps up by one with each push/pull, until it may be newer than the join intent of the
     member's next life. A real agent that merges such a list just after the member came back calls it leaving, until
-    the member joins again (docs/reference/differences.md): that is forgiven, of a real agent about a real one,
+    the member joins again (docs/spec/differences.md): that is forgiven, of a real agent about a real one,
     after all others have
     agreed. Ours must see the member alive within seconds, so that no list of ours can be what brings the flaw about
     later, and nobody may see any of ours other than alive.

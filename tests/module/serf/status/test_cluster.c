@@ -734,7 +734,7 @@ static void test_a_sync_turns_failed_into_left(void **state)
     sync_document(p, &(struct document){.time = 9, .left = {"gone"}, .names = {"gone"}, .times = {4}},
                   &answer);
     assert_int_equal(status_of(w, 0, "gone"), BRUIT_STATUS_LEFT);
-    assert_int_equal(time_of(w, 0, "gone"), 4); /* Serf has 5: docs/reference/differences.md */
+    assert_int_equal(time_of(w, 0, "gone"), 4); /* Serf has 5: docs/spec/differences.md */
     assert_int_equal(events(w, 0, "gone", BRUIT_MEMBER_LEAVE), 1);
     peer_free(p);
     world_free(w);
