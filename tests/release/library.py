@@ -166,7 +166,7 @@ class GrownStructs(Case):
         self.assertGreater(declarations(future).count("grown[3]"), 40)
         libraries = build_unoptimised(future, *[name + "-shared" for name in LIBRARIES])
         for release in RELEASES:
-            with self.subTest(release=release.version):  # so that a clone without history skips only this release
+            with self.subTest(release=release.version):
                 run_programs(self, release.tree, libraries, programs_of(release.tree))
         run_programs(self, ROOT, libraries, programs_of(ROOT))
         run_programs(self, future, libraries, [HERE / "guarded.c"])

@@ -29,11 +29,12 @@ def main():
     import support
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path, help="a build folder with the programs and shared libraries")
-    parser.add_argument("--long", action="store_true", help="run the long tests instead of the quick ones")
+    parser.add_argument("--long", action="store_true", help="run the long tests, which fail without git's history")
     parser.add_argument("--only", nargs="+", metavar="TEST", help="for example stored.State")
     parser.add_argument("--release", choices=[release.version for release in support.RELEASES], help="only this one")
     arguments = parser.parse_args()
     support.Case.build = arguments.build.resolve()
+    support.Case.requires_history = arguments.long
     tests = unittest.TestSuite(test for name in arguments.only or (LONG if arguments.long else QUICK)
                                for test in tests_named(name) if arguments.release in (None, test.release.version))
     result = unittest.TextTestRunner(verbosity=2).run(tests)

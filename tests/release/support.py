@@ -30,7 +30,7 @@ class Release:
     @property
     def tree(self) -> Path:
         """The folder with the release's include/ and examples/."""
-        return self.record if (self.record / "include").exists() else from_history(self.commit, "include", "examples")
+        return from_history(self.commit, "include", "examples")
 
     @property
     def stored_at(self) -> float:
@@ -65,11 +65,12 @@ def output_of(*command, **environment):
 
 @functools.cache
 def from_history(commit: str, *paths: str) -> Path:
-    """A folder with these paths of a commit, or all. It lasts until the tests end. Without history, skips the test."""
+    """A folder with these paths of a commit, or all. It lasts until the tests end."""
     try:
         archive = subprocess.run(["git", "-C", ROOT, "archive", commit, *paths], capture_output=True, check=True)
     except (FileNotFoundError, subprocess.CalledProcessError):
-        raise unittest.SkipTest(f"git has no commit {commit}: use a full clone") from None
+        reason = f"git has no commit {commit}: use a full clone, or run `git fetch --unshallow`"
+        raise (AssertionError if Case.requires_history else unittest.SkipTest)(reason) from None
     folder = Path(tempfile.mkdtemp(prefix=f"bruit-{commit}-"))
     atexit.register(shutil.rmtree, folder)
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
@@ -107,6 +108,7 @@ class Case(unittest.TestCase):
 
     releases = RELEASES
     build = None  # set by run.py
+    requires_history = False  # with --long, a test that lacks git's history fails instead of being skipped
 
     def __init__(self, method: str, release: Release) -> None:
         super().__init__(method)
