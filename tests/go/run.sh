@@ -90,8 +90,8 @@ try_git() (
     export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0="url.file://$work/.insteadOf" GIT_CONFIG_VALUE_0=https://git.example/
     new_module git "git.example/bruit.git@$(git -C "$work/bruit.git" rev-parse HEAD)"
     extract first.go
-    cp "$top/bruit_test.go" .
-    sed -i 's/^package .*/package main/' bruit_test.go
+    cp "$top/golang/internal/released/timeout_api_test.go" .
+    sed -i 's/^package .*/package main/' timeout_api_test.go
     go mod tidy
     go build -o first . >build.log 2>&1 || fail "the build has failed"
     [ ! -s build.log ] || fail "the build has warnings"
@@ -100,7 +100,7 @@ try_git() (
 
 try_released() {
     new_module released "$top/go"
-    cp "$top/bruit_test.go" .
+    cp "$top/golang/internal/released/timeout_api_test.go" .
     go test -skip Burst .
 }
 

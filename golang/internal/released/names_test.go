@@ -1,5 +1,5 @@
-// Package released checks that the exported names of earlier releases still exist, with the same types. It reads the
-// source instead of importing it, so that it needs no C compiler and can report every difference at once.
+// Package released checks that the exported names of earlier releases still exist, with the same types. This file
+// reads the source instead of importing it, so that it can report every difference at once.
 package released
 
 import (

@@ -1,4 +1,6 @@
-package bruit_test
+// Tests of the package "bruit" of release 0.2. tests/go/run.sh also runs this file in modules outside the checkout.
+
+package released_test
 
 import (
 	"bytes"

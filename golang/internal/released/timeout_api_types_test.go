@@ -1,4 +1,4 @@
-package bruit_test
+package released_test
 
 import (
 	"net/netip"
