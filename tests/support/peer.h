@@ -11,8 +11,6 @@
 #include "support/wire.h"
 #include "support/world.h"
 
-#define PEER_BODIES_MAX (1u << 20)
-
 struct peer_leaf {
     uint8_t type;
     bool checked;    /* its datagram had a checksum */

@@ -136,17 +136,6 @@ void br_run_add_rule(struct br_run_statement *st)
     free(to);
 }
 
-bruit_time br_run_delay_max(const struct br_run *run)
-{
-    bruit_time sum = 0;
-    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
-        const struct bruit_sim_rule *rule = &run->statements[i].statement->rule;
-        if (run->statements[i].has_rule)
-            sum = br_time_add(sum, br_time_add(rule->delay, rule->jitter));
-    }
-    return br_time_mul(sum, 2);
-}
-
 void br_run_remove_rule(struct br_run_statement *st)
 {
     struct br_run *run = st->run;

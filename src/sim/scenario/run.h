@@ -366,8 +366,6 @@ void br_run_wake(struct br_run *run, uint32_t node);
 /* network.c */
 bool br_run_has_fair_links(const struct br_run *run); /* those of the settings */
 void br_run_add_rule(struct br_run_statement *st);
-/* What the delays that are in force can add to a round trip. */
-bruit_time br_run_delay_max(const struct br_run *run);
 void br_run_remove_rule(struct br_run_statement *st);
 void br_run_heal(struct br_run *run); /* removes all rules, and restores the links */
 void br_run_change_network(struct br_run_statement *st);

@@ -300,7 +300,6 @@ struct bruit_sim {
     struct br_sim_act running_act;
     struct br_rng rng; /* the embedder's */
     struct bruit_sim_event *events;
-    uint64_t *event_orders;
     size_t event_count;
     size_t event_next;
     size_t held_peak;

@@ -19,9 +19,6 @@ size_t br_sim_pick_contacts(struct bruit_sim *sim, uint32_t node, uint32_t targe
 /* From BRUIT_EVENT_STOP_DONE to the end of the process. */
 bruit_time br_sim_time_to_exit(const struct bruit_sim *sim, enum bruit_stop_kind kind);
 
-/* Whether a firewall has forgotten this stream of the node's engine, so that not even its close gets through. */
-bool br_sim_is_stream_forgotten(struct bruit_sim *sim, uint32_t node, uint32_t stream);
-
 /* The addresses that no node has at first, numbered from 0. */
 struct bruit_addr br_sim_spare_address(uint32_t number);
 

@@ -549,12 +549,6 @@ void br_sim_streams_forget(struct br_sim_node *node, enum br_sim_passage passage
     }
 }
 
-bool br_sim_is_stream_forgotten(struct bruit_sim *sim, uint32_t index, uint32_t stream)
-{
-    const struct br_sim_line *line = find_stream(br_sim_node(sim, index), stream);
-    return line != NULL && line->passage != BR_SIM_PASSES;
-}
-
 void bruit_sim_set_proxy(struct bruit_sim *sim, uint32_t index, enum bruit_sim_proxy proxy)
 {
     struct br_sim_node *node = br_sim_node(sim, index);
