@@ -5,24 +5,17 @@ Serf's agent and bruit's take the same flags, speak the same RPC and log the sam
 a 127.x network of its own. Times are stamped right after poll() returned, so they include this process's own
 scheduling delay: below a millisecond on a quiet machine.
 """
+import contextlib
 import os
 import re
 import selectors
-import signal
-import socket
 import subprocess
-import sys
 import threading
-import time
+from typing import Any
 
-import common
 from common import now
-
-sys.path.insert(0, os.path.join(common.HERE, "..", "tests"))
-from rig import msgpack  # noqa: E402  the one that the interop tests speak RPC with
-
-GOSSIP_PORT = 7946
-RPC_PORT = 7373
+from rig.agent import Agent as RigAgent
+from rig.rpc import Rpc
 
 LOG = [(re.compile(r"EventMemberJoin: (\S+)"), "join"),
        (re.compile(r"EventMemberFailed: (\S+)"), "failed"),
@@ -31,89 +24,32 @@ LOG = [(re.compile(r"EventMemberJoin: (\S+)"), "join"),
        (re.compile(r"Refuting a (suspect|dead) message"), "refute")]
 
 
-class Rpc:
-    """A blocking client of Serf's RPC."""
+class Agent(RigAgent):
+    """An agent of the tests' rig that keeps no RPC connection open, because that would count as its memory."""
 
-    def __init__(self, address, timeout=30):
-        self.socket = socket.create_connection(address, timeout)
-        self.unread = b""
-        self.sequence = 0
-        self.call("handshake", {"Version": 1}, has_body=False)
+    def __init__(self, program: str, network: int, number: int) -> None:
+        super().__init__(program, "n%03d" % number, "127.%d.%d.%d" % (network, number // 250, number % 250 + 1))
 
-    def read(self):
-        while True:
-            try:
-                value, used = msgpack.unpack(self.unread)
-                self.unread = self.unread[used:]
-                return value
-            except msgpack.Incomplete:
-                more = self.socket.recv(65536)
-                if not more:
-                    raise ConnectionError("the agent closed the connection")
-                self.unread += more
+    def start(self, *flags: str, cwd: os.PathLike[str] | None = None) -> None:
+        """Its log goes to a pipe, which Logs must read."""
+        self.spawn([*self.command_line(), *flags], cwd=cwd, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
-    def send(self, command, request=None):
-        self.sequence += 1
-        out = msgpack.pack({"Command": command, "Seq": self.sequence})
-        self.socket.sendall(out + (msgpack.pack(request) if request is not None else b""))
+    def wait_ready(self, seconds: float = 30) -> None:
+        super().wait_ready(seconds)
+        self.drop_rpc()
 
-    def call(self, command, request=None, has_body=True):
-        self.send(command, request)
-        head = self.read()
-        if head.get("Error"):
-            raise RuntimeError("%s: %s" % (command, head["Error"]))
-        return self.read() if has_body else None
+    def open_rpc(self) -> Rpc:
+        return Rpc(self.rpc_address, timeout=60)
 
-    def close(self):
-        self.socket.close()
+    def ask(self, command: str, request: object = None) -> Any:
+        with contextlib.closing(self.open_rpc()) as rpc:
+            return rpc.call(command, request, has_answer=True)
 
+    def alive_count(self) -> int:
+        return sum(member["Status"] == "alive" for member in self.ask("members")["Members"])
 
-class Agent:
-    def __init__(self, program, network, number):
-        self.program = program
-        self.name = "n%03d" % number
-        self.ip = "127.%d.%d.%d" % (network, number // 250, number % 250 + 1)
-        self.address = "%s:%d" % (self.ip, GOSSIP_PORT)
-        self.rpc_address = (self.ip, RPC_PORT)
-        self.process = None
-        self.is_paused = False
-
-    def start(self, join=None):
-        argv = [self.program, "agent", "-node=" + self.name, "-bind=" + self.address,
-                "-rpc-addr=%s:%d" % self.rpc_address, "-log-level=info"]
-        if join is not None:
-            argv.append("-join=" + join.address)
-        self.process = common.spawn(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        os.set_blocking(self.process.stdout.fileno(), False)
-
-    def wait_ready(self, timeout=30):
-        end = now() + timeout
-        while now() < end:
-            try:
-                Rpc(self.rpc_address, 5).close()
-                return
-            except OSError:
-                if self.process.poll() is not None:
-                    raise RuntimeError("%s ended with %s" % (self.name, self.process.returncode))
-                time.sleep(0.02)
-        raise TimeoutError("%s does not listen" % self.name)
-
-    def alive_count(self):
-        rpc = Rpc(self.rpc_address)
-        members = rpc.call("members")["Members"]
-        rpc.close()
-        return sum(1 for m in members if m["Status"] == "alive")
-
-    def pause(self):
-        self.process.send_signal(signal.SIGSTOP)
-        self.is_paused = True
-
-    def resume(self):
-        self.process.send_signal(signal.SIGCONT)
-        self.is_paused = False
-
-    def kill(self):
-        """SIGKILL; returns when."""
+    def crash(self) -> float:
+        """Sends SIGKILL, and returns when it was sent."""
         self.process.kill()
         at = now()
         self.process.wait()
@@ -149,6 +85,7 @@ class Logs(threading.Thread):
         self.start()
 
     def add(self, agent):
+        os.set_blocking(agent.process.stdout.fileno(), False)
         self.new.append(agent)
         os.write(self.wake_write, b"x")
 

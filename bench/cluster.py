@@ -15,6 +15,7 @@ Runs of the kinds alternate (serf, bruit, mixed, serf, ...), so that a noisy min
 """
 import argparse
 import random
+import signal
 import statistics
 import sys
 import time
@@ -22,6 +23,7 @@ import time
 import agents
 import common
 from common import figure, now, progress
+from rig.agent import RPC_PORT
 
 
 class Cluster:
@@ -32,12 +34,12 @@ class Cluster:
         self.logs = agents.Logs()
 
     def start(self, agent, join=None):
-        agent.start(join)
+        agent.start(*(["-join=" + join.gossip_address] if join else []))
         self.logs.add(agent)
 
     def stop(self):
         for agent in self.agents:
-            if agent.process is not None:
+            if hasattr(agent, "process"):
                 common.end(agent.process)
         self.logs.stop()
 
@@ -86,10 +88,10 @@ class Cluster:
         for agent in self.agents:
             agent.wait_ready()
         time.sleep(1.0)
-        rpcs = [agents.Rpc(agent.rpc_address, 60) for agent in self.agents[1:]]
+        rpcs = [agent.open_rpc() for agent in self.agents[1:]]
         busy, begun = common.machine_busy(), now()
         for rpc in rpcs:
-            rpc.send("join", {"Existing": [self.agents[0].address], "Replay": False})
+            rpc.send("join", {"Existing": [self.agents[0].gossip_address], "Replay": False})
         result = self._converge(mark, begun, busy, timeout)
         for rpc in rpcs:
             rpc.close()
@@ -111,7 +113,7 @@ class Cluster:
         result = {"seconds": passed, "cpu": common.share(cpu), "rss_kib": common.share([m["rss"] for m in sizes]),
                   "private_kib": common.share([m["private"] for m in sizes]), "busy_cores": busy, "wakeups_s": wakeups}
         try:
-            tap = common.Tap(self.kind.network, agents.RPC_PORT)
+            tap = common.Tap(self.kind.network, RPC_PORT)
         except PermissionError:
             return result  # not root: no figures of the network
         rates = tap.run(tap_seconds)
@@ -124,7 +126,7 @@ class Cluster:
         victim = self.agents[rng.randrange(1, len(self.agents))]
         time.sleep(rng.uniform(0, 1))  # somewhere in the probe round
         mark = self.logs.mark()
-        killed = victim.kill()
+        killed = victim.crash()
         others = self.names - {victim.name}
         reported, wrong = {}, []
 
@@ -188,7 +190,7 @@ class Cluster:
         victims = self._sample(rng)
         mark, begun = self.logs.mark(), now()
         for agent in victims:
-            agent.pause()
+            agent.process.send_signal(signal.SIGSTOP)  # pause() would wait, and delay the others
         time.sleep(seconds)
         for agent in victims:
             agent.resume()
@@ -204,7 +206,7 @@ class Cluster:
         mark, begun, cycles = self.logs.mark(), now(), 0
         while now() - begun < seconds:
             for agent in victims:
-                agent.pause()
+                agent.process.send_signal(signal.SIGSTOP)  # pause() would wait, and delay the others
             time.sleep(stopped)
             for agent in victims:
                 agent.resume()

@@ -2,6 +2,7 @@
 
 CPU is what the scheduler accounts to a process's threads (/proc/PID/task/*/schedstat), in nanoseconds: user and system
 time together. Everything stays on 127.0.0.0/8, and only processes that were started here are ended here.
+Importing this module makes the package `rig` of the tests available.
 """
 import atexit
 import ctypes
@@ -18,10 +19,11 @@ import subprocess
 import sys
 import time
 
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests"))
+from rig.linux import die_with_parent
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 TICKS = os.sysconf("SC_CLK_TCK")
-PR_SET_PDEATHSIG = 1
-LIBC = ctypes.CDLL(None, use_errno=True)
 
 now = time.monotonic
 
@@ -33,7 +35,7 @@ _children = set()
 def spawn(argv, core=None, **options):
     """A child that does not outlive us, on one core if wished."""
     def prepare():
-        LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+        die_with_parent()
         if core is not None:
             os.sched_setaffinity(0, {core})
     process = subprocess.Popen(argv, preexec_fn=prepare, close_fds=True, **options)
@@ -148,7 +150,7 @@ class Tap:
         self.pid = os.fork()
         if self.pid == 0:
             try:
-                LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+                die_with_parent()
                 signal.signal(signal.SIGTERM, signal.SIG_DFL)
                 self._count(s, but_not_port)
             finally:

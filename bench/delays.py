@@ -12,9 +12,9 @@ import statistics
 import time
 from collections.abc import Callable
 
-import agents
 import common
 import state
+from rig.rpc import Rpc
 
 TRIALS = 100
 PAUSE = 0.03
@@ -38,20 +38,20 @@ def time_trials(trial: Callable[[int], bool], count: int = TRIALS) -> str:
     return cell + (f"; {failures} of {count} timed out" if failures else "")
 
 
-def write_with_ack(line: agents.Rpc, number: int) -> bool:
+def write_with_ack(line: Rpc, number: int) -> bool:
     request = {"Key": b"ack-%d" % number, "Value": b"x", "Ack": 2, "Timeout": ACK_TIMEOUT}
-    return not line.call("kv-put", request)["Error"]
+    return not line.call("kv-put", request, has_answer=True)["Error"]
 
 
 def measure_beside(load: str, programs: list[str], has_disk: bool, client: str) -> state.Column:
     with contextlib.ExitStack() as stack:
         cluster = state.Cluster(stack, programs, has_disk, client)
         cluster.grow_to_three()
-        listener = stack.enter_context(contextlib.closing(agents.Rpc((cluster.ip(2), state.CLIENT_PORT))))
-        listener.call("stream", {"Type": "user"}, has_body=False)
+        listener = stack.enter_context(contextlib.closing(Rpc((cluster.ip(2), state.CLIENT_PORT))))
+        listener.call("stream", {"Type": "user"})
 
         def send_event(number: int) -> bool:
-            cluster.lines[0].call("event", {"Name": f"e{number}"}, has_body=False)
+            cluster.lines[0].call("event", {"Name": f"e{number}"})
             listener.read()
             return bool(listener.read()["Name"] == f"e{number}")
 

@@ -20,6 +20,8 @@ import agents
 import cluster
 import common
 from common import figure, now, progress
+from rig import msgpack
+from rig.agent import RPC_PORT
 
 LATE = 0.250  # s: at worst, without loss, is what is asked for at 50 agents
 VERY_LATE = 5.0  # s: gossip has missed somebody, and an exchange brought it
@@ -33,8 +35,8 @@ class Listeners:
         self.selector = selectors.DefaultSelector()
         self.rpcs = []
         for agent in members:
-            rpc = agents.Rpc(agent.rpc_address, 60)
-            rpc.call("stream", {"Type": "user"}, has_body=False)
+            rpc = agent.open_rpc()
+            rpc.call("stream", {"Type": "user"})
             rpc.socket.setblocking(False)
             self.selector.register(rpc.socket, selectors.EVENT_READ, (agent.name, rpc))
             self.rpcs.append(rpc)
@@ -48,16 +50,16 @@ class Listeners:
 
     def _take(self, name, rpc, at):
         try:
-            rpc.unread += rpc.socket.recv(65536)
+            rpc.buffer += rpc.socket.recv(65536)
         except BlockingIOError:
             return
         while True:
             try:
-                head, used = agents.msgpack.unpack(rpc.unread)
-                body, more = agents.msgpack.unpack(rpc.unread[used:])
-            except agents.msgpack.Incomplete:
+                head, used = msgpack.unpack(rpc.buffer)
+                body, more = msgpack.unpack(rpc.buffer[used:])
+            except msgpack.Incomplete:
                 return
-            rpc.unread = rpc.unread[used + more:]
+            rpc.buffer = rpc.buffer[used + more:]
             by = self.heard.setdefault(_text(body["Name"]), {})
             self.twice += name in by
             by.setdefault(name, (at, body["LTime"]))
@@ -78,7 +80,7 @@ def _text(value):
 def send(rng, senders, event):
     rpc = rng.choice(senders)
     begun = now()
-    rpc.call("event", {"Name": event, "Payload": b"x" * 20, "Coalesce": False}, has_body=False)
+    rpc.call("event", {"Name": event, "Payload": b"x" * 20, "Coalesce": False})
     return begun
 
 
@@ -99,7 +101,7 @@ def timed(rng, senders, listeners, count):
 def packets(rng, network, senders, listeners, count, rest_seconds):
     """Packets and bytes that one event costs beyond rest, or {} without root."""
     try:
-        tap = common.Tap(network, agents.RPC_PORT)
+        tap = common.Tap(network, RPC_PORT)
     except PermissionError:
         return {}
     rest = tap.run(rest_seconds)
@@ -119,7 +121,7 @@ def measure(kind, options, count, rng):
     group.cold()
     time.sleep(options.settle)
     listeners = Listeners(group.agents)
-    senders = [agents.Rpc(agent.rpc_address, 60) for agent in group.agents]
+    senders = [agent.open_rpc() for agent in group.agents]
     busy, begun = common.machine_busy(), now()
     rows = timed(rng, senders, listeners, count)
     busy = (common.machine_busy() - busy) / (now() - begun)

@@ -39,13 +39,9 @@ def sample(processes: list[subprocess.Popen[bytes]]) -> Sample:
 def alive_count(agent: agents.Agent) -> int:
     """From `stats`, because lists of all members would be a good part of the bytes."""
     try:
-        rpc = agents.Rpc(agent.rpc_address)
+        serf = agent.ask("stats")["serf"]
     except OSError:
         return 0
-    try:
-        serf = rpc.call("stats")["serf"]
-    finally:
-        rpc.close()
     return int(serf["members"]) - int(serf["failed"]) - int(serf["left"])
 
 
@@ -60,22 +56,15 @@ def wait_complete(cluster: list[agents.Agent]) -> bool:
     return True
 
 
-def start(agent: agents.Agent, seed: agents.Agent) -> subprocess.Popen[bytes]:
-    argv = [agent.program, "agent", f"-node={agent.name}", f"-bind={agent.address}",
-            f"-rpc-addr={agent.ip}:{agents.RPC_PORT}"]
-    if agent is not seed:
-        argv.append(f"-retry-join={seed.address}")
-    process: subprocess.Popen[bytes] = common.spawn(argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    return process
-
-
 def measure(program: str, count: int, windows: int) -> dict[str, float]:
     cluster = [agents.Agent(program, 80, number) for number in range(count)]
     begin = sample([])
-    cluster[0].process = start(cluster[0], cluster[0])
-    processes = [cluster[0].process]
+    cluster[0].spawn(stderr=subprocess.DEVNULL)
     cluster[0].wait_ready()
-    processes += [start(agent, cluster[0]) for agent in cluster[1:]]
+    for agent in cluster[1:]:
+        agent.flags.append("-retry-join=" + cluster[0].gossip_address)
+        agent.spawn(stderr=subprocess.DEVNULL)
+    processes = [agent.process for agent in cluster]
     started = time.monotonic()
     if not wait_complete(cluster):
         sys.exit(f"forming: the views are not complete {PATIENCE} s after the last start")

@@ -12,32 +12,26 @@ import os
 import select
 import socket
 import struct
-import subprocess
 import tempfile
 import time
 
 import common
+from rig.agent import GOSSIP_PORT
+from rig.agent import Agent as RigAgent
+from rig.msgpack import pack
 
-HTTP_PORT, DNS_PORT, GOSSIP_PORT = 18500, 18600, 17946
+DNS_PORT = 8600
 
 
-class Agent:
+class Agent(RigAgent):
+    """All calls share one HTTP connection, so that the agent's CPU does not include new connections."""
+
     def __init__(self, program: str, index: int, *flags: str) -> None:
-        self.ip = "127.77.0.%d" % (index + 1)
-        argv = [program, "agent", "-node=n%d" % index, "-log-level=err", "-bind=%s:%d" % (self.ip, GOSSIP_PORT),
-                "-rpc-addr=%s:17373" % self.ip, "-http-addr=%s:%d" % (self.ip, HTTP_PORT),
-                "-dns-addr=%s:%d" % (self.ip, DNS_PORT), *flags]
-        self.process = common.spawn(argv, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
-        self.http = http.client.HTTPConnection(self.ip, HTTP_PORT, timeout=120)
-        while True:
-            try:
-                self.call("GET", "agent/self")
-                return
-            except ConnectionError:
-                if self.process.poll() is not None:
-                    raise
-                self.http.close()
-                time.sleep(0.1)
+        super().__init__(program, "n%d" % index, "127.77.0.%d" % (index + 1), flags)
+        self.flags += ["-log-level=err", self.http_flag, "-dns-addr=%s:%d" % (self.address, DNS_PORT)]
+        self.spawn()
+        self.wait_ready()
+        self.http = http.client.HTTPConnection(*self.http_address, timeout=120)
 
     def call(self, method: str, path: str, body: object = None) -> tuple[str, bytes]:
         self.http.request(method, "/v1/" + path, None if body is None else json.dumps(body))
@@ -70,7 +64,7 @@ def measure_registering(program: str) -> None:
                 for number in range(first, first + 100):
                     agent.register(number)
                 costs.append((agent.cpu_seconds() - before) * 10)
-            common.end(agent.process)
+            agent.kill()
         print("%s: %.3f ms of CPU for each of the first 100, %.3f ms for each of the last 100: %.1f times"
               % ("with -data-dir" if has_disk else "in memory", costs[0], costs[-1], costs[-1] / costs[0]))
 
@@ -80,11 +74,11 @@ def watch_one_change(agent: Agent, queries: list[str], report: str) -> None:
     watchers = []
     index = agent.call("GET", "health/service/web")[0]
     for query in queries:
-        watchers.append(socket.create_connection((agent.ip, HTTP_PORT)))
+        watchers.append(socket.create_connection(agent.http_address))
         watchers[-1].sendall(("GET /v1/health/service/web?index=%s%s HTTP/1.0\r\n\r\n" % (index, query)).encode())
         agent.call("GET", "agent/self")
     with socket.socket(type=socket.SOCK_DGRAM) as dns:
-        dns.connect((agent.ip, DNS_PORT))
+        dns.connect((agent.address, DNS_PORT))
         worst_cpu = worst_wait = 0.0
         room, start = bytearray(1 << 22), agent.cpu_seconds()
         agent.http.request("PUT", "/v1/agent/check/%s/service:web-0" % report)
@@ -113,16 +107,6 @@ def measure_watchers(program: str) -> None:
     watch_one_change(agents[0], ["&filter=Service.Port!=%d" % (10000 + number) for number in range(100)], "pass")
 
 
-def pack(value: object) -> bytes:
-    """As much MessagePack as the three messages need."""
-    if isinstance(value, dict):
-        return bytes([0x80 + len(value)]) + b"".join(pack(key) + pack(item) for key, item in value.items())
-    if isinstance(value, int):
-        return struct.pack(">BI", 0xce, value)
-    data = value if isinstance(value, bytes) else str(value).encode()
-    return bytes([0xa0 + len(data)]) + data
-
-
 def come_and_go(agent: Agent, count: int) -> None:
     """Members that exist only as messages join, and then leave."""
     agent.http.close()  # the agent has closed its idle end
@@ -135,7 +119,7 @@ def come_and_go(agent: Agent, count: int) -> None:
                 leave = [b"\10\0" + pack({"LTime": 10 + number, "Node": name}),
                          b"\5" + pack({"Incarnation": 1, "Node": name, "From": name})]
                 for message in leave if is_leaving else [b"\4" + pack(alive)]:
-                    udp.sendto(message, (agent.ip, GOSSIP_PORT))
+                    udp.sendto(message, (agent.address, GOSSIP_PORT))
                 if number % 20 == 19:   # an answer shows that the agent reads; a full socket would lose leaves
                     agent.call("GET", "status/leader")
 
@@ -146,7 +130,7 @@ def measure_departed(program: str) -> None:
     for first, size in ((0, 1), (10, 2), (20, 3)):
         agents.append(Agent(program, first))
         for index in range(first + 1, first + size):
-            Agent(program, index, "-join=%s:%d" % (agents[-1].ip, GOSSIP_PORT))
+            Agent(program, index, "-join=" + agents[-1].gossip_address)
 
     def cpu_ms_a_second(wait: float) -> list[float]:
         time.sleep(wait)

@@ -22,9 +22,9 @@ import sys
 import tempfile
 import time
 
-import agents
 import common
 from common import figure, progress
+from rig.agent import RPC_PORT
 
 KEY = "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"
 PORT = 7946
@@ -111,7 +111,7 @@ class SerfAgent(Receiver):
 
     def command(self):
         argv = [self.program(), "agent", "-node=target", "-bind=%s:%d" % (self.ip, PORT), "-log-level=err",
-                "-rpc-addr=%s:%d" % (self.ip, agents.RPC_PORT)]
+                "-rpc-addr=%s:%d" % (self.ip, RPC_PORT)]
         if self.sealed:
             argv.append("-encrypt=" + base64.b64encode(bytes.fromhex(KEY)).decode())
         return argv, {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}

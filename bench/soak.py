@@ -31,17 +31,17 @@ def disturb(cluster: state.Cluster, minute: int) -> None:
     visitor = cluster.add()
     line = cluster.lines[-1]
     state.wait(cluster.is_equal, 10)
-    line.call("kv-put", {"Key": b"visitor", "Value": b"%04d" % minute})
+    line.call("kv-put", {"Key": b"visitor", "Value": b"%04d" % minute}, has_answer=True)
     subprocess.run(cluster.write_command(KEYS, 100, writer=minute % 3), check=True)
     for command in ("kv-put", "kv-delete"):
         for i in range(500):
-            cluster.lines[0].call(command, {"Key": b"short-%04d-%03d" % (minute, i)})
+            cluster.lines[0].call(command, {"Key": b"short-%04d-%03d" % (minute, i)}, has_answer=True)
     with socket.socket(type=socket.SOCK_DGRAM) as sender:
         for i in range(3 * 2000):
             junk = bytes([random.randrange(14)]) + random.randbytes(random.randrange(1400))
             sender.sendto(junk, (cluster.ip(i % 3), state.PORT))
     if minute % 2:
-        line.call("leave", has_body=False)
+        line.call("leave")
     cluster.lines.pop().close()
     common.end(visitor)
 

@@ -23,8 +23,9 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-import agents
 import common
+from rig.agent import Agent
+from rig.rpc import Rpc
 
 BURSTS = [(10_000, 100), (500, 8000)]
 KEYS = 100_000
@@ -76,7 +77,7 @@ class Cluster:
                  network: int = 0) -> None:
         self.stack, self.programs, self.client = stack, programs, client
         self.folder = stack.enter_context(tempfile.TemporaryDirectory()) if has_disk else None
-        self.lines: list[Any] = []
+        self.lines: list[Rpc] = []
         self.processes: list[Any] = []
         self.network = network
         self.writer = self.add()
@@ -86,19 +87,15 @@ class Cluster:
 
     def add(self) -> Any:
         i = len(self.lines)
-        argv = [self.programs[-1 if i else 0], "agent", f"-node=n{i}", f"-bind={self.ip(i)}:{PORT}",
-                f"-rpc-addr={self.ip(i)}:{CLIENT_PORT}"]
-        argv += [f"-join={self.ip(0)}:{PORT}"] if i else []
-        argv += [f"-data-dir={self.folder}/{len(self.processes)}"] if self.folder else []
-        process = start(self.stack, argv)
-        self.processes.append(process)
-
-        def connect() -> bool:
-            self.lines.append(agents.Rpc((self.ip(i), CLIENT_PORT)))
-            return True
-        wait(connect, 30)
-        self.stack.callback(self.lines[i].close)
-        return process
+        flags = [f"-join={self.ip(0)}:{PORT}"] if i else []
+        flags += [f"-data-dir={self.folder}/{len(self.processes)}"] if self.folder else []
+        agent = Agent(self.programs[-1 if i else 0], f"n{i}", self.ip(i), flags, PORT, (self.ip(i), CLIENT_PORT))
+        agent.spawn(stderr=subprocess.DEVNULL)
+        self.stack.callback(agent.kill)
+        wait(agent.rpc, 30)  # wait_ready() asks less often, and would hide a part of a newcomer's time
+        self.lines.append(agent.rpc())
+        self.processes.append(agent.process)
+        return agent.process
 
     def grow_to_three(self) -> None:
         self.add()
@@ -106,7 +103,7 @@ class Cluster:
         wait(lambda: set(self.stat("peers")) == {2} and set(self.stat("sync")) == {"equal"}, 30)
 
     def stat(self, name: str) -> list[Any]:
-        return [line.call("kv-stat")[name] for line in self.lines]
+        return [line.call("kv-stat", has_answer=True)[name] for line in self.lines]
 
     def is_equal(self) -> bool:
         return len(set(self.stat("root"))) == 1
@@ -125,7 +122,7 @@ class Cluster:
         times, written, lag = [time.monotonic()], [0], 0.0
         while client.poll() is None and times[-1] < times[0] + seconds:
             time.sleep(0.02)
-            stats = [line.call("kv-stat") for line in self.lines]
+            stats = [line.call("kv-stat", has_answer=True) for line in self.lines]
             times.append(time.monotonic())
             written.append(stats[0]["writes"])
             first_lacking = bisect.bisect_right(written, min(stat["merged"] for stat in stats[1:]))

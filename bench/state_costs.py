@@ -105,7 +105,7 @@ def measure_newcomer(cluster: state.Cluster, writers: int) -> state.Column:
     cluster.add()
     address = f"-rpc-addr={cluster.ip(2)}:{state.CLIENT_PORT}"
     subprocess.run([cluster.programs[0], "wait", "-synced", address], check=True, stdout=subprocess.DEVNULL)
-    cluster.lines[2].call("kv-get", {"Key": b"key-0000000"})
+    cluster.lines[2].call("kv-get", {"Key": b"key-0000000"}, has_answer=True)
     serving = time.monotonic() - begun
     state.wait(lambda: cluster.stat("archived")[2] >= writers, 60)
     column = {"a newcomer serves after; knows all writers after": f"{serving:.2f} s; {time.monotonic() - begun:.2f} s"}

@@ -23,13 +23,15 @@ import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import agents
 import common
 from common import now
+from rig.rpc import RpcError
+from rig.waiting import until
 
 KEY, TLS = "shared key", "TLS"
 NETWORKS = {KEY: 74, TLS: 75}
@@ -39,19 +41,6 @@ SETTLING_S = 12
 MESSAGES = {"200 B": (200, 100, 0.02), "10 kB": (10_000, 50, 0.04), "1 MiB": (1 << 20, 3, 0.5)}
 
 Rows = dict[str, dict[str, list[float]]]    # by row, whose name ends in its unit, and by column
-
-
-def wait_until(condition: Callable[[], bool], seconds: float, what: str) -> None:
-    deadline = now() + seconds
-    while not condition():
-        if now() > deadline:
-            raise SystemExit(f"not within {seconds:.0f} s: {what}")
-        time.sleep(0.1)
-
-
-def pid_of(agent: agents.Agent) -> int:
-    assert agent.process is not None
-    return int(agent.process.pid)
 
 
 class Cluster:
@@ -84,28 +73,24 @@ class Cluster:
 
     def start(self, agent: agents.Agent) -> None:
         self.write_settings(agent)
-        seeds = [] if agent is self.agents[0] else ["-retry-join=" + self.agents[0].address]
-        agent.process = common.spawn(
-            [self.program, "agent", "-node=" + agent.name, "-bind=" + agent.address, f"-rpc-addr={agent.ip}:7373",
-             f"-config-file={agent.name}.json", "-data-dir=" + agent.name, *seeds],
-            cwd=self.folder, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        os.set_blocking(agent.process.stdout.fileno(), False)
+        seeds = [] if agent is self.agents[0] else ["-retry-join=" + self.agents[0].gossip_address]
+        agent.start(f"-config-file={agent.name}.json", "-data-dir=" + agent.name, *seeds, cwd=self.folder)
         self.logs.add(agent)
         agent.wait_ready()
 
     def run(self, *words: str) -> str:
         done = subprocess.run([self.program, *words], cwd=self.folder, capture_output=True, text=True, check=False,
-                              env=os.environ | {"SERF_RPC_ADDR": f"{self.agents[0].ip}:7373"})
+                              env=os.environ | {"SERF_RPC_ADDR": self.agents[0].rpc_text})
         if done.returncode != 0:
             raise SystemExit(f"bruit {' '.join(words)} has failed:\n{done.stdout}{done.stderr}")
         return done.stdout
 
     def await_alive(self) -> None:
-        wait_until(lambda: all(agent.alive_count() == len(self.agents) for agent in self.agents), 90, "all agree")
+        until(lambda: all(agent.alive_count() == len(self.agents) for agent in self.agents), 90, "all agree")
 
     def cpu_seconds(self) -> list[float]:
         """By the clock of each process, which also has the threads that have ended."""
-        return [time.clock_gettime(~pid_of(agent) << 3 | 2) for agent in self.agents]
+        return [time.clock_gettime(~agent.process.pid << 3 | 2) for agent in self.agents]
 
     def await_report(self, mark: int, what: str, subject: agents.Agent) -> float:
         """When the last agent has logged it."""
@@ -129,13 +114,8 @@ class Cluster:
             raise SystemExit(f"{self.kind}: healthy agents were reported: {wrong[:5]}")
 
 
-def ask(agent: agents.Agent, command: str, request: dict[str, Any] | None = None) -> Any:
-    with contextlib.closing(agents.Rpc(agent.rpc_address)) as rpc:
-        return rpc.call(command, request)
-
-
 def count_messages(agent: agents.Agent, topic: str) -> int:
-    return sum(row["Messages"] for row in ask(agent, "topic-list", {"Prefix": topic})["Topics"])
+    return sum(row["Messages"] for row in agent.ask("topic-list", {"Prefix": topic})["Topics"])
 
 
 def add(rows: Rows, row: str, column: str, *values: float) -> None:
@@ -149,19 +129,19 @@ def measure_rest(clusters: list[Cluster], options: argparse.Namespace, rows: Row
         used = [after - first for first, after in zip(earlier, cluster.cpu_seconds(), strict=True)]
         add(rows, "CPU of an idle agent, % of a core", cluster.kind, *(100 * each / (now() - begun) for each in used))
         add(rows, "its private memory, MiB", cluster.kind,
-            *(common.memory(pid_of(agent))["private"] / 1024 for agent in cluster.agents))
+            *(common.memory(agent.process.pid)["private"] / 1024 for agent in cluster.agents))
 
 
 def publish_round(cluster: Cluster, topic: str, size: int, count: int, pause: float) -> float:
     """Seconds of CPU for each message. Asking whether all have arrived comes afterwards, since it costs CPU too."""
     before = sum(cluster.cpu_seconds())
-    with contextlib.closing(agents.Rpc(cluster.agents[0].rpc_address)) as rpc:
+    with contextlib.closing(cluster.agents[0].open_rpc()) as rpc:
         for _ in range(count):
-            rpc.call("topic-publish", {"Topic": topic, "Payload": os.urandom(size)}, has_body=False)
+            rpc.call("topic-publish", {"Topic": topic, "Payload": os.urandom(size)})
             time.sleep(pause)
     time.sleep(0.5)
     used = sum(cluster.cpu_seconds()) - before
-    wait_until(lambda: all(count_messages(agent, topic) == count for agent in cluster.agents), 30, "all messages")
+    until(lambda: all(count_messages(agent, topic) == count for agent in cluster.agents), 30, "all messages")
     return used / count
 
 
@@ -179,7 +159,7 @@ def measure_crashes(clusters: list[Cluster], options: argparse.Namespace, rows: 
     for _ in range(options.runs):
         for cluster in clusters:
             victim, mark = cluster.agents.pop(), cluster.logs.mark()
-            killed_at = victim.kill()
+            killed_at = victim.crash()
             add(rows, "a crash is known to all, ms", cluster.kind,
                 1000 * (cluster.await_report(mark, "failed", victim) - killed_at))
             time.sleep(3)   # the ring of watch links closes
@@ -194,8 +174,8 @@ def revoke_one(cluster: Cluster, rows: Rows) -> None:
     add(rows, "a revocation is in force on all, ms", TLS, 1000 * (cluster.await_report(mark, "leave", thief) - begun))
     cluster.run("kv", "put", f"-ack={len(cluster.agents)}", "after/" + thief.name, "secret")
     time.sleep(3)
-    with contextlib.suppress(RuntimeError):     # it may refuse to say that there is nothing
-        if ask(thief, "kv-get", {"Key": "after/" + thief.name})["Entries"]:
+    with contextlib.suppress(RpcError):     # it may refuse to say that there is nothing
+        if thief.ask("kv-get", {"Key": "after/" + thief.name})["Entries"]:
             raise SystemExit(f"the revoked {thief.name} has learnt a later write")
     cluster.expect_no_failure(mark)
 
@@ -218,16 +198,16 @@ def traffic(cluster: Cluster, row: str, column: str, rows: Rows) -> Iterator[Non
 
     def send() -> None:
         while not is_over.wait(0.05):
-            with contextlib.closing(agents.Rpc(cluster.agents[sent[0] % len(cluster.agents)].rpc_address)) as rpc:
-                rpc.call("kv-put", {"Key": f"{name}/{sent[0]}", "Value": "v"})
-                rpc.call("topic-publish", {"Topic": name, "Payload": b"m"}, has_body=False)
+            with contextlib.closing(cluster.agents[sent[0] % len(cluster.agents)].open_rpc()) as rpc:
+                rpc.call("kv-put", {"Key": f"{name}/{sent[0]}", "Value": "v"}, has_answer=True)
+                rpc.call("topic-publish", {"Topic": name, "Payload": b"m"})
             sent[0] += 1
 
     def has_all(agent: agents.Agent) -> bool:
-        entries = ask(agent, "kv-list", {"Prefix": name + "/", "After": "", "Limit": 100_000})
+        entries = agent.ask("kv-list", {"Prefix": name + "/", "After": "", "Limit": 100_000})
         count = len(entries["Entries"])
         while not entries["Last"]:
-            entries = ask(agent, "kv-list", {"Prefix": name + "/", "After": entries["Entries"][-1]["Key"]})
+            entries = agent.ask("kv-list", {"Prefix": name + "/", "After": entries["Entries"][-1]["Key"]})
             count += len(entries["Entries"])
         return count == sent[0] == count_messages(agent, name)
 
@@ -240,7 +220,7 @@ def traffic(cluster: Cluster, row: str, column: str, rows: Rows) -> Iterator[Non
         raise SystemExit(f"{name}: an agent has refused a write or a message")
     is_over.set()
     thread.join()
-    wait_until(lambda: all(map(has_all, cluster.agents)), 60, f"{name}: each agent has all writes and messages")
+    until(lambda: all(map(has_all, cluster.agents)), 60, f"{name}: each agent has all writes and messages")
     cluster.expect_no_failure(mark)
     add(rows, f"{row}: writes meanwhile, and as many messages; none lost, nobody failed", column, sent[0])
 
@@ -249,10 +229,10 @@ def take_step(cluster: Cluster, verdict: str, **settings: Any) -> None:
     cluster.settings |= settings
     for agent in cluster.agents:
         cluster.write_settings(agent)
-        ask(agent, "reload")
-    doctor = [cluster.program, "doctor", f"-rpc-addr={cluster.agents[0].ip}:7373"]
-    wait_until(lambda: verdict in subprocess.run(doctor, capture_output=True, text=True, check=False).stdout, 60,
-               "doctor says: " + verdict)
+        agent.ask("reload")
+    doctor = [cluster.program, "doctor", "-rpc-addr=" + cluster.agents[0].rpc_text]
+    until(lambda: verdict in subprocess.run(doctor, capture_output=True, text=True, check=False).stdout, 60,
+          "doctor says: " + verdict)
 
 
 def measure_move(cluster: Cluster, rows: Rows) -> None:
