@@ -172,11 +172,17 @@ static void update_pair(const struct br_run *run, uint32_t observer, uint32_t su
     pair->counts |= pair->lists;
 }
 
-/* Whether the subject cannot answer the observer, neither directly nor through others. */
+/*
+ * Whether the subject cannot answer the observer, neither directly nor through others, and may still run as far as the
+ * observer can tell. If the subject ended before their path broke, the observer may have seen that end. It then no
+ * longer counts the subject, and a later partition must not put it in the minority.
+ */
 static bool is_out_of_reach(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
-    return br_truth_runs(run, subject) ? pair->away_since != BRUIT_NEVER : pair->path == BRUIT_SIM_PATH_BLOCKED;
+    if (br_truth_runs(run, subject))
+        return pair->away_since != BRUIT_NEVER;
+    return pair->path == BRUIT_SIM_PATH_BLOCKED && pair->broken_since <= run->nodes[subject].stopped;
 }
 
 static void update_standing(const struct br_run *run, uint32_t node)

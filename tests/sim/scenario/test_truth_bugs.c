@@ -356,6 +356,7 @@ static const struct proof proofs[] = {
     {COUNTS_THE_STOPPED, "majority", "at 12s stop n0\nat 20s stop n1"},
     {COUNTS_THE_STOPPED, "majority", "nodes 2\nfor 30s\nat 12s stop n0"},
     {ALWAYS_IN_MAJORITY, "minority", "at 12s partition n0 for 30s"},
+    {ALWAYS_IN_MAJORITY, "minority", "nodes 2\nfor 30s\nat 12s partition n0\nat 12s kill n0"},
     {TRUSTS_ONE_WATCHER, "watching", "at 12s cut between n0 and n1 for 1m"},
     {TRUSTS_ONE_WATCHER, "watching", "watch off\nnode all watch on\nat 12s cut between n0 and n1 for 1m"},
     {TRUSTS_ONE_WATCHER, "accuracy", "nodes 5\nat 12s cut between n0 and n1 for 1m"},
