@@ -3,6 +3,9 @@
  *
  * A handshake is one or more bytes 0x16 and then a struct certificate, first from the dialler. The frames follow as
  * they are. Keys and authorities are numbers, and a certificate's serial number is that of its key.
+ *
+ * The simulator's provider (sim/scenario/tls) cannot serve here. Its records have tags and realistic sizes, and it has
+ * no intermediate CAs, CRL numbers, freely chosen names or failing allocations.
  */
 #ifndef BR_TEST_ENGINE_TLS_STAND_IN_H
 #define BR_TEST_ENGINE_TLS_STAND_IN_H

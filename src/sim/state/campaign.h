@@ -14,6 +14,10 @@
  * while the network and the nodes fail. After each epoch the faults end, and when the stores have settled they are
  * compared with the history. The checks do not trust the stores: a write has seen what its writer was shown before
  * it.
+ *
+ * The campaign is no scenario (sim/scenario), because its faults react to the run: the holders of a write lose their
+ * disks in the instant of its acknowledgement. It also has disks that fail or are restored, and more nodes than the
+ * checks of a scenario can follow.
  */
 #ifndef BR_SIM_STATE_CAMPAIGN_H
 #define BR_SIM_STATE_CAMPAIGN_H

@@ -8,7 +8,10 @@
 #include "module/kv/core.h"
 #include "sim/state/campaign.h"
 
-/* Members round what is left of a ttl when they pass it on or store it. */
+/*
+ * Each member that passes a value on or stores it takes up to 1 ms off its ttl. Values travel further here than in a
+ * scenario, so scenario/checks/lifetimes.c allows less.
+ */
 #define TTL_ROUNDING (100 * BRUIT_MILLISECOND)
 
 bool br_state_may_have_ended(const struct br_state *state, const struct br_write *write)
