@@ -20,7 +20,7 @@ struct options {
 static const struct br_flag flags[] = {
     {.name = "What to shrink", .kind = BR_FLAG_HEADING},
     {"seed", BR_FLAG_COUNT, offsetof(struct options, seed), "SEED", NULL,
-     "A seed of the swarm, instead of a file."},
+     "A seed of \"bruit sim swarm\", instead of a file."},
     {"runs", BR_FLAG_COUNT, offsetof(struct options, runs), "N", NULL,
      "How many runs it may use. Default: 2000."},
     {.name = "Output", .kind = BR_FLAG_HEADING},

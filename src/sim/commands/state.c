@@ -73,7 +73,7 @@ static const struct br_tool_usage usage = {
     .synopsis = "[FLAGS]",
     .about =
         "  Each seed is a cluster whose nodes write and delete keys of the replicated store while they crash,\n"
-        "  lose their disks, pause or are cut off. After the faults, all stores must be equal, no\n"
+        "  lose their disks, pause or are partitioned. After the faults, all stores must be equal, no\n"
         "  acknowledged write may be lost, and nothing deleted may have come back. If a seed fails, the\n"
         "  output explains it, and --show prints all its events. The exit codes are those of bruit-sim run.\n",
     .flags = flags,

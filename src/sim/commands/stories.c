@@ -42,7 +42,7 @@ static const struct br_flag flags[] = {
     {"skip", BR_FLAG_COUNT, offsetof(struct options, skip), "N", NULL,
      "Leave out the first N stories, to go on after a run that has ended early."},
     {"tls", BR_FLAG_SWITCH, offsetof(struct options, tls), NULL, NULL,
-     "With TLS, a renewal, and one member more, which is revoked."},
+     "With TLS, a certificate renewal, and one more member, which is revoked."},
     {"without", BR_FLAG_TEXT, offsetof(struct options, without), "CHECK,...", NULL,
      "Count the findings of these checks, but let no story fail by them."},
     {"minutes", BR_FLAG_MINUTES, offsetof(struct options, time_max), "M", NULL,
@@ -63,11 +63,14 @@ static const struct br_tool_usage usage = {
     .command = COMMAND,
     .synopsis = "[FLAGS]",
     .about =
-        "  A story is what an operator may do to a few agents with default settings: kill, stop, leave, power off,\n"
-        "  start, pause, isolate, reject, split, cut one line, heal; each with a short, a middling or a long pause\n"
-        "  behind it. This runs all stories, shortest first, with and without watching, under the checks of\n"
-        "  \"bruit sim run\". A failing story is written to a file. The exit codes are those of bruit-sim run.\n"
-        "  Left out are steps that cannot act, and a split beside another split or a cut line: see the manual.\n",
+        "  Runs every short sequence of actions on a few agents with default settings. Such a sequence is\n"
+        "  called a story. The actions are kill, stop, leave, power off, start, pause, isolate, reject,\n"
+        "  partition, partial partition and heal. A short, medium or long wait follows each action.\n"
+        "\n"
+        "  The stories run shortest first, with and without link monitoring (-watch), under the checks of\n"
+        "  \"bruit sim run\". Actions that would have no effect are left out, and so is a partition during\n"
+        "  another full or partial partition. A failing story is written to a file. The exit codes are those\n"
+        "  of bruit-sim run.\n",
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],
     .tables = "checks|detection|failures",

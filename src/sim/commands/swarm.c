@@ -244,7 +244,7 @@ static int run_command(int argc, char **argv)
 
 const struct br_tool_command br_tool_swarm = {
     .name = "swarm",
-    .synopsis = "Search thousands of random clusters for faults",
+    .synopsis = "Search for bugs in thousands of randomised simulations",
     .run = run_command,
     .unwritten_code = BR_OUTCOME_REFUSED,
 };

@@ -34,7 +34,7 @@ static const struct br_flag flags[] = {
     {.name = "The messages", .kind = BR_FLAG_HEADING},
     {"size", BR_FLAG_POSITIVE, AT(size), "BYTES", NULL, "Of each message. Default: 200."},
     {"first-size", BR_FLAG_POSITIVE, AT(first_size), "BYTES", NULL,
-     "Of the first message of each feed, which makes the tree. Default: --size."},
+     "Of each publisher's first message, which builds its broadcast tree. Default: --size."},
     {"publishers", BR_FLAG_POSITIVE, AT(publishers), "N", NULL,
      "How many members publish, in turn. Default: 1."},
     {"messages", BR_FLAG_COUNT, AT(messages), "N", NULL, "Of each publisher, after its first. Default: 3."},
@@ -48,7 +48,8 @@ static const struct br_tool_usage usage = {
     .synopsis = "[FLAGS]",
     .about =
         "  Real engines publish messages on a topic, one at a time. The first message opens the links, the\n"
-        "  first of each feed makes its tree, and later ones follow that tree. Processing takes no time.\n",
+        "  first of each publisher builds its broadcast tree, and later ones follow that tree. Processing\n"
+        "  takes no time.\n",
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],
     .examples = "  bruit sim topic --nodes 10000\n"

@@ -37,7 +37,7 @@ static const struct br_flag flags[] = {
     {"sure", BR_FLAG_PART, AT(goals.sure), "P", NULL,
      "The part of the crashes for which that must be true, 50% to 99%. Default: 95%."},
     {"false-deaths", BR_FLAG_TEXT, AT(false_deaths), "N/UNIT", NULL,
-     "How many healthy nodes of the whole cluster may be declared dead in an hour, day, week, month "
+     "How many healthy nodes of the whole cluster may be declared failed in an hour, day, week, month "
      "or year: 1/month. Default: any number."},
     {"bandwidth", BR_FLAG_TEXT, AT(bandwidth), "B", NULL,
      "How much a node may send in a second, with IP and UDP headers: 2kB/s, 500B/s, 16kbit/s. "
@@ -58,7 +58,7 @@ static const struct br_tool_usage usage = {
     .command = COMMAND,
     .synopsis = "--detect-within T [FLAGS]",
     .about =
-        "  You give your goals: how soon all nodes must know of a crash, how many false deaths are\n"
+        "  You give your goals: how soon all nodes must know of a crash, how many false positives are\n"
         "  acceptable, and what it may cost. A formula proposes a configuration, and simulated clusters test\n"
         "  it. The result is a configuration with its measurements, or the goals that exclude each other.\n",
     .flags = flags,

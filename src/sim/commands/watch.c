@@ -50,12 +50,12 @@ static const struct br_tool_usage usage = {
         "  The character says what is true of the node and what the others believe; a legend explains it.\n"
         "  NO_COLOR=1 switches the colours off.\n\n"
         "  Keys: n or Enter runs one round, space pauses, s makes a small step, + and - change the speed, k\n"
-        "  kills a node, b brings one back, p cuts off a third of the nodes and heals that, r starts a\n"
+        "  kills a node, b brings one back, p partitions a third of the nodes or heals that, r starts a\n"
         "  rumour, v shows beliefs or the rumour, q quits. If stdout is not a terminal, it prints one line\n"
         "  for each second, or with --in-rounds for each round.\n",
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],
-    .examples = "  bruit sim watch --nodes 1000 --loss 5%         press k, and wait for the verdict\n"
+    .examples = "  bruit sim watch --nodes 1000 --loss 5%         press k, and see the crash detected\n"
                 "  bruit sim watch --rumour                       how news spreads: press n for each round\n"
                 "  bruit sim watch tests/scenarios/partitions/split-for-two-minutes.scn\n"
                 "  bruit sim watch --nodes 100 --for 10s --speed 100 > log   a line a second\n",

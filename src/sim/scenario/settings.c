@@ -337,7 +337,7 @@ static const struct setting settings[] = {
     {"modules",
      "modules none | status event query coord kv service topic conflict keys owner direct aggregate",
      "what the engines carry; the default is status", set_modules},
-    {"tied", "tied NODES", "their services are tied to their processes, and get no grace", set_tied},
+    {"tied", "tied NODES", "their services are bound to their processes, and get no grace period", set_tied},
     {"cut_off_timeout", "cut_off_timeout D", "a minority fails reads for this long; the default is 15m",
      set_cut_off_timeout},
     {"reconnect_timeout", "reconnect_timeout D", "a failed member is forgotten after this; the default is 24h",

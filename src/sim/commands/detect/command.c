@@ -28,7 +28,7 @@ static const struct br_flag flags[] = {
     {"starve-for", BR_FLAG_TIME, AT(detect.starve.length), "T", NULL,
      "How long they stand still each time. Default: 2s."},
     {"partition", BR_FLAG_PART, AT(detect.partition.part), "P", NULL,
-     "This part of the nodes is cut off from the others now and then."},
+     "This part of the nodes is partitioned from the others now and then."},
     {"partition-for", BR_FLAG_TIME, AT(detect.partition.length), "T", NULL,
      "How long each time. Default: 10s."},
     {"partition-every", BR_FLAG_TIME, AT(detect.partition.every), "T", NULL, "How often. Default: 1m."},
@@ -36,7 +36,7 @@ static const struct br_flag flags[] = {
      "The whole host falls silent. Otherwise the process ends, and its kernel answers."},
     {.name = "Lifeguard's experiment (lists run one case for each combination)", .kind = BR_FLAG_HEADING},
     {"lifeguard", BR_FLAG_SWITCH, AT(lifeguard), NULL, NULL,
-     "Instead of a crash, count false deaths while the messages of slow members are delayed. "
+     "Instead of a crash, count false positives while the messages of slow members are delayed. "
      "Defaults: --nodes 128 --watch 2m --trials 2."},
     {"slow", BR_FLAG_COUNTS, AT(slow), "C", NULL, "How many members are slow. Default: 4."},
     {"delay", BR_FLAG_TEXT, AT(delay_text), "T", NULL,
@@ -71,7 +71,7 @@ static const struct br_flag flags[] = {
     {"trials", BR_FLAG_POSITIVE, AT(trials), "T", NULL,
      "Crashes for each line. Default: 100; 10 beyond 200 nodes, 2 beyond 1,000."},
     {"watch", BR_FLAG_TIME, AT(detect.watch), "T", NULL,
-     "How long false deaths and traffic are counted before each crash. Default: 1m."},
+     "How long false positives and traffic are counted before each crash. Default: 1m."},
     {"seed", BR_FLAG_COUNT, AT(seed), "S", NULL, "The same seed gives the same answer. Default: 1."},
     {"threads", BR_FLAG_COUNT, AT(threads), "N", NULL,
      "Processors to use. Never changes the answer. Default: all."},
@@ -84,7 +84,7 @@ static const struct br_tool_usage usage = {
     .synopsis = "[FLAGS]",
     .about =
         "  One node of a cluster crashes. When does the first node know it, and when do all? Which healthy\n"
-        "  nodes are declared dead, and how much traffic does it take? The answers are for SWIM alone, with\n"
+        "  nodes are declared failed, and how much traffic is needed? The answers are for SWIM alone, with\n"
         "  each part of Lifeguard, with memberlist's parameters, and for bruit. All of them get the same\n"
         "  faults.\n",
     .flags = flags,
@@ -213,6 +213,6 @@ static int run_command(int argc, char **argv)
 
 const struct br_tool_command br_tool_detect = {
     .name = "detect",
-    .synopsis = "How fast a crash is detected, with false deaths and cost",
+    .synopsis = "How fast a crash is detected, with false positives and cost",
     .run = run_command,
 };

@@ -160,7 +160,7 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
 
 const struct br_check br_check_evidence = {
     .name = "evidence",
-    .sentence = "every verdict has its evidence in the trace",
+    .sentence = "the trace has evidence for each member that is declared failed",
     .begin = begin,
     .end = end,
     .on_start = on_start,

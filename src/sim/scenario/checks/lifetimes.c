@@ -223,6 +223,6 @@ const char *br_find_overstay(const struct br_run *run, const struct ledger *ledg
 
 const struct br_check br_check_lifetimes = {
     .name = "lifetimes",
-    .sentence = "an expiring value ends in time; an owned one shows while its owner runs, and no belief deletes it",
+    .sentence = "a key expires in time; an ephemeral key shows while its owner runs, and no belief deletes it",
     .is_liveness = true,
 };

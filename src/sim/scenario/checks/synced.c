@@ -77,7 +77,7 @@ static void look(struct br_run *run, void *state)
 
 const struct br_check br_check_synced = {
     .name = "synced",
-    .sentence = "a member gets the keys of its cluster in time, and is not synced without them",
+    .sentence = "a member gets the keys of its cluster in time, and does not finish its initial sync without them",
     .begin = begin,
     .look = look,
 };

@@ -67,7 +67,7 @@ static void look(struct br_run *run, void *state)
 
 const struct br_check br_check_isolation = {
     .name = "isolation",
-    .sentence = "who is cut off knows it",
+    .sentence = "a member that is partitioned from all others knows it",
     .is_liveness = true,
     .begin = begin,
     .on_told = on_told,

@@ -57,7 +57,7 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
 
 const struct br_check br_check_majority = {
     .name = "majority",
-    .sentence = "a member of the majority is not cut off",
+    .sentence = "a member of the majority does not say that it is in the minority",
     .on_event = on_event,
     .look = look_at_majority,
 };
@@ -93,7 +93,7 @@ static void look_at_minority(struct br_run *run, void *state)
 
 const struct br_check br_check_minority = {
     .name = "minority",
-    .sentence = "a member that reaches no more than half of the members knows that it is cut off",
+    .sentence = "a member that reaches no more than half of the members knows that it is in the minority",
     .is_liveness = true,
     .look = look_at_minority,
 };

@@ -112,7 +112,7 @@ static void look_at_restarts(struct br_run *run, void *state)
 
 const struct br_check br_check_restarts = {
     .name = "restarts",
-    .sentence = "a restart that was not announced is one failure and one join; without watching, at most one",
+    .sentence = "a restart that was not announced is one failure and one join; with watch off, at most one",
     .begin = begin_restarts,
     .on_stop = note_end,
     .on_status = count_change,

@@ -206,7 +206,7 @@ static void finish(struct br_run *run, void *state)
 
 const struct br_check br_check_watching = {
     .name = "watching",
-    .sentence = "watching does not fail three times as many members that a majority reaches as probes alone do",
+    .sentence = "link monitoring has under three times the false positives of probes alone",
     .begin = begin,
     .on_stop = on_stop,
     .on_act = follow_faults,
