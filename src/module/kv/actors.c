@@ -1,8 +1,8 @@
 /*
  * Actors (docs/internals/decisions/0034-archive.md).
  *
- * Each life of a store draws a new actor at its first write. So no disk, whether it is a backup, a copy or the
- * original, can give a dot twice.
+ * Each process draws a new actor at its first write. So no disk, whether it is a backup, a copy or the original,
+ * can give a dot twice.
  *
  * A running machine that is copied or rolled back keeps its actor in memory. But it resumes later than its memory says,
  * so its time *jumps*: the engine was stalled, or the wall clock moves against the engine's. The next write then draws
@@ -19,11 +19,12 @@
 /* New actors between two looks for idle ones. A quarter of a small actors_max takes its place. */
 #define LOOK_EVERY 64
 
-/* A busy machine is late by less, and NTP corrects less than this in a minute. */
+/* The smallest jump that counts. A busy machine is late by less, and NTP corrects less than this in a minute. */
 #define JUMP_MIN (2 * BRUIT_SECOND)
 /*
- * An actor stays listed while it has a value. So the least jump doubles after this many new actors: stalls of a minute
- * cost a life 40 actors however often they come, and a rollback by more is still noticed.
+ * Each new actor stays in the context while it has a value, so a process that is often paused would fill the
+ * context. The smallest jump that counts therefore doubles after this many new actors. Pauses of a minute then
+ * cost a process 40 actors however often they come, and a rollback by more is still noticed.
  */
 #define JUMPS_PER_DOUBLING 8
 
@@ -47,7 +48,8 @@ void br_kv_actor_on_wall_time(struct br_kv *kv, uint64_t unix_ns, bruit_time now
     br_kv_clock_set(&kv->clock, unix_ns, now);
 }
 
-/* Once for each time of the engine, so that the actor does not change between the seal of a record and its write. */
+/* Reads the clock only once for each time of the engine. A second reading could show a jump, and change the actor
+ * between br_kv_reserved_next_seal() and the write that relies on that seal. */
 static void read_wall_clock(struct br_kv *kv)
 {
     struct br_kv_actors *actors = &kv->actors;
@@ -58,7 +60,8 @@ static void read_wall_clock(struct br_kv *kv)
     br_kv_actor_on_wall_time(kv, unix_ns != 0 ? unix_ns : br_kv_clock_wall(&kv->clock, now), now);
 }
 
-/* Records on the disk are dated by the wall clock, which a jump of ours would otherwise move for a minute. */
+/* We read the wall clock at once, because records on the disk are dated by it. After a jump of the engine's time,
+ * our estimate of it would be wrong until the host sets it again. */
 void br_kv_actor_on_stall(struct br_kv *kv, bruit_time gap)
 {
     br_kv_actor_on_jump(kv, gap);
@@ -92,7 +95,7 @@ static bool renew_actor(struct br_kv *kv)
 {
     if (!br_kv_waits_end_actor(kv))
         return false;
-    /* Without entropy and a clock, only the loaded state tells this life from the last. */
+    /* Without entropy and a clock, each start draws the same number. Only the loaded state differs between them. */
     const struct br_kv_context *c = &kv->store.context;
     uint64_t state = br_kv_context_digest(c) ^ c->archive.sum, actor = 0;
     while (actor == 0 || br_kv_context_knows(c, actor))
@@ -108,8 +111,9 @@ void br_kv_actor_renew_if_impersonated(struct br_kv *kv)
 {
     if (!kv->store.is_impersonated)
         return;
-    (void)br_kv_fork_mark(kv, kv->store.actor); /* without room, a peer finds the fork */
-    /* A peer's context would cover our writes that are not durable, so the disk repeats this when they are. */
+    (void)br_kv_fork_mark(kv, kv->store.actor); /* if our context is full, a peer finds the fork */
+    /* While writes of ours wait for the disk, we keep the actor: a peer's context would cover their dots.
+     * br_kv_waits_settle() calls us again when they are durable. */
     if (kv->disk.state != BR_KV_DISK_WORKING || kv->waits.durable >= kv->store.counter)
         (void)renew_actor(kv); /* no write waits, so it succeeds */
 }

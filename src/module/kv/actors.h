@@ -7,10 +7,10 @@
 struct br_kv;
 
 struct br_kv_actors {
-    bool is_drawn;      /* the actor ID was drawn for a write of this life */
+    bool is_drawn;      /* this process has drawn an actor ID for its writes */
     bool is_outdated;   /* the machine may have been copied or rolled back since then */
     bool has_leftovers; /* archived actors are still listed, because their buckets wait for the disk */
-    uint32_t look_at;   /* we look for idle actors when so many are listed */
+    uint32_t look_at;   /* we look for idle actors when the context lists more than this */
     uint32_t jumps;     /* how often a jump of the time has outdated the actor */
 
     bruit_kv_wall_clock_fn wall_clock; /* or NULL */

@@ -168,7 +168,8 @@ bool bruit_kv_list(const struct bruit_engine *engine, struct bruit_bytes prefix,
     return false;
 }
 
-/* Might a hidden value of another owner show again? One that a successor has outlived does not. */
+/* Is this a hidden value of another owner that may become visible again? It will not if its owner now runs under
+ * another run ID. */
 static bool is_hidden_for_another(const struct br_kv *kv, uint32_t slot)
 {
     const struct br_kv_sibling *value = br_kv_store_sibling(&kv->store, slot);
@@ -299,7 +300,8 @@ int bruit_kv_check(const struct bruit_engine *engine, struct bruit_bytes key, st
     return 0;
 }
 
-/* The value of an unmet owner could name no life, so the owner might take it for that of an earlier process. */
+/* We refuse to write for an owner whose run ID we have not learnt yet. The value would name no run ID, and the
+ * owner might delete it as that of an earlier process. */
 static bool knows_owner(struct br_kv *kv, struct bruit_bytes owner)
 {
     bruit_node node = bruit_member_find(bruit_host_engine(kv->host), owner);
@@ -322,7 +324,7 @@ static int check_how(struct br_kv *kv, const struct bruit_kv_write *how)
 
 /* ------------------------------------------------------------------ writing */
 
-/* A value of an absent owner may show again, so a delete must reach it too. */
+/* A hidden ephemeral value becomes visible again when its owner returns, so a delete must remove it too. */
 static bool has_hidden_owned_value(const struct br_kv_store *s, uint32_t key)
 {
     uint32_t at = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(s, key);
@@ -500,7 +502,8 @@ int bruit_kv_done_read(const struct bruit_event *event, struct bruit_kv_done *ou
 
 /* ------------------------------------------------------------------ watching */
 
-/* Emits one event until the program reads changes. A full queue takes it too: no later change may follow. */
+/* Emits one event until the program reads changes. The event is added even to a full queue, because there may be
+ * no later change that would wake the program. */
 void br_kv_notify_watchers(struct br_kv *kv)
 {
     kv->notify_at = BRUIT_NEVER;

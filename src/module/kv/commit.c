@@ -78,7 +78,7 @@ static int commit_change(struct br_kv *kv, struct change *change, struct br_kv_m
     return 0;
 }
 
-/* `before` is large, and the disk fills what it needs of it. */
+/* Does not zero `before`: it is large, and br_kv_disk_before_change() fills what is needed. */
 static void begin_change(struct change *change, struct bruit_bytes key, size_t size)
 {
     change->key = key;
@@ -124,7 +124,7 @@ static struct bruit_bytes copy_part(struct br_writer *w, struct bruit_bytes part
     return br_bytes(w->start + start, part.size);
 }
 
-/* Renaming frees the old values, into which `put` may point. */
+/* Works on a copy of `put`, which may point into the values that fork.c frees when it renames them. */
 static int commit_put_over_fork(struct br_kv *kv, const struct br_kv_put *put, uint32_t request)
 {
     BR_ASSERT(put->replaces_count <= BR_KV_SIBLINGS_MAX);
@@ -235,7 +235,7 @@ int br_kv_apply_key(struct br_kv *kv, const struct br_kv_state *state, bool forw
         see_stamp(kv, write->hlc);
         br_kv_fork_on_news(kv, write);
         br_kv_owned_on_write(kv, write, forward);
-        if (forward) /* a fetched value came to us alone */
+        if (forward) /* we fetched the value, so the others have yet to hear of it */
             br_kv_announce_write(kv, write->dot, state->key, write->value.size);
     }
     return status;

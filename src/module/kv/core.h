@@ -1,7 +1,7 @@
 /*
  * The state of the key-value module. Each part has a header in this folder with its own state and functions:
  *
- *     store/          the causal map: no time, network or disk
+ *     store/          the causal map, a CRDT: no time, network or disk
  *     disk/           keeps the store on the disk, and reports what is durable
  *     replication/    messages to and from other members (replication.h)
  *     commit.c        every change of a key, ours or a peer's
@@ -24,6 +24,10 @@
  * One rule applies everywhere: no other member sees our write before it is durable here. A crash would otherwise
  * leave gaps in the writes of our actor that nothing ever fills. br_kv_is_exposed() is false for such a write.
  * Comparisons leave its key out, and then count as incomplete.
+ *
+ * Some words recur in these files. A *comparison* is one session of anti-entropy with one peer. A *life* is a run
+ * ID. An *owned* value is that of an ephemeral key. A store is *synced* when the program no longer waits for the
+ * initial sync, and *complete* when it has all keys; *catching up* is that initial sync.
  */
 #ifndef BR_MODULE_KV_CORE_H
 #define BR_MODULE_KV_CORE_H
@@ -80,9 +84,9 @@ struct br_kv {
     bool is_started; /* there was a write or a message: too late to configure or load */
     bool is_loaded;  /* at least one record came from the disk */
     bool has_joined; /* a join of ours has reached another member */
-    bool is_leaving; /* a stop of either kind has begun */
+    bool is_leaving; /* a graceful shutdown has begun, for a leave or for a restart */
 
-    uint64_t change_base;     /* added to the store's cursors, so that those of an earlier life are invalid */
+    uint64_t change_base;     /* added to the store's cursors, so that those of an earlier process are invalid */
     uint64_t change_notified; /* the store's cursor when the program last read changes */
     bool is_change_notified;  /* BRUIT_EVENT_KV_CHANGED was emitted since then */
     bruit_time notify_at;     /* when we try again, if that event has found no memory; else BRUIT_NEVER */

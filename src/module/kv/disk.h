@@ -24,7 +24,8 @@
 #define BR_KV_DELTAS_MAX 256
 /* The number of the record "d" in which release 0.4 lists earlier lives. The next "c" deletes it like any other. */
 #define BR_KV_LIVES_RECORD 511
-/* The counter in the mark of the last member. It is no enum bruit_kv_limit, so release 0.4 ignores it. */
+/* The counter that marks a disk as that of the cluster's last member. It is no enum bruit_kv_limit, so release 0.4
+ * ignores it. */
 #define BR_KV_MARK_LAST 255
 
 enum br_kv_disk_state { BR_KV_DISK_NONE, BR_KV_DISK_WORKING, BR_KV_DISK_FAILED, BR_KV_DISK_RECOVERING };
@@ -51,8 +52,8 @@ struct br_kv_disk {
     bool has_dropped_op; /* the host did not take an operation: the next tick treats that as a failure */
     bool needs_restart;  /* a pending deletion was lost for lack of memory, so recovery would be unsafe */
     bool is_marked;      /* the records say that the store is incomplete */
-    uint8_t marked_limit; /* and that it has lacked room at this enum bruit_kv_limit; or 0 */
-    bool is_last;         /* they say that it is complete, and that no other member is left */
+    uint8_t marked_limit; /* the enum bruit_kv_limit at which they say that it refused keys; or 0 */
+    bool is_last;         /* the records say that the store is complete, and that no other member is left */
 
     uint64_t token;    /* the last operation */
     uint64_t stored;   /* the last durable operation */
@@ -123,14 +124,15 @@ void br_kv_disk_mark_deleted(struct br_kv_disk *disk, struct bruit_bytes key);
 
 /* ---- outage.c ---- */
 
-/* What has become of the disk, besides `stored` moving on. */
+/* Changes of the disk's state that the module must act on. */
 struct br_kv_disk_news {
     int error;    /* not 0: an outage begins, and no operation after `stored` is durable */
-    bool is_back; /* an outage ends. The store is written again, but not the notes */
-    bool is_down; /* an outage begins, or its recovery fails. The notes that were on their way may be lost */
+    bool is_back; /* an outage ends. The keys are written again; the module must write its own records */
+    bool is_down; /* an outage begins, or its recovery fails. Pending records of the module may be lost */
 };
 
-/* Gives a working disk an operation without effect, and returns its token. A removed file shows only at a write. */
+/* Gives a working disk an operation without effect, and returns its token. The host notices only at a write that
+ * its file has been removed. */
 uint64_t br_kv_disk_test(struct br_kv_disk *disk);
 
 /* The result of all operations up to `token`. */

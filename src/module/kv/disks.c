@@ -8,7 +8,8 @@ bool br_kv_lacks_disk(const struct br_kv *kv, bruit_node node)
            !bruit_member_has_trait(engine, node, BRUIT_TRAIT_DISK);
 }
 
-/* A member that has announced a restart is listed as alive until it fails, which takes longer than a write waits. */
+/* A member that has announced a restart is listed as alive while its process is down. A write that counted on its
+ * disk would time out before the member is declared failed. */
 bool br_kv_counts_as_disk(const struct br_kv *kv, bruit_node node)
 {
     bool is_self = node == bruit_member_self(bruit_host_engine(kv->host));

@@ -10,7 +10,8 @@ struct br_kv;
 bool br_kv_lacks_disk(const struct br_kv *kv, bruit_node node);
 /* Does a copy at this live member count as one on a disk? Not once it has announced a restart. */
 bool br_kv_counts_as_disk(const struct br_kv *kv, bruit_node node);
-/* Counts the live members that have a disk and count so, ourselves included, up to `most` > 0. */
+/* Counts the live members that have a disk and have not announced a restart, up to `most` > 0. Our own disk
+ * counts. */
 uint32_t br_kv_disks_count(const struct br_kv *kv, uint32_t most);
 
 #endif

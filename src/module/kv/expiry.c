@@ -79,8 +79,9 @@ static void remove_in_turn(struct br_kv *kv, uint32_t sibling, bruit_time since,
 }
 
 /*
- * An expired value may raise the index of a stronger sibling. Nothing remembers that after its removal, so it stays
- * hidden until the clock alone gives the next write a higher index. Returns how long that takes, or 0.
+ * An expired value may raise the index of a stronger sibling, and nothing remembers that after its removal. So we
+ * keep the value, hidden, until the clock alone gives the next write a higher index; otherwise the index of the
+ * key could go back. Returns how long that takes, or 0.
  */
 static bruit_time wait_for_index(struct br_kv *kv, uint32_t sibling)
 {
@@ -147,7 +148,8 @@ static bool is_at_limit(const struct br_kv_store *s)
     return br_kv_store_key_count(s) >= s->limits.keys_max || s->bytes > s->limits.bytes_max;
 }
 
-/* A delete must make room at once. The context keeps a value deleted, so only a tombstone that waits has to stay. */
+/* A program that deletes a key in a full store expects room at once. Collecting early is safe, because the context
+ * keeps the value deleted. Only a tombstone that still waits for the write which it deletes has to stay. */
 void br_kv_expiry_make_room(struct br_kv *kv, struct bruit_bytes key)
 {
     const struct br_kv_store *s = &kv->store;

@@ -10,7 +10,7 @@ struct br_kv;
 void br_kv_expiry_remove(struct br_kv *kv, uint32_t sibling);
 /* Are we the first of all live stores to delete this value? */
 bool br_kv_expiry_is_first_in_turn(const struct br_kv *kv, uint32_t sibling);
-/* Before a change of `key`. If that is new and the store is at a limit, collects tombstones before their time. */
+/* Call this before a change of `key`. If the key is new and the store is at a limit, it collects tombstones early. */
 void br_kv_expiry_make_room(struct br_kv *kv, struct bruit_bytes key);
 bruit_time br_kv_expiry_deadline(const struct br_kv *kv);
 void br_kv_expiry_tick(struct br_kv *kv);

@@ -38,7 +38,7 @@ bool br_kv_actor_is_forked(const struct br_kv_actor *actor)
     return br_kv_actor_last(actor) == MARK;
 }
 
-/* A mark is a run, and a settled context has no other. */
+/* A quick test. The mark of a fork is a run of dots above a gap, and a context without gaps has no other runs. */
 static bool may_have_forks(const struct br_kv *kv)
 {
     return kv->store.context.run_count > 0;
@@ -67,7 +67,8 @@ int br_kv_fork_mark(struct br_kv *kv, uint64_t id)
     return 0;
 }
 
-/* A newcomer takes the marks of unknown actors with the join, and does not report forks that precede it. */
+/* Marks only actors that we list. The marks of other actors arrive silently when the contexts are joined, so a new
+ * member does not log forks that happened before it came. */
 int br_kv_fork_on_context(struct br_kv *kv, const struct br_kv_context *theirs)
 {
     const struct br_kv_store *s = &kv->store;
@@ -99,7 +100,7 @@ static int rename_write(struct br_kv *kv, const struct br_kv_write *write)
     renamed.dot = new_name(write->key, write->dot, write->hlc);
     renamed.past = past;
     renamed.past_count = 1;
-    /* What the write replaced of its own actor may be other writes here. */
+    /* We drop the dots of the forked actor from the write's past: in our store they may name other writes. */
     for (uint32_t i = 0; i < write->past_count && renamed.past_count < BR_KV_PAST_MAX; i++)
         if (write->past[i].dot.actor != write->dot.actor)
             past[renamed.past_count++] = write->past[i];
@@ -269,7 +270,8 @@ static int check_covered(struct br_kv *kv, const struct br_kv_write *write, bool
     struct br_kv_store *s = &kv->store;
     uint32_t key = br_kv_store_find(s, write->key);
     uint32_t held = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_find_dot(s, key, write->dot);
-    /* A sibling that names the dot of a stray write may have replaced its twin. */
+    /* If the write is out of order, a sibling that names its dot proves nothing: it may have replaced the other
+     * write with that dot. */
     if (held != BR_KV_NONE ? br_kv_store_sibling(s, held)->hlc == write->hlc
                            : !is_stray && is_named_at(s, key, write->dot))
         return 0;
@@ -278,7 +280,8 @@ static int check_covered(struct br_kv *kv, const struct br_kv_write *write, bool
     int status = has_twin ? br_kv_fork_mark(kv, write->dot.actor) : 0;
     if (status != 0 || write->is_delete || !br_kv_is_forked(kv, write->dot.actor))
         return status;
-    /* The new name of the write replaces its dot, which is also that of ours. */
+    /* The renamed write will replace its old dot. Our value has the same dot, so we rename it first, or it would
+     * be lost. */
     if (held != BR_KV_NONE && !br_kv_store_sibling(s, held)->is_delete)
         status = rename_sibling(kv, held);
     if (status == 0)

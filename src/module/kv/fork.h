@@ -6,7 +6,7 @@
 
 struct br_kv;
 
-/* The write with the highest counter that a store has received from an actor in this life. Counter 0: none. */
+/* The write with the highest counter that this process has received from an actor. Counter 0: none. */
 struct br_kv_heard {
     struct br_kv_dot dot;
     uint64_t hlc;

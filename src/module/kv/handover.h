@@ -1,4 +1,7 @@
-/* The store's part of an orderly stop: a peer that stays must have seen all writes that we have seen. */
+/*
+ * The store's part of a graceful shutdown: we flush our writes until a peer that stays has all that we have seen.
+ * In identifiers, *handover* is that flush, and the *heir* is the receiving peer.
+ */
 #ifndef BR_MODULE_KV_HANDOVER_H
 #define BR_MODULE_KV_HANDOVER_H
 
@@ -13,26 +16,27 @@ struct br_kv_handover {
     /* At all times. */
     struct br_kv_dot written; /* the program's last write */
     uint64_t unconfirmed;     /* the program's writes since a peer last had all of them */
-    bool has_many_actors;     /* among those writes, so `written` does not stand for all */
+    bool has_many_actors;     /* those writes have several actors, so `written` does not stand for all */
     uint64_t asked_counter;   /* our counter when the current comparison began */
     /*
-     * The last time at which a peer may have lacked a write: it was new, or the peer was, or the peer fetched.
-     * 0: never. Services do not count, because their members publish them again.
+     * The last time at which a peer may have lacked one of our writes: a key changed, a peer joined, or a peer
+     * fetched keys. 0: never. Services do not count, because their members publish them again.
      */
     bruit_time unsettled_at;
     /*
-     * The last removal of a tied service at the end of this process, which no successor may repeat; counter 0: none.
-     * It is no part of `owed`, because members that all stop at once would otherwise each report their own.
+     * Our last write that removed a service bound to this process; counter 0: none. There may be no next process
+     * to repeat it. It is no part of `owed`, because members that all stop at once would otherwise each report
+     * their own.
      */
     struct br_kv_dot removal;
-    uint8_t *marks; /* owned; by node, what we have learnt of that peer */
+    uint8_t *marks; /* owned; by node, the bits of enum handover_mark */
     uint32_t mark_capacity;
 
     /* During a stop. */
     bool is_on;
     bool is_restart;
     bool is_done;
-    bool owes_archive;      /* it was not empty when the stop began */
+    bool owes_archive;      /* our archive was not empty when the stop began */
     uint64_t disk_test;     /* the operation that shows whether our disk still works, or 0 */
     struct br_kv_dot *owed; /* owned; the last write of each actor when the stop began */
     uint32_t owed_count;
@@ -42,9 +46,9 @@ struct br_kv_handover {
     uint64_t progress;
     bruit_node heir; /* the peer that fetches from us, or 0 */
     uint64_t heir_context;
-    uint64_t heir_missing; /* the fewest writes that it has lacked, */
-    uint64_t heir_keys;    /* its keys when it last took some of ours, */
-    uint32_t heir_fetches; /* and its fetches since then */
+    uint64_t heir_missing; /* the fewest writes that the receiving peer has lacked */
+    uint64_t heir_keys;    /* its number of keys when it last took some of our writes */
+    uint32_t heir_fetches; /* how often it has fetched since then */
     bruit_time heir_moved_at;
     bruit_time newcomer_until; /* see awaits_newcomer(); 0: no such wait has begun */
     bruit_time ask_at;
@@ -65,15 +69,18 @@ void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *the
 void br_kv_handover_on_change(struct br_kv *kv, struct bruit_bytes key);
 /* A peer has confirmed this write of ours, which asked for `ack`. */
 void br_kv_handover_on_ack(struct br_kv *kv, struct br_kv_dot dot);
-/* A process has come that may lack any write, so none counts as spread for a while. */
+/* A member has joined or restarted. It may lack any write, so for a while a stop must not assume that ours have
+ * spread. */
 void br_kv_handover_on_newcomer(struct br_kv *kv);
 void br_kv_handover_on_process(struct br_kv *kv, bruit_node node);
 /* A peer has asked for our context, and has told the digest of its own. */
 void br_kv_handover_on_question(struct br_kv *kv, bool is_stopping, uint64_t context);
-/* Takes an answer of a comparison if it is for the hand-over. `r` stands behind the peer's life. */
+/* Takes an answer if it belongs to a question of the flush, and returns whether it did. `r` stands behind the
+ * peer's life. */
 bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_kv_session *session,
                                 bruit_node from, struct br_reader *r);
-/* May this peer fetch values from us? While the heir does, it has our uplink to itself. */
+/* May this peer fetch values from us? During a flush the others wait, so that the receiving peer gets our
+ * bandwidth. */
 bool br_kv_handover_lets_fetch(struct br_kv *kv, bruit_node peer);
 
 #endif

@@ -21,11 +21,13 @@
 #define NOTICE_INTERVAL (10 * BRUIT_SECOND)
 /* Gossip reaches 10,000 members in fewer hops. The limit keeps delayed copies from circulating for ever. */
 #define NOTICE_HOPS 16
-/* Longer than two intervals of notices, and than two of comparisons. */
+/* How long we believe a peer that it is full, or ahead of us. Longer than two intervals of notices, and than two
+ * of comparisons. */
 #define CLAIM_LIFETIME (25 * BRUIT_SECOND)
 #define LOG_INTERVAL (60 * BRUIT_SECOND)
 #define NEXT_PEER_DELAY (100 * BRUIT_MILLISECOND)
-/* The log warns at each further tenth from here on. A store must fall by more than a tenth to be told of again. */
+/* The log warns when the store is so many tenths full, and at each further tenth. It warns anew only after the
+ * store has been more than a tenth below this. */
 #define FILLING_TENTHS 8
 #define FILLING(percent) "the store is at least " percent " % full: delete keys, or raise kv_memory on all members"
 
@@ -97,14 +99,15 @@ static void note_refused_write(struct br_kv *kv, struct br_kv_dot dot)
         *place = dot;
 }
 
-/* The limit of an earlier process may have been raised, so it counts only if no peer has completed the store. */
+/* The disk records the limit at which an earlier process refused keys. The operator may have raised it since, so
+ * we report it only if the initial sync has given up. */
 static enum bruit_kv_limit limit_of_store(const struct br_kv *kv)
 {
     bool is_inherited = kv->health.limit == BRUIT_KV_LIMIT_NONE && kv->catchup.has_given_up;
     return is_inherited ? (enum bruit_kv_limit)kv->disk.marked_limit : kv->health.limit;
 }
 
-/* A slow disk or a crowded key only delays a write of others. */
+/* The limits of the disk and of a key's siblings do not count: they only delay a peer's write. */
 bool br_kv_lacks_room(const struct br_kv *kv)
 {
     enum bruit_kv_limit limit = limit_of_store(kv);
@@ -169,13 +172,14 @@ void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit, const str
     kv->health.compared_up_to = 0;
     if (br_kv_lacks_room(kv) && kv->disk.marked_limit == 0) {
         kv->disk.marked_limit = (uint8_t)limit;
-        kv->disk.is_marked = false; /* a mark without the limit is not enough */
+        kv->disk.is_marked = false; /* so that the mark is written again, now with the limit */
     }
     br_kv_disk_mark_incomplete(&kv->disk);
     bruit_host_drop(kv->host, BRUIT_DROP_KV_FULL);
 }
 
-/* A write may reach us some time after its writer has failed. */
+/* Members that failed shortly before the refusal count too, because a write may reach us after its writer has
+ * failed. */
 bool br_kv_health_has_lost_keys(const struct br_kv *kv)
 {
     return (kv->health.has_refused_more || lacks_refused_write(kv)) &&
@@ -245,10 +249,10 @@ static void report_own_limit(struct br_kv *kv)
     bruit_time now = br_kv_now(kv);
     health->notice_at = br_time_add(now, NOTICE_INTERVAL);
     broadcast_notice(kv, br_kv_own_name(kv), limit_to_report(kv), NOTICE_HOPS);
-    if (health->limit != BRUIT_KV_LIMIT_NONE) /* there may have been no memory for it at the refusal */
+    if (health->limit != BRUIT_KV_LIMIT_NONE) /* the refusal may have found no memory for the mark */
         br_kv_disk_mark_incomplete(&kv->disk);
     if (health->log_at > now || health->limit == BRUIT_KV_LIMIT_NONE)
-        return; /* a disk has its own line */
+        return; /* a failed disk is logged elsewhere */
     health->log_at = br_time_add(now, LOG_INTERVAL);
     BR_TRACE(kv->tracer, kv_full, .name = br_kv_own_name(kv), .why = explain_limit(health->limit));
 }
@@ -350,7 +354,7 @@ static bool is_compared_peer_ahead(const struct br_kv *kv)
     return false;
 }
 
-/* Comparisons with a full peer may never finish, so they prove nothing either way. */
+/* While a peer is full, we do not require a complete comparison: those with that peer may never finish. */
 bool br_kv_is_catching_up(const struct bruit_engine *engine)
 {
     const struct br_kv *kv = br_kv_of(engine);

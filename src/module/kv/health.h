@@ -8,19 +8,20 @@
 
 struct br_kv;
 
-/* Nothing special about 8. Beyond it, only the failures of members tell whether refused keys may be lost. */
+/* The actors whose refused writes we remember; nothing special about 8. With more actors, we assume that any
+ * member that has failed since may hold a refused key. */
 #define BR_KV_REFUSED_MAX 8
 
 struct br_kv_health {
     enum bruit_kv_limit limit; /* why we have refused a write that we may still lack */
-    bool lacks_room;           /* as module/service has last been told */
+    bool lacks_room;           /* br_kv_lacks_room() when we last told module/service */
     bruit_time refused_since;  /* with a limit: the first refusal */
     struct br_kv_dot refused[BR_KV_REFUSED_MAX]; /* the newest refused write of some actors; {0, 0}: free */
-    bool has_refused_more;                       /* than these stand for */
-    bruit_node compared_up_to; /* since the last refusal we have taken all from the peers up to this one */
+    bool has_refused_more;                       /* we have also refused data that `refused` does not list */
+    bruit_node compared_up_to; /* since the last refusal, we have compared with all peers up to this node */
     bruit_time notice_at;      /* with a limit: when we tell the others again */
     bruit_time log_at;         /* no log line about our limit before this */
-    uint64_t warned_tenths;    /* of the store that were used at the last warning; 0 once it has room again */
+    uint64_t warned_tenths;    /* how full the store was at the last warning; 0 once it has room again */
 
     bruit_node full_node; /* the last peer that said that it refuses writes */
     enum bruit_kv_limit full_limit;

@@ -29,7 +29,8 @@
 /* The index of dots stays so long after stores last differed. */
 #define INDEX_KEPT (20 * BRUIT_SECOND)
 
-/* Gossip repeats the return of a member for about this long, so a shorter stall does not hide it. */
+/* Gossip repeats the return of a member for about this long, so we cannot miss it in a shorter pause of this
+ * process. */
 #define STALL_MIN BRUIT_SECOND
 
 struct br_kv *br_kv_of(const struct bruit_engine *engine)
@@ -251,7 +252,8 @@ static bool is_sane(const struct bruit_kv_options *o)
            (o->value_max == BRUIT_KV_VALUE_MAX || o->value_max == BRUIT_KV_LARGE_VALUE_MAX);
 }
 
-/* Until its first comparison ends, a newcomer may have a run for each value. */
+/* A new member receives values out of order. Until its first comparison ends, its context may need a run of dots
+ * for each. */
 static uint32_t runs_for_keys(uint32_t keys_max)
 {
     return br_kv_limits_default().runs_max + 2 * (keys_max < RUN_KEYS_MAX ? keys_max : RUN_KEYS_MAX);

@@ -1,5 +1,7 @@
 /*
- * Ephemeral keys (docs/spec/ephemeral-keys.md). An owned value names a member, its owner, and the life of that member.
+ * Ephemeral keys (docs/spec/ephemeral-keys.md). Identifiers call their values *owned*. Such a value names a
+ * member, its owner, and the *life* of that member, which is its run ID. The *absence* of a value is the set of
+ * flags that say whether it is hidden, and why. A *goodbye* is a leave message.
  *
  * The life is on the disk. An announced restart writes the record "r", and a process that finds it has that life from
  * its first moment. Every other process draws a new one.
@@ -29,13 +31,14 @@
 #define WALK_BUDGET 4096
 /* Many members may change at once, and one walk serves them all. */
 #define WALK_DELAY (50 * BRUIT_MILLISECOND)
-/* No hook tells us that the disk's queue has room again, that we are synced, or that our name is free. */
+/* We poll at this interval, because no hook says that the disk's queue has room again, that we are synced, or that
+ * our name is free. */
 #define RETRY BRUIT_SECOND
 
 /* The content of the record "r": a life, or 0 for the values of any life, and these marks. */
 #define RECORD_LIFE 0xffffffu
 #define RECORD_UNSYNCED (UINT32_C(1) << 29)     /* `awaits_first_sync` */
-#define RECORD_NO_LIFE (UINT32_C(1) << 30)      /* the process did not watch */
+#define RECORD_NO_LIFE (UINT32_C(1) << 30)      /* the process had no run ID: link monitoring was off */
 #define RECORD_KEEPS_WRITES (UINT32_C(1) << 31) /* without it, release 0.4 deletes writes that its disk has missed */
 
 /* What the member list says of a value. */
@@ -106,7 +109,9 @@ static enum sight sight_with_live_owner(const struct br_kv *kv, uint32_t sibling
     }
     if (named.number == 0 && !named.is_writer)
         return SIGHT_SHOWN;
-    /* A process without a store deletes nothing. But Serf's gossip may only have dropped the news of its store. */
+    /* The owner is live, but not known to have a store. If it has none, it will never delete the value of its
+     * earlier process, so we hide that. But gossip through Serf agents drops a member's list of modules, so we
+     * wait until we are sure. */
     return br_host_lacks_module(kv->host, owner) ? SIGHT_HIDDEN : SIGHT_UNCHANGED;
 }
 
@@ -116,7 +121,8 @@ bool br_kv_owned_is_outlived(const struct br_kv *kv, uint32_t sibling)
     return owner != 0 && sight_with_live_owner(kv, sibling, owner) == SIGHT_HIDDEN;
 }
 
-/* When the values of an owner that is not live are hidden. Time in which we could not hear it does not count. */
+/* When we hide the values of an owner that is not live. The grace starts anew after our own start or pause, in
+ * which we could not have heard of its return. */
 static bruit_time end_of_grace(const struct br_kv *kv, struct bruit_bytes name)
 {
     struct bruit_member member;
@@ -146,7 +152,8 @@ static enum sight sight_of(struct br_kv *kv, uint32_t sibling)
     return SIGHT_UNCHANGED;
 }
 
-/* A member that is listed as left may only have been forced out. A goodbye that names the life is its own word. */
+/* Has the process that owns the value sent a leave message? The state "left" is not enough, because force-leave
+ * also sets it, and the owner may still run. */
 static bool has_said_goodbye(const struct br_kv *kv, uint32_t sibling)
 {
     struct bruit_bytes name = br_kv_store_owner(&kv->store, sibling);
@@ -156,7 +163,8 @@ static bool has_said_goodbye(const struct br_kv *kv, uint32_t sibling)
                                    : br_status_has_said_goodbye(engine_of(kv), name, life));
 }
 
-/* The value keeps the goodbye, which the member list forgets when a successor takes the name. */
+/* The flags for a value of another owner. BR_KV_LEFT stays on the value, because the member list forgets the leave
+ * message when a new process takes the name. */
 static uint32_t absence_for_reader(struct br_kv *kv, uint32_t sibling)
 {
     enum sight sight = sight_of(kv, sibling);
@@ -166,7 +174,8 @@ static uint32_t absence_for_reader(struct br_kv *kv, uint32_t sibling)
     return absence | (sight == SIGHT_HIDDEN ? BR_KV_HIDDEN : 0) | (has_said_goodbye(kv, sibling) ? BR_KV_LEFT : 0);
 }
 
-/* BR_KV_ENDED tells our next process, also one of release 0.4, that the value is not among those that it keeps. */
+/* The flags for a value that has our name. BR_KV_ENDED tells our next process, also one of release 0.4, not to
+ * adopt the value. */
 static uint32_t absence_for_owner(const struct br_kv *kv, uint32_t sibling)
 {
     uint32_t life = named_life(kv, sibling).number;
@@ -204,14 +213,16 @@ static void delete_value(struct br_kv *kv, uint32_t sibling)
     br_kv_expiry_remove(kv, sibling);
 }
 
-/* A program that crashes in a loop, with new keys each time, would otherwise fill the store within a day. */
+/* If hidden values take a quarter of the store, their owner deletes them early. A program that crashes in a loop,
+ * with new keys each time, would otherwise fill the store within a day. */
 static bool is_short_of_room(const struct br_kv_store *s)
 {
     return s->hidden.own_count > 0 &&
            (s->hidden.count >= s->limits.keys_max / 4 || s->hidden.bytes >= s->limits.bytes_max / 4);
 }
 
-/* One member is first in turn. The others wait for its delete, because a thousand deletes would do harm. */
+/* The member that is first by rendezvous hashing deletes after `delay`. The others wait longer and usually get its
+ * delete, or every member of the cluster would write one. */
 static void set_deletion_alarm(struct br_kv *kv, uint32_t sibling, bruit_time delay)
 {
     bruit_time half = kv->options.owner_grace / 2;
@@ -243,7 +254,8 @@ static bool judge_value(struct br_kv *kv, uint32_t sibling)
     return absence != held;
 }
 
-/* The owner may have been back while we could not hear it. The news of that needs time, and it may be away again. */
+/* Could the owner have returned without our knowledge, for example while we were paused or in a minority? Then we
+ * must not delete its values yet: the news needs time to reach us, and the owner may be down again by then. */
 static bool may_have_missed_return(const struct br_kv *kv, struct bruit_bytes owner)
 {
     bruit_time now = br_kv_now(kv), wait = 2 * kv->options.owner_grace;
@@ -265,7 +277,7 @@ void br_kv_owned_on_alarm(struct br_kv *kv, uint32_t sibling)
         delete_value(kv, sibling);
 }
 
-/* The operator's word counts as a goodbye, so that the alarm repeats a delete for which the disk has no room now. */
+/* We set BR_KV_LEFT as for a leave message. If the disk has no room for the delete now, the alarm then repeats it. */
 void br_kv_owned_on_force_leave(void *self, struct bruit_bytes name)
 {
     struct br_kv *kv = self;
@@ -308,14 +320,16 @@ struct br_kv_owner_life br_kv_life_of_owner(const struct br_kv *kv, struct bruit
     return (struct br_kv_owner_life){.number = names_life ? br_host_life(kv->host, node) : 0, .is_writer = is_writer};
 }
 
-/* May we write in the name of our member? Otherwise its holder may be another process, or we may lack its deletes. */
+/* May we delete or rewrite the values that have our name? Not while another process may hold the name, or while we
+ * may lack deletes that a rewrite would undo. */
 static bool is_in_charge(const struct br_kv *kv)
 {
     return !kv->is_leaving && !br_kv_catchup_may_learn_more(kv) && !bruit_is_cut_off(engine_of(kv)) &&
            !br_host_is_name_held(kv->host);
 }
 
-/* While we migrate, we lack the trait: readers show all values of our name, and we take those of any life for ours. */
+/* While we migrate, we drop BRUIT_TRAIT_FILTERING. Readers then show all values with our name, and we treat those
+ * of any run ID as ours. */
 void br_kv_owned_set_migrating(struct br_kv *kv, bool is_migrating)
 {
     if (br_host_set_trait(kv->host, BRUIT_TRAIT_FILTERING, !is_migrating) == 0 || is_migrating)
@@ -356,7 +370,8 @@ static bool tend_own_value(struct br_kv *kv, uint32_t sibling, enum peers peers)
     walk_after(kv, RETRY);
     if (must_renew)
         prolong_migration(kv);
-    /* Even after cut_off_timeout, a predecessor may still run on the other side of a partition. */
+    /* In a minority we delete only for lack of room, even after cut_off_timeout: the process that wrote the value
+     * may still run on the other side of the partition. */
     if (!is_in_charge(kv) || (must_delete && !lacks_room && br_kv_is_in_minority(kv)))
         return false;
     if (must_delete)
@@ -366,7 +381,8 @@ static bool tend_own_value(struct br_kv *kv, uint32_t sibling, enum peers peers)
     return true;
 }
 
-/* Call this before a walk, which prolongs the migration if it finds work. Our writes get a grace to spread. */
+/* Call this before a walk, which prolongs the migration if it finds a value to rewrite. The migration ends
+ * owner_grace after the last rewrite, so that readers have the new values before they filter by run ID. */
 static void review_migration(struct br_kv *kv)
 {
     struct br_kv_owned *o = &kv->owned;
@@ -385,13 +401,15 @@ static void review_migration(struct br_kv *kv)
 
 bool br_kv_owned_is_settled(const struct br_kv *kv)
 {
-    /* Without a life, readers cannot tell our new values from the ended ones, and would hide them all. */
+    /* If we have no run ID, we say yes at once. Readers could not tell our new values from the old, and would hide
+     * both. */
     return kv->store.hidden.own_count == 0 || our_life(kv) == 0;
 }
 
 /*
- * A value without a life was meant for a predecessor if the first sync brings it. So it was if our member wrote it and
- * we lack it, unless we continue that member's disk, which may have missed the write.
+ * A peer has sent a value with our name. If it names no run ID, we take it for that of an earlier process in two
+ * cases. The first is that our initial sync brings it. The second is that our own member wrote it and we did not
+ * have it; but after an announced restart, our disk may just have missed that write.
  */
 void br_kv_owned_on_write(struct br_kv *kv, const struct br_kv_write *write, bool is_fresh)
 {
@@ -410,7 +428,8 @@ void br_kv_owned_on_write(struct br_kv *kv, const struct br_kv_write *write, boo
         walk_after(kv, WALK_DELAY);
 }
 
-/* A store that has given up may catch up for a day. It serves meanwhile, so others write for this very process. */
+/* The initial sync counts as over for a store that has given up, although it may go on for a day. The store serves
+ * meanwhile, so values that others write in our name are meant for this process. */
 static void review_first_sync(struct br_kv *kv)
 {
     if (!kv->owned.awaits_first_sync || !kv->owned.has_compared || (kv->catchup.is_active && !kv->catchup.has_given_up))
@@ -426,7 +445,8 @@ void br_kv_owned_on_compared(struct br_kv *kv)
     review_first_sync(kv);
 }
 
-/* A store that awaits no sync must not take the comparison after a partition for its first. */
+/* Ends the initial sync of a store that is not catching up. Otherwise the comparison after a partition would count
+ * as that sync, and we would end the values that others have written for us meanwhile. */
 void br_kv_owned_on_separation(struct br_kv *kv)
 {
     if (!kv->catchup.is_active)
@@ -435,7 +455,8 @@ void br_kv_owned_on_separation(struct br_kv *kv)
 
 /* ------------------------------------------------------------------ the record "r" */
 
-/* Release 0.3 has a time here, before which values have ended. It reads a life as a time in 1970, and keeps all. */
+/* In this record, release 0.3 stores the time before which its values have ended. After a downgrade it reads our
+ * run ID as a time in 1970, and so keeps all values. */
 int br_kv_owned_load(struct br_kv *kv, struct bruit_bytes value)
 {
     if (value.size != 9 || value.data[0] != BR_KV_VERSION)
@@ -451,7 +472,7 @@ int br_kv_owned_load(struct br_kv *kv, struct bruit_bytes value)
     return 0;
 }
 
-/* A migration that is under way goes on in the next process, to which a record without a life says so. */
+/* During a migration we write no run ID, which tells the next process to continue the migration. */
 void br_kv_owned_save(struct br_kv *kv)
 {
     const struct br_kv_owned *o = &kv->owned;
@@ -479,7 +500,7 @@ void br_kv_owned_on_leave(struct br_kv *kv)
     br_kv_owned_save(kv);
 }
 
-/* A start that fails before it serves leaves the record to the next one. */
+/* We delete the record only now, so that a start which fails before it serves leaves the run ID to the next start. */
 void br_kv_owned_on_serving(struct br_kv *kv)
 {
     if (kv->owned.record == BR_KV_RESTART_FOUND)
@@ -498,7 +519,8 @@ void br_kv_owned_init(struct br_kv *kv)
     kv->owned = (struct br_kv_owned){.walk_at = BRUIT_NEVER, .cursor = BR_KV_NONE, .awaits_first_sync = true};
 }
 
-/* Releases 0.1 and 0.2 announced no restart, and kept what they owned. An upgrade must not take that away. */
+/* Releases 0.1 and 0.2 kept their ephemeral keys over any restart, and wrote no record "r". We treat their disk
+ * like one of an announced restart, or the upgrade would delete those keys. */
 void br_kv_owned_start(struct br_kv *kv)
 {
     struct br_kv_owned *o = &kv->owned;
@@ -519,7 +541,8 @@ void br_kv_owned_start(struct br_kv *kv)
     br_kv_owned_on_members(kv);
 }
 
-/* Of a peer's absence we take only that the value is hidden: the rest would let its belief delete here. */
+/* A peer's value comes with the peer's flags. We keep only BR_KV_HIDDEN: with the others, the peer's belief about
+ * the owner could make us delete the value. */
 void br_kv_owned_on_value(struct br_kv *kv, uint32_t sibling)
 {
     if (absence_of(kv, sibling) & ~BR_KV_HIDDEN)
@@ -540,7 +563,8 @@ void br_kv_owned_on_members(struct br_kv *kv)
         walk_after(kv, WALK_DELAY);
 }
 
-/* A long stall may be a jump of our clock, so the time until each delete begins anew. */
+/* A long pause may really be a jump of our clock, which would make all deletes due early. So their timers start
+ * anew. */
 void br_kv_owned_on_stall(struct br_kv *kv, bruit_time gap)
 {
     bool is_long = gap >= kv->options.owner_grace && kv->store.hidden.count > 0;

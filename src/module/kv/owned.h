@@ -1,4 +1,7 @@
-/* Ephemeral keys: which owned values show, and when they are deleted. owned.c has the rules. */
+/*
+ * Ephemeral keys, called *owned* values in identifiers: which of them readers see, and when they are deleted.
+ * owned.c has the rules.
+ */
 #ifndef BR_MODULE_KV_OWNED_H
 #define BR_MODULE_KV_OWNED_H
 
@@ -6,10 +9,10 @@
 
 struct br_kv;
 
-/* The record "r" on our disk, which passes a life on to the next process. */
+/* The state of the record "r" on our disk, which passes our run ID on to the next process. */
 enum br_kv_restart_record {
     BR_KV_RESTART_NONE,
-    BR_KV_RESTART_FOUND,   /* our predecessor wrote it, and we have not served yet */
+    BR_KV_RESTART_FOUND,   /* the previous process wrote it, and we have not served yet */
     BR_KV_RESTART_WRITTEN, /* we have announced a restart */
     BR_KV_RESTART_DELETED,
 };
@@ -17,30 +20,32 @@ enum br_kv_restart_record {
 struct br_kv_owned {
     bruit_time awake_since;    /* our start, or the end of our last stall */
     bruit_time sure_since;     /* we have been synced and in a majority since then; BRUIT_NEVER: we are not */
-    bruit_time migrates_until; /* 0: we have the trait; BRUIT_NEVER: some values have yet to be written again */
+    bruit_time migrates_until; /* 0: no migration; BRUIT_NEVER: some values have yet to be written again */
     bruit_time walk_at;        /* the next walk over all owned values */
     uint32_t cursor;           /* the next sibling slot of the present walk; BR_KV_NONE: there is none */
     enum br_kv_restart_record record;
-    bool is_continued;      /* our predecessor has announced its restart, so the values on its disk are ours */
-    bool awaits_first_sync; /* no process has been synced since the last start without an announcement */
+    bool is_continued;      /* the previous process announced its restart, so its values on the disk are ours */
+    bool awaits_first_sync; /* no initial sync has ended since the last unannounced start */
     bool has_compared;      /* a comparison has gone through all keys */
-    bool has_unsaved;       /* the last walk, or a later write, has found no room in the disk's queue for an absence */
+    bool has_unsaved;       /* a value was hidden or shown, but the disk's queue had no room to record that */
 };
 
 void br_kv_owned_init(struct br_kv *kv);
 /* Loads the record "r". Returns 0, or BRUIT_EFORMAT. */
 int br_kv_owned_load(struct br_kv *kv, struct bruit_bytes value);
-/* A disk of release 0.4 may keep the values of earlier lives. They are ours, and we write them again under our life. */
+/* A disk of release 0.4 may keep our values under earlier run IDs. We *migrate* them: we write them again under
+ * the present one. */
 void br_kv_owned_set_migrating(struct br_kv *kv, bool is_migrating);
 /* All records are loaded. */
 void br_kv_owned_start(struct br_kv *kv);
 void br_kv_owned_verify(const struct br_kv *kv);
 
-/* The life that our write for the member `owner` names. */
+/* The run ID to put into a value that we write for the member `owner`. */
 struct br_kv_owner_life br_kv_life_of_owner(const struct br_kv *kv, struct bruit_bytes owner);
 /* Is the owner of this value live, and known to be another process than the one that the value was written for? */
 bool br_kv_owned_is_outlived(const struct br_kv *kv, uint32_t sibling);
-/* Have we deleted all values of our predecessors that we hold? Readers of release 0.4 wait for that. */
+/* Have we deleted all values of our earlier processes from our store? A member of release 0.4 waits for that
+ * before it shows our values again. */
 bool br_kv_owned_is_settled(const struct br_kv *kv);
 
 /* The store has got this owned value, by a write of ours or of a peer. */
@@ -54,18 +59,20 @@ void br_kv_owned_on_force_leave(void *self, struct bruit_bytes name);
 void br_kv_owned_on_stall(struct br_kv *kv, bruit_time gap);
 /* A comparison has gone through all keys. */
 void br_kv_owned_on_compared(struct br_kv *kv);
-/* We have lost touch with a peer, or were stalled in company. */
+/* A peer is suspect or has failed, or this process was paused while it had peers. */
 void br_kv_owned_on_separation(struct br_kv *kv);
 
-/* This process is synced, or is about to write a value that it owns. From now on a crash ends its life. */
+/* This process is synced, or is about to write an ephemeral key of its own. From now on, the process after a crash
+ * gets a new run ID. */
 void br_kv_owned_on_serving(struct br_kv *kv);
 /* We announce a restart. */
 void br_kv_owned_on_restart(struct br_kv *kv);
-/* A leave ends our life, so it uses up any announcement: that of our predecessor, and our own. */
+/* We leave. That deletes the record "r", whichever process wrote it, so that the next process gets a new run ID. */
 void br_kv_owned_on_leave(struct br_kv *kv);
 /* Repeats our last change of the record "r", which a failing disk may have lost. */
 void br_kv_owned_save(struct br_kv *kv);
-/* Might the next process show a value of our predecessors, because the disk does not know yet that it has ended? */
+/* Have we hidden a value of an earlier process that the disk may still record as visible? After a restart, the
+ * next process would show it. */
 bool br_kv_owned_is_disk_behind(const struct br_kv *kv);
 
 bruit_time br_kv_owned_deadline(const struct br_kv *kv);

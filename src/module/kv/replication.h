@@ -11,18 +11,22 @@
  *     replication/log.c         under load: keeps the writes of the last seconds for both
  *     replication/schedule.c    comparison with a peer: when, and with which one
  *     replication/search.c      comparison with a peer: finds one that answers
- *     replication/silence.c     repairs soon after a cut that has failed nobody (silence.h)
+ *     replication/silence.c     repairs soon after a partition too short to fail a member (silence.h)
  *     replication/catchup.c     catching up after a start: when the store is synced, and when complete
  *     replication/sources.c     catching up: with whom the store compares
- *     replication/marks.c       catching up: what the disk says of it
+ *     replication/marks.c       catching up: records on the disk that the store is incomplete
  *     replication/obstacles.c   what holds an empty store back, and how it says why
  *     replication/doubt.c       signs of a store that we could not compare with
  *     replication/sync.c        comparison with a peer: asks the questions
  *     replication/sync_reply.c  comparison with a peer: handles the answers, and pushes what the peer lacks
  *     replication/sync_archive.c  comparison with a peer: the archives
  *     replication/mirror.c      comparison with a peer: fetches a part of the missing keys from other peers
- *     replication/handover.c    an orderly stop: waits until a peer that stays has all our writes (handover.h)
+ *     replication/handover.c    graceful shutdown: flushes our writes to a peer that stays (handover.h)
  *     replication/serve.c       comparison with a peer: answers its questions
+ *
+ * A *comparison* is one session of anti-entropy, and *catching up* is the initial sync. A *source* is a complete
+ * peer that a store catches up from. A *meeting* is the comparison that is due with a peer that has joined or
+ * returned.
  */
 #ifndef BR_MODULE_KV_REPLICATION_H
 #define BR_MODULE_KV_REPLICATION_H
@@ -58,11 +62,11 @@ enum {
 
     /* In answers, three of these bits have another meaning. */
     BR_KV_UNSYNCED = 4,     /* the sender is catching up */
-    BR_KV_HAS_SOURCE = 128, /* and has found a synced peer */
-    BR_KV_HELD_BACK = 8,    /* or is empty, and has a sign of a cluster that it cannot ask */
-    BR_KV_IN_DOUBT = 16,    /* only in the answer to a ping: it knows of a store that it could not compare with */
-    BR_KV_LOST_SOURCE = 32, /* and that store belongs to a member that has failed */
-    BR_KV_ACCEPTS = 64,     /* only there too: it is incomplete, but serves, and has no obstacle */
+    BR_KV_HAS_SOURCE = 128, /* with BR_KV_UNSYNCED: the sender has found a synced peer */
+    BR_KV_HELD_BACK = 8,    /* with BR_KV_UNSYNCED: the sender is empty, and cannot ask its cluster */
+    BR_KV_IN_DOUBT = 16,    /* in a pong: the sender knows of a store that it could not compare with */
+    BR_KV_LOST_SOURCE = 32, /* with BR_KV_IN_DOUBT: that store belongs to a member that has failed */
+    BR_KV_ACCEPTS = 64,     /* in a pong: the sender is incomplete, but serves, and has no obstacle */
 
     /* In the question BR_KV_DIGEST: the sender stops. If the receiver does too, its answer lacks BR_KV_LAST. */
     BR_KV_STOPPING = 2,
@@ -75,7 +79,7 @@ bruit_node br_kv_next_peer(const struct br_kv *kv, bruit_node previous);
 bruit_node br_kv_random_peer(struct br_kv *kv);
 /* Is any member listed as failed that failed at `since` or later? */
 bool br_kv_has_failed_member(const struct br_kv *kv, bruit_time since);
-/* How long we reckon with the return of a member or seed that is away. */
+/* How long a failed member or a silent seed may still return: reconnect_timeout. */
 bruit_time br_kv_forgetting_time(const struct br_kv *kv);
 /* A peer that does not hold large values must never be sent one: older releases would reject the whole message. */
 bool br_kv_holds_large_values(const struct br_kv *kv, bruit_node peer);
@@ -94,7 +98,7 @@ void br_kv_read_clock(struct br_kv *kv, bruit_node from, struct br_reader *r);
 
 /* What each release has added to the end of a BR_KV_DIGEST: 0.2 the wall time, 0.3 the sum of the archive. */
 struct br_kv_trailer {
-    uint32_t actors_max; /* that the sender can read in a context, as far as its release tells */
+    uint32_t actors_max; /* the most actors that the sender's release can read in a context */
     bool has_archive;
     uint64_t archive;
     uint64_t actor; /* the sender's, or 0 before its first write */
@@ -139,8 +143,9 @@ void br_kv_link_hooks(struct bruit_hooks *hooks);
 /* A peer has sent `last_size` bytes, and will send more. Opens a link if they did not fit into a datagram. */
 void br_kv_expect_large(struct br_kv *kv, bruit_node from, size_t last_size);
 /*
- * Should a question for values wait, because an answer of this peer is still coming? On a slow line it would bring
- * the same values again. `asked_at` is the time of the caller's last new question. Look again after BR_KV_HOLD.
+ * Should we delay a question for values, because an earlier answer of this peer is still arriving? On a slow
+ * network the question would fetch the same values again. `asked_at` is the time of the caller's last new
+ * question. Call this again after BR_KV_HOLD.
  */
 bool br_kv_holds_question(struct br_kv *kv, bruit_node peer, bruit_time asked_at);
 #define BR_KV_HOLD (20 * BRUIT_MILLISECOND)
@@ -201,7 +206,7 @@ struct br_kv_log {
     struct br_ring segments; /* the oldest first */
     size_t size;             /* their memory */
     uint64_t first;          /* the *position* of the oldest one; positions count segments from 1 */
-    uint64_t sent;           /* a flood has passed those before this position, so they take no more writes */
+    uint64_t sent;           /* a flood has sent the segments before this position, so they take no more writes */
 };
 
 void br_kv_log_init(struct br_kv *kv);
@@ -299,9 +304,10 @@ struct br_kv_wanted {
 };
 
 /*
- * Of more peers that come at once, a random sample stands for all. Each of them compares as often, in both directions,
- * and such an epidemic reaches 10,000 members in about 11 rounds (log3 n + ln ln n). That is likely and proves nothing,
- * so a store that is asked to vouch compares with the rest too. If all did, a crowd would cost n * n comparisons.
+ * If more peers than this join at once, we compare with a random sample of them. Each of them does the same, in
+ * both directions, and such an epidemic reaches 10,000 members in about 11 rounds (log3 n + ln ln n). That is only
+ * likely, so a caller that must be sure of all keys, such as a backup, calls br_kv_compare_with_rest(). If every
+ * store compared with the rest, n members that start together would need n * n comparisons.
  */
 #define BR_KV_MEETINGS_MAX 16
 
@@ -367,19 +373,19 @@ struct br_kv_sync {
     bool next_is_turn;
     bruit_time hurry_until;
     bruit_time failed_at;    /* when a member last failed */
-    uint32_t failed_members; /* in a row, with short pauses */
+    uint32_t failed_members; /* that have failed in a row, each within HURRY_TIME of the last */
     struct br_kv_meeting meetings[BR_KV_MEETINGS_MAX];
-    bool met_while_empty; /* some of these were due when our store was complete and had no key */
+    bool met_while_empty; /* some meetings were due while our store counted as complete, but had no key */
     uint32_t crowd_count; /* peers that have found `meetings` full, since it last had room */
     bruit_node rest_first, rest_last; /* the peers that the sample has left out lie between these; 0, 0: none */
-    bool is_rest_wanted;              /* they go into `meetings`, one after another */
+    bool is_rest_wanted;              /* those peers now go into `meetings`, one after another */
 
     /* Earlier comparisons. */
     enum bruit_kv_sync result; /* of the last one */
     uint32_t failures;         /* incomplete ones in a row */
     bool was_ignored;          /* the last one began with a peer that did not answer */
     bool is_in_use;            /* we or a peer have had a write */
-    bruit_node yielded_to;     /* the last newcomer that we left to compare with us */
+    bruit_node yielded_to;     /* the last newcomer that we asked to compare with us instead */
     bruit_time differed_at;    /* when a peer's digest last differed from ours */
     bruit_time met_at;         /* when a peer last joined or returned */
     bruit_time began_at;       /* of the last one, or of the present one */
@@ -400,7 +406,8 @@ void br_kv_sync_wake(struct br_kv *kv);
 void br_kv_sync_with(struct br_kv *kv, bruit_node node);
 /* Has the peer ignored the first question of this comparison? */
 bool br_kv_sync_is_unanswered(const struct br_kv *kv);
-/* `node` is heard for the first time. If it has ignored the first question, that gets all its attempts again. */
+/* `node` has answered a ping for the first time. If our comparison still waits for its digest, we ask again at
+ * once, with all attempts. */
 void br_kv_sync_on_first_answer(struct br_kv *kv, bruit_node node);
 /* Asks `node` to compare with us, if its store differs. */
 void br_kv_send_turn(struct br_kv *kv, bruit_node node);
@@ -415,7 +422,8 @@ void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 bool br_kv_sync_has_meetings(const struct br_kv *kv);
 /* Plans that comparison, if there is one. */
 void br_kv_sync_plan_meeting(struct br_kv *kv);
-/* None is due any longer with the peer of the present comparison, unless it has returned since its beginning. */
+/* Ends the meeting with the peer of the present comparison. If the peer has joined again since the comparison
+ * began, the meeting stays due. */
 void br_kv_sync_end_meeting(struct br_kv *kv);
 bruit_time br_kv_sync_deadline(const struct br_kv *kv);
 void br_kv_sync_tick(struct br_kv *kv);
@@ -425,7 +433,8 @@ void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_k
 
 void br_kv_sync_queue_path(struct br_kv *kv, struct br_kv_path path);
 void br_kv_sync_queue_key(struct br_kv *kv, struct br_kv_wanted wanted);
-/* Gossip or a burst may have brought the next keys since. A large one fills an answer, so the others can wait. */
+/* Drops the next wanted keys if gossip or a burst has brought them meanwhile. It stops at the first key that is
+ * still missing: a large value fills a whole answer, so the keys behind it can be checked later. */
 void br_kv_sync_drop_arrived_keys(struct br_kv *kv);
 /* These handle the items of BR_KV_LEAVES and BR_KV_KEYS. They count malformed input and return false. */
 bool br_kv_sync_read_paths(struct br_kv *kv, struct br_reader *r);
@@ -453,7 +462,8 @@ void br_kv_write_pong(struct br_kv *kv, struct br_writer *w, bruit_node asker);
 void br_kv_on_relay(struct br_kv *kv, bruit_node from, struct br_reader *r);
 /* Pings some random peers. The first that answers replaces the silent peer of the comparison. */
 void br_kv_search_peer(struct br_kv *kv);
-/* `members`: how many live ones the sender lists; 0 if it does not say. */
+/* A peer has answered a ping. `r` stands at the number of live members that the peer lists, which old releases
+ * omit. */
 void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, struct br_reader *r);
 
 /* ---- catchup.c, sources.c and marks.c ---- */
@@ -461,21 +471,21 @@ void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, struct br_r
 struct br_kv_catchup {
     bool is_active;
     bool is_awaited;      /* the program is told that the store is not synced */
-    bool is_done;         /* we have caught up in this life */
+    bool is_done;         /* this process has finished its initial sync */
     bool has_given_up;    /* the program was told that the store is synced, although it is not complete */
     bool has_waited;      /* the program has waited for the store, and that has ended */
     bool is_expected;     /* the program still has seeds to ask */
     bool is_searching;    /* the engine still has members to ask (module/search.h) */
-    bool is_unanswered;   /* and has asked each of them once */
-    bool has_members;     /* it has had some to ask */
-    bool was_incomplete;  /* the disk had the mark, and we have not been complete since */
+    bool is_unanswered;   /* the engine has asked each of those members once, without an answer */
+    bool has_members;     /* the engine has had members to ask at some time */
+    bool was_incomplete;  /* the disk was marked as incomplete, and we have not been complete since */
     bool has_heard_doubt; /* a peer could not ask its seeds, and no complete store has synced ours since */
-    bool has_lost_store;  /* a member of release 0.4 has failed that may have had keys for us */
+    bool has_lost_store;  /* a member of release 0.4 or later has failed that may have had keys for us */
     bool is_ignorant;     /* the store was empty at the beginning, and config.start_empty is not set */
     bool has_any_answer;  /* a peer has answered a ping of this store */
     bool has_met_newcomer;  /* a peer has answered that it is not synced */
-    bool has_required_list; /* of the members, from a source, */
-    uint32_t members_required; /* which then listed so many */
+    bool has_required_list; /* we have required the member list of a source */
+    uint32_t members_required; /* how many members that source listed then */
     bool has_met_current; /* we have compared with a peer that was not new, or with many that were */
     uint32_t new_meetings;
     bool seeds_go_first;
@@ -484,7 +494,7 @@ struct br_kv_catchup {
     struct br_kv_withheld withheld;
     bruit_time withheld_until;      /* we wait no longer for those keys; 0: the next such comparison sets it */
     bruit_node source;              /* the synced peer that we have found, or 0 */
-    uint32_t doublings;             /* of its time for a first answer: one for each source that was passed over */
+    uint32_t doublings;             /* of a source's time for its first answer; one for each that missed it */
     bruit_node cursor;              /* the next round begins with this peer; 0: with the first */
     struct br_kv_contact *contacts; /* owned; by node */
     size_t contact_count;
@@ -493,9 +503,9 @@ struct br_kv_catchup {
     bruit_time begun_at;
     struct br_buf **lost;   /* owned; the names of members that failed before we had their keys */
     size_t lost_count;
-    bool has_lost_unnamed;  /* there was no memory for one of them */
-    bruit_node held_peer;   /* the last one that said that it is held back, */
-    bruit_time held_until;  /* and until when that holds us back too */
+    bool has_lost_unnamed;  /* there was no memory for one of those names */
+    bruit_node held_peer;   /* the last peer that said BR_KV_HELD_BACK */
+    bruit_time held_until;  /* until when that peer holds our store back too */
     bruit_node acceptor;    /* a peer that we have compared with, and that says BR_KV_ACCEPTS; or 0 */
     bruit_time warn_at;     /* the earliest time for the next warning of an obstacle */
 };
@@ -504,7 +514,8 @@ void br_kv_catchup_init(struct br_kv *kv);
 void br_kv_catchup_fini(struct br_kv *kv);
 void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted);
-/* Call this before a write: it must not pass for the state of the cluster after a restart. */
+/* Call this before a write. It marks the disk as incomplete if need be, or the next process would take the few
+ * keys on it for the whole state of the cluster. */
 void br_kv_catchup_mark_disk(struct br_kv *kv);
 void br_kv_catchup_on_progress(struct br_kv *kv);
 void br_kv_catchup_on_stall(struct br_kv *kv, bruit_time gap);
@@ -519,21 +530,23 @@ void br_kv_catchup_on_hidden(struct br_kv *kv);
 /* Those of BR_KV_UNSYNCED, BR_KV_HAS_SOURCE and BR_KV_HELD_BACK that apply to us. */
 uint8_t br_kv_catchup_flags(const struct br_kv *kv);
 bool br_kv_catchup_is_store_empty(const struct br_kv *kv);
-/* Are we still to hear what our cluster knows? After a give-up that is so only while a new peer may be a source. */
+/* May the initial sync still bring keys? If an empty store has given up waiting, that is so only while it has a
+ * source, or soon after a peer has joined. */
 bool br_kv_catchup_may_learn_more(const struct br_kv *kv);
-/* Do we serve, and has our catching up ended, or at least brought what `peer` holds? */
+/* Has our initial sync ended? Also true if the store serves without that, and has compared with `peer`. */
 bool br_kv_catchup_has_caught_up_with(const struct br_kv *kv, bruit_node peer);
 bruit_time br_kv_catchup_deadline(const struct br_kv *kv);
 void br_kv_catchup_tick(struct br_kv *kv);
 
 /* ---- obstacles.c ---- */
 
-/* A store may be held back for hours. */
+/* The time between rounds of pings while a store is held back. That may last for hours, so it is longer than
+ * usual. */
 #define BR_KV_HELD_ROUND BRUIT_SECOND
 
 /* Until when the store is held back, or was; 0 if obstacles do not concern it. */
 bruit_time br_kv_obstacle_until(const struct br_kv *kv);
-/* Would it be held back if no peer accepted it? */
+/* Is the store held back, if we disregard peers that say BR_KV_ACCEPTS? */
 bool br_kv_obstacle_stands(const struct br_kv *kv);
 /* Do we tell our peers BR_KV_HELD_BACK? */
 bool br_kv_obstacle_holds_peers(const struct br_kv *kv);
@@ -557,11 +570,11 @@ void br_kv_doubt_fini(struct br_kv *kv);
 bool br_kv_is_last_member(const struct br_kv *kv);
 /* Is the store empty, or is there no proof that its disk was ever complete? */
 bool br_kv_is_newcomer(const struct br_kv *kv);
-/* Do doubts, ours or those of peers, keep this store from founding the cluster? */
+/* Must this store heed signs of a missing store, its own or those of peers, before it calls itself complete? */
 bool br_kv_can_doubt(const struct br_kv *kv);
-/* Our own doubt: 0, BR_KV_IN_DOUBT, or that with BR_KV_LOST_SOURCE. */
+/* Our own signs of a missing store: 0, BR_KV_IN_DOUBT, or that with BR_KV_LOST_SOURCE. */
 uint8_t br_kv_doubt_flags(const struct br_kv *kv);
-/* Does the doubt that a peer has told us concern us? */
+/* A peer has sent these flags. Does the store that it misses keep ours incomplete too? */
 bool br_kv_shares_doubt(const struct br_kv *kv, uint8_t flags);
 
 /* ---- mirror.c ---- */

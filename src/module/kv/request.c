@@ -70,7 +70,7 @@ static struct br_kv_request *find_request(const struct br_kv *kv, uint64_t numbe
     return &kv->requests.slots[slot];
 }
 
-/* As many slots as were ever in use at once: most members have few. */
+/* The table grows on demand and never shrinks. Most members have few requests open at once. */
 static bool grow_slots(struct br_kv *kv)
 {
     uint32_t *capacity = &kv->requests.capacity;
@@ -150,7 +150,7 @@ static void report_result(struct br_kv *kv, struct br_kv_request *r, int error)
     memset(&done, 0, sizeof done); /* the event copies the padding too */
     done.request = r->number;
     done.wanted = r->wanted;
-    done.held = r->held == 0 && r->item != NULL ? 1 : r->held; /* we hold it, even if we do not count */
+    done.held = r->held == 0 && r->item != NULL ? 1 : r->held; /* our copy is reported even without a disk */
     done.error = r->error;
     done.full_member = br_kv_health_full_peer(kv);
     struct bruit_event event = {.type = BRUIT_EVENT_KV_DONE,
@@ -267,7 +267,8 @@ static uint32_t round_width(const struct br_kv *kv, const struct br_kv_request *
     return br_kv_fits_datagram(kv, br_kv_item_bytes(r->item)) ? 1u << 2 * r->round : 2;
 }
 
-/* A second copy of a large value would only slow the first one down. TCP does not lose it. */
+/* The extra time before we send a large value again. TCP does not lose the first copy, and a second would slow it
+ * down. */
 static bruit_time transfer_time(const struct br_kv_request *r)
 {
     return br_kv_item_bytes(r->item).size / SLOW_BYTES_A_SECOND * BRUIT_SECOND;

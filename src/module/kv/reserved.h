@@ -45,13 +45,15 @@ bool br_kv_reserved_fits(const struct br_kv *kv, size_t size);
 bool br_kv_reserved_next_seal(struct br_kv *kv, struct bruit_bytes key, uint64_t *seal);
 /* Replaces all values of a key; an empty `value` deletes them. Returns 0, or an error of bruit_kv_put(). */
 int br_kv_reserved_write(struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value);
-/* Our last write has removed a tied service. A stop must hand it to a member that stays, or report it. */
+/* Our last write has removed a service that was bound to this process. A graceful shutdown must flush that write
+ * to a member that stays, or report that it could not. */
 void br_kv_reserved_owe_removal(struct br_kv *kv);
-/* We have all that some peer had at this time: the beginning of the last complete comparison. */
+/* When the last complete comparison began. We have every write that its peer had at that time. */
 bruit_time br_kv_reserved_fresh_since(const struct br_kv *kv);
 /* Would another member hear of a write now? */
 bool br_kv_has_peer(const struct br_kv *kv);
-/* Do we reach at most half of the members that count? Unlike a cut, that has no time limit. */
+/* Do we reach at most half of the members that count? Unlike bruit_is_cut_off(), this does not end after
+ * cut_off_timeout. */
 bool br_kv_is_in_minority(const struct br_kv *kv);
 
 #endif

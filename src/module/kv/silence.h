@@ -1,4 +1,7 @@
-/* Repairs what gossip has lost in a cut that was too short to fail anybody. replication/silence.c has the rules. */
+/*
+ * Repairs what gossip has lost in a partition that was too short to fail a member. The sign of one is *silence*:
+ * no peer repeats our write, or a probe gets no answer. replication/silence.c has the rules.
+ */
 #ifndef BR_MODULE_KV_SILENCE_H
 #define BR_MODULE_KV_SILENCE_H
 
@@ -11,15 +14,15 @@ struct br_kv;
 struct br_kv_silence {
     struct br_kv_dot newest; /* the last write that we have published */
     uint64_t unheard;        /* bit i: no peer has shown the write i before it. The top bit stands for all older ones */
-    uint64_t overdue;        /* those of them that were unheard at the last look too */
-    bruit_node peer;         /* it has left a probe unanswered; or 0 */
+    uint64_t overdue;        /* the bits of `unheard` that were already set at the last check */
+    bruit_node peer;         /* a peer that has not answered a probe; or 0 */
     uint32_t rounds;         /* of pings, since the last answer */
     bruit_time look_at;      /* BRUIT_NEVER: nothing is unheard, and no peer silent */
     bruit_time remind_at;    /* BRUIT_NEVER: our successor has had our digest since the last change */
 };
 
 void br_kv_silence_init(struct br_kv *kv);
-/* A write of ours sets out to the peers. */
+/* We send a write of ours to the peers. */
 void br_kv_silence_on_publish(struct br_kv *kv, struct br_kv_dot dot);
 /* A peer has shown that it has this write of any actor, and with `has_earlier` those before it. */
 void br_kv_silence_on_echo(struct br_kv *kv, struct br_kv_dot dot, bool has_earlier);

@@ -135,7 +135,8 @@ void br_kv_upgrade_save(struct br_kv *kv)
     br_kv_disk_save_note(&kv->disk, 'a', br_bytes(NULL, 0));
 }
 
-/* The clock may have been wrong then, or be wrong now. */
+/* A difference in either direction counts, because the clock may have been wrong at the last comparison, or be
+ * wrong now. */
 static bool is_beyond_horizon(const struct br_kv *kv, uint64_t synced_ms)
 {
     uint64_t wall = br_kv_wall_ms(kv), apart = wall > synced_ms ? wall - synced_ms : synced_ms - wall;
@@ -191,7 +192,8 @@ uint8_t br_kv_upgrade_flags(const struct br_kv *kv)
                      (is_new ? BR_KV_NEW : 0));
 }
 
-/* A new peer could carry our values to the others. It gets them only if we have found nobody better. */
+/* A stale store also hides from a new peer, which would pass our deleted values on to the others. Such a peer gets
+ * them only after our initial sync has ended without a check. */
 bool br_kv_upgrade_hides_from(const struct br_kv *kv, uint8_t flags)
 {
     return br_kv_is_stale(kv) && (((flags & BR_KV_NEW) && !kv->catchup.is_done) ||
@@ -212,7 +214,8 @@ static bool is_forgotten(const struct br_kv *kv, const struct br_kv_context *the
            br_kv_archive_base(&kv->store.context.archive, dot.actor) == 0;
 }
 
-/* The dots that a removed sibling waits for would keep it as a tombstone, which deletes the value everywhere. */
+/* Clears the pending dots of the sibling first. They would keep it as a tombstone, which would delete the value on
+ * all members. */
 static bool drop_sibling(struct br_kv *kv, uint32_t sibling)
 {
     uint8_t name[BR_KV_KEY_MAX]; /* the store may free its copy */

@@ -1,4 +1,4 @@
-/* What remains of the releases that forgot actors. upgrade.c explains the rules. */
+/* Compatibility with disks and members of releases 0.1 and 0.2, which forgot actors. upgrade.c explains the rules. */
 #ifndef BR_MODULE_KV_UPGRADE_H
 #define BR_MODULE_KV_UPGRADE_H
 
@@ -12,7 +12,7 @@ struct br_kv;
 #define BR_KV_ACTORS_OF_0_2 65536
 
 struct br_kv_upgrade {
-    bool has_forgotten; /* a member of 0.1 or 0.2 has forgotten actors, and our state descends from its */
+    bool has_forgotten; /* our state descends from a store of 0.1 or 0.2 that has forgotten actors */
     /* Owned; the record "o", or NULL. For each doubted actor, ascending, the last write that others may have seen. */
     struct br_kv_dot *doubts;
     uint32_t doubt_count;
@@ -30,7 +30,7 @@ void br_kv_upgrade_start(struct br_kv *kv);
 /* Writes our records. */
 void br_kv_upgrade_save(struct br_kv *kv);
 
-/* Does the store still wait for its check? And is this one of the actors that it is about? */
+/* Does our old disk still wait for its check against a peer? And does that check concern the values of this actor? */
 bool br_kv_is_stale(const struct br_kv *kv);
 bool br_kv_upgrade_doubts(const struct br_kv *kv, uint64_t actor);
 /* Those of BR_KV_STALE, BR_KV_FORGOT and BR_KV_NEW that apply to us. */

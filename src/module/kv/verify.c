@@ -42,7 +42,8 @@ static void verify_kv_disk(const struct br_kv_disk *disk)
     }
 }
 
-/* A former actor is remembered only while its writes wait. Otherwise it would keep the next one from ending. */
+/* A former actor is remembered only while its writes wait for the disk. Otherwise br_kv_waits_end_actor() could
+ * refuse the next change of actor. */
 static void verify_kv_former_actor(const struct br_kv *kv)
 {
     const struct br_kv_waits *waits = &kv->waits;
@@ -96,7 +97,7 @@ static void verify_kv_sync(const struct br_kv *kv)
     BR_ASSERT((sync->result == BRUIT_KV_EQUAL) == (sync->count > 0 && sync->failures == 0));
     for (uint32_t i = 0; i < sync->wanted_count; i++)
         BR_ASSERT(!sync->wanted[i].is_asked || sync->state == BR_KV_SYNC_WANT);
-    /* Comparisons repair whatever else fails, so one is always to come. */
+    /* Anti-entropy repairs whatever else fails, so a comparison must always be running or planned. */
     BR_ASSERT(!is_idle || sync->at != BRUIT_NEVER || kv->options.sync_interval == 0 || br_kv_next_peer(kv, 0) == 0);
 }
 

@@ -64,7 +64,8 @@ void br_kv_waits_fini(struct br_kv *kv)
     br_ring_fini(&kv->waits.ring);
 }
 
-/* After an error of the disk our write spreads from memory. No later life uses its dot, so that is safe. */
+/* After an error of the disk we send our write all the same. That is safe, because the next process has another
+ * actor, and cannot use the dot again. */
 static void finish_wait(struct br_kv *kv, const struct br_kv_wait *wait, int error)
 {
     if (wait->kind == BR_KV_WAIT_ACK) {

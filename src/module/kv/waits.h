@@ -46,7 +46,8 @@ void br_kv_wait(struct br_kv *kv, const struct br_kv_wait *wait);
 /* Finishes the waits that the disk has served; with an `error` of the disk, all. */
 void br_kv_waits_settle(struct br_kv *kv, int error);
 
-/* Call this just before our actor changes. Returns false, and it must not, while writes of the last two wait. */
+/* Call this just before our actor changes. Returns false while writes of both the present and the former actor
+ * wait for the disk; the actor must then stay. */
 bool br_kv_waits_end_actor(struct br_kv *kv);
 
 /* May other members see this write? And all siblings of this key? */

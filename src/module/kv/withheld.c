@@ -3,7 +3,8 @@
 
 #include "base/check.h"
 
-/* Has another member's value of the key come lately? One from our disk may be of any age, and ours has seen none. */
+/* Has a value of this key lately come from another member? A value from our disk does not count, because it may be
+ * of any age. Nor does our own write, which has not seen the source's value. */
 static bool has_fresh_value(const struct br_kv_store *s, uint64_t hash)
 {
     uint32_t key;

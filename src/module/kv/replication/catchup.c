@@ -1,5 +1,6 @@
 /*
- * Catching up after a start, and when a store is *synced*: when an empty answer means that there is nothing.
+ * *Catching up* is the initial sync after a start. This file decides when a store is *synced*: when an empty
+ * answer means that there is nothing.
  *
  * A store catches up from the moment at which it joins somebody, or expects to, until it is *complete*. That takes a
  * finished comparison with a complete store; members of 0.1 and 0.2 never say that they are not. Or the store founds
@@ -24,8 +25,9 @@
  *
  * An empty store does not give up while it is *held back*; obstacles.c says when that is.
  *
- * *Progress* is keys that arrive, or the first answer of a synced peer. For a store without a source, it is also a peer
- * that still waits for its own. Such a peer is held by nobody in turn, so waits form no circle.
+ * *Progress* is keys that arrive, or the first answer of a synced peer. For a store without a source, it is also a
+ * peer that still waits for its own. That peer has a source, and so waits for no other newcomer: two stores cannot
+ * keep each other waiting.
  *
  * The program sees "not synced" only if it or the engine expects a join. An agent that has served for a week must not
  * stop because somebody joins it to another one.
@@ -37,13 +39,16 @@
 #include "module/kv_hidden.h"
 #include "module/search.h"
 
-/* A lookup of the seeds precedes most joins. One that ends this soon leaves them enough of BR_KV_GIVE_UP. */
+/* Most joins begin with a lookup of the seeds' names, which is an obstacle. If it ends within this time, we do not
+ * restart BR_KV_GIVE_UP for it. */
 #define USUAL_LOOKUP (2 * BRUIT_SECOND)
-/* Members that run answer a join well within this. A dead host would take stream_timeout. */
+/* How long we wait for the other seeds after the first has answered. Members that run answer well within this;
+ * waiting for a dead host would take stream_timeout. */
 #define FIRST_ANSWERS BRUIT_SECOND
-/* A store that has given up may stay incomplete for a day. */
+/* The longest time between rounds of pings after a store has given up. It may stay incomplete for a day. */
 #define GIVEN_UP_ROUND (5 * BRUIT_SECOND)
-/* A busy peer always has a key that waits for its disk, and a full store never completes a comparison. */
+/* After so many comparisons that had to leave keys out, we accept the result. A busy peer always has a key that
+ * waits for its disk, and a full store never completes a comparison. */
 #define WALKS_MAX 3
 /* After so many comparisons with new or stale peers, we assume that there are no others. */
 #define MEETINGS 6
@@ -57,7 +62,8 @@ void br_kv_catchup_fini(struct br_kv *kv)
     br_kv_doubt_fini(kv);
 }
 
-/* Members write their services at each start, and newcomers exchange them. So they show no state of a cluster. */
+/* Records of services do not count. Members write them at each start and newcomers exchange them, so they do not
+ * show that a store has the keys of its cluster. */
 bool br_kv_catchup_is_store_empty(const struct br_kv *kv)
 {
     struct bruit_kv_entry entry;
@@ -83,13 +89,14 @@ void br_kv_catchup_begin(struct br_kv *kv)
                                .round_at = BRUIT_NEVER};
 }
 
-/* After our own leave we are no longer among the alive. */
+/* The count of live members alone would miss a single peer after our own leave, when it no longer includes us. */
 bool br_kv_knows_others(const struct br_kv *kv)
 {
     return bruit_member_alive_count(bruit_host_engine(kv->host)) > 1 || br_kv_next_peer(kv, 0) != 0;
 }
 
-/* An empty store that has given up serves, but knows its cluster no better than before. */
+/* Does the store still need the state of its cluster? An empty store that has given up serves, but still lacks
+ * that state. */
 static bool awaits_state(const struct br_kv_catchup *c)
 {
     return c->is_awaited || (c->has_given_up && c->is_ignorant);
@@ -142,8 +149,8 @@ static void end_catchup(struct br_kv *kv)
 }
 
 /*
- * Members without the module say nothing about a store that is out of reach, so they end the wait but no doubt.
- * Having nobody left to ask does not make a store complete that has given up.
+ * No member that we reach has a store. That ends the program's wait. But the store stays incomplete if there is a
+ * sign of a store out of reach, or if it has given up before and is now merely alone.
  */
 static void end_as_only_store(struct br_kv *kv)
 {
@@ -152,9 +159,9 @@ static void end_as_only_store(struct br_kv *kv)
         if (!c->has_given_up)
             BR_TRACE(kv->tracer, kv_unsynced, .waited = br_time_since(c->begun_at, br_kv_now(kv)));
         c->has_given_up = true;
-        c->round_at = br_time_add(br_kv_now(kv), BR_KV_HELD_ROUND); /* no hook tells us of each end of a doubt */
+        c->round_at = br_time_add(br_kv_now(kv), BR_KV_HELD_ROUND); /* we poll: a doubt may end without a hook */
         br_kv_catchup_mark_disk(kv);
-        become_synced(kv); /* the census keeps its answers, so that it asks only members that appear */
+        become_synced(kv); /* not end_wait(): the census keeps its answers, and asks only new members */
     } else if (c->has_given_up && !br_kv_knows_others(kv)) {
         end_wait(kv);
     } else {
@@ -187,7 +194,10 @@ static void on_search_news(void *self, enum br_search_news news)
     }
 }
 
-/* A program that joins right after its start may have moved with its keys, and waits for its name like any other. */
+/* Is this a lone store that serves keys which no other member has? The engine then refuses a cluster in which
+ * another member has our name, because losing the vote on the name would end the keys. That does not apply if the
+ * program joins right after its start: it may have moved with its disk, and waits for its name like any other
+ * member. */
 static bool is_alone_with_keys(const void *self, bool has_dialled)
 {
     const struct br_kv *kv = self;
@@ -202,7 +212,8 @@ void br_kv_catchup_init(struct br_kv *kv)
     br_host_follow_search(kv->host, on_search_news);
 }
 
-/* Without a peer, members may appear even after the wait that have a store, and do not show it. */
+/* Should the engine ask the members whether they have a store? Gossip does not always tell. So while we have no
+ * peer, it goes on asking even after the store has given up. */
 bool br_kv_takes_census(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
@@ -219,14 +230,14 @@ void br_kv_catchup_on_progress(struct br_kv *kv)
     kv->catchup.give_up_at = br_time_add(br_kv_now(kv), BR_KV_GIVE_UP);
 }
 
-/* Nobody could answer us meanwhile. */
+/* A pause of this process does not count towards BR_KV_GIVE_UP, because no answer could reach us in it. */
 void br_kv_catchup_on_stall(struct br_kv *kv, bruit_time gap)
 {
     kv->catchup.give_up_at = br_time_add(kv->catchup.give_up_at, gap);
     kv->catchup.withheld_until = 0;
 }
 
-/* A value that is too large for us would be withheld for ever. */
+/* We do not wait for the key if its value may be too large for our store: the peer would withhold it for ever. */
 void br_kv_catchup_on_withheld(struct br_kv *kv, uint64_t hash)
 {
     bool may_be_too_large =
@@ -247,13 +258,15 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
         br_kv_unmark_if_complete(kv);
         return;
     }
-    /* A source that falls silent in the middle has used up BR_KV_GIVE_UP, and the other peers need time too. */
+    /* The first failed comparison with a source counts as progress. A source that falls silent in the middle has
+     * used up BR_KV_GIVE_UP, and we would give up before we have tried the other peers. */
     struct br_kv_contact *failed = is_complete ? NULL : br_kv_contact_of(kv, kv->sync.node);
     if (kv->sync.has_brought_keys || (failed != NULL && failed->is_synced && !failed->has_failed))
         br_kv_catchup_on_progress(kv);
     if (failed != NULL)
         failed->has_failed = true;
-    /* The records of unknown members are hidden. The next round compares again. */
+    /* We are not synced before we have the member list, because the records of unknown members are hidden. The
+     * next round compares again. */
     if (br_host_awaits_members(kv->host)) {
         br_host_ask_for_list(kv->host, kv->sync.node); /* our join may wait for a dead host */
         return;
@@ -273,7 +286,7 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
     if (!is_complete && !(is_walked && c->walks >= WALKS_MAX))
         return;
     struct br_kv_contact *contact = is_source ? NULL : br_kv_contact_of(kv, kv->sync.node);
-    if (contact != NULL) /* it has not answered thereby: only the answer to a ping tells its doubts */
+    if (contact != NULL) /* `has_answered` stays as it is: only a pong tells the peer's doubts */
         contact->is_compared = true;
     if (is_source)
         complete_catchup(kv);
@@ -288,7 +301,8 @@ bool br_kv_catchup_may_learn_more(const struct br_kv *kv)
     return c->is_awaited || (awaits_state(c) && (has_met_lately || br_kv_has_source(kv)));
 }
 
-/* An incomplete store compares with each peer that answers, so this needs no seed that may stay down for a day. */
+/* A comparison with `peer` is enough, and an incomplete store makes one with each peer that answers. Waiting until
+ * the store is complete could take a day, if a seed is down. */
 bool br_kv_catchup_has_caught_up_with(const struct br_kv *kv, bruit_node peer)
 {
     const struct br_kv_catchup *c = &kv->catchup;
@@ -298,7 +312,7 @@ bool br_kv_catchup_has_caught_up_with(const struct br_kv *kv, bruit_node peer)
 uint8_t br_kv_catchup_flags(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
-    if (!c->is_active) /* a store that has refused keys must end nobody's wait either */
+    if (!c->is_active) /* a store that has refused keys must not become a newcomer's source */
         return kv->health.limit == BRUIT_KV_LIMIT_NONE ? 0 : BR_KV_UNSYNCED;
     if (br_kv_has_source(kv))
         return BR_KV_UNSYNCED | BR_KV_HAS_SOURCE;
@@ -313,7 +327,8 @@ static bool has_nobody_to_ask(const struct br_kv *kv)
     return c->is_awaited && (!c->is_expected || br_kv_is_last_member(kv)) && !c->is_searching && !kv->has_joined;
 }
 
-/* The members that have left may be back, with newer keys. The program may not have named its seeds yet. */
+/* Even the last member of a cluster waits briefly for its seeds, because those who left may be back with newer
+ * keys. If the program expects a join but has named no seed yet, the wait has not begun. */
 static bruit_time last_member_synced_at(const struct br_kv *kv)
 {
     struct br_seed_tally seeds = br_host_tally_seeds(kv->host, kv->catchup.begun_at);
@@ -328,7 +343,8 @@ static bruit_time alone_synced_at(const struct br_kv *kv)
     return br_time_max(br_kv_obstacle_until(kv), br_kv_is_last_member(kv) ? last_member_synced_at(kv) : 0);
 }
 
-/* The seeds get their whole time after an obstacle, because they could not answer before. */
+/* When the store gives up. BR_KV_GIVE_UP starts anew at the end of an obstacle, because the seeds could not answer
+ * before. */
 static bruit_time given_up_at(const struct br_kv *kv)
 {
     bruit_time until = br_kv_obstacle_until(kv);
@@ -344,7 +360,8 @@ static bool awaits_census(const struct br_kv *kv)
     return br_kv_takes_census(kv) && !br_host_census_is_complete(kv->host);
 }
 
-/* A member without a store may just be the first to answer. */
+/* The first seed to answer may have no store while a slower one has. So we wait briefly for joins that are under
+ * way. */
 static bool awaits_first_answers(const struct br_kv *kv)
 {
     return br_time_since(kv->catchup.begun_at, br_kv_now(kv)) < FIRST_ANSWERS && br_host_is_asking_anybody(kv->host);
@@ -361,8 +378,8 @@ static bool is_only_store(const struct br_kv *kv)
 }
 
 /*
- * Have the seeds had their time, and has the store all that the members in reach have? One that only shares the doubt
- * of a peer serves when that peer does, because the peer's own seeds may be about to answer.
+ * May the store give up early? The seeds must have had their time, and we must have the keys of all members in
+ * reach. If only a peer misses a seed, we wait until that peer serves, because its seed may be about to answer.
  */
 static bool has_asked_enough(const struct br_kv *kv)
 {
@@ -395,7 +412,8 @@ bruit_time br_kv_catchup_deadline(const struct br_kv *kv)
     bruit_time end = br_time_min(given_up_at(kv), br_kv_obstacle_next_warning(kv));
     if (has_nobody_to_ask(kv) && !br_kv_knows_others(kv))
         end = br_time_min(end, alone_synced_at(kv));
-    /* These times move with the engine's search, so one that has passed does not show a stall. */
+    /* The engine's search can move `end` into the past. We return 0 then, or the engine would conclude that this
+     * process was paused. */
     return c->wants_next || end <= br_kv_now(kv) ? 0 : br_time_min(c->round_at, end);
 }
 
@@ -414,7 +432,8 @@ static void give_up(struct br_kv *kv, bruit_time waited)
     end_wait(kv);
 }
 
-/* No hook tells us of the force-leave of a member that only the disk knew, so we look once in a while. */
+/* A store that has given up and is alone becomes complete when no member is listed as failed any more. We poll for
+ * that, because no hook reports the force-leave of a member that only the disk knew. */
 static void review_alone(struct br_kv *kv)
 {
     struct br_kv_catchup *c = &kv->catchup;
@@ -424,7 +443,8 @@ static void review_alone(struct br_kv *kv)
         end_catchup(kv);
 }
 
-/* When the last seed arrives, the doubts of all peers end. Quick rounds learn that, so that a backup can follow. */
+/* The time until the next round of pings. After a give-up, rounds are quick again when a seed has just appeared:
+ * that may make all stores complete, and a backup may be waiting for it. */
 static bruit_time time_of_round(const struct br_kv *kv)
 {
     bruit_time calm = br_time_since(br_host_seed_met_at(kv->host), br_kv_now(kv));
@@ -490,11 +510,11 @@ void bruit_kv_join_ended(struct bruit_engine *engine, bruit_time now)
     bruit_host_input(kv->host, now);
     bool was_awaited = kv->catchup.is_awaited;
     if (kv->catchup.is_expected && !was_awaited && br_kv_contacts_has_compared_any(kv))
-        return; /* a dead seed has delayed the end of the join for which the store has already waited */
+        return; /* a dead seed has delayed the end of this join, and the store has already waited for it */
     await_catchup(kv);
     if (!kv->catchup.is_active || !is_only_store(kv))
         return;
-    set_awaited(kv, was_awaited); /* else the program has not seen it unsynced, and needs no event */
+    set_awaited(kv, was_awaited); /* if the program never saw the store unsynced, it gets no event */
     end_as_only_store(kv);
 }
 

@@ -4,7 +4,7 @@
 
 #include "module/kv/core.h"
 
-/* A store serves after this time without progress. */
+/* A store gives up waiting for its initial sync, and serves, after this time without progress. */
 #define BR_KV_GIVE_UP (30 * BRUIT_SECOND)
 /* Between two rounds of pings. */
 #define BR_KV_ROUND (200 * BRUIT_MILLISECOND)

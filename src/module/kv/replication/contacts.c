@@ -38,8 +38,9 @@ struct br_kv_contact br_kv_contact_peek(const struct br_kv *kv, bruit_node node)
 }
 
 /*
- * Our list may be that of another newcomer, and those who have joined since can hide that in the count. After a
- * source's list, only a larger count than before is news: counts may differ for long.
+ * May a source that lists so many members know some that we do not? If we have met a newcomer, our list may come
+ * from it, and an equal count proves nothing: later joins may make up for the missing members. Once we have a
+ * source's list, we ask again only for a higher count than before, because counts may differ for long.
  */
 static bool may_source_know_more(const struct br_kv *kv, uint32_t members)
 {
@@ -48,7 +49,8 @@ static bool may_source_know_more(const struct br_kv *kv, uint32_t members)
     return c->has_required_list ? lists_more && members > c->members_required : lists_more || c->has_met_newcomer;
 }
 
-/* All sources may end before a list has come. So a comparison with any other peer withdraws the demand. */
+/* A comparison with a peer that is no source withdraws our demand for a list. Otherwise we would wait for ever if
+ * all sources ended before their list arrived. */
 void br_kv_contacts_require_list(struct br_kv *kv, bool is_source)
 {
     BR_ASSERT(kv->catchup.is_active);

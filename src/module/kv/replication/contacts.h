@@ -1,11 +1,11 @@
-/* What a store that catches up knows of each peer. Only catchup.c and sources.c use this. */
+/* What a store knows of each peer during its initial sync. Only catchup.c and sources.c use this. */
 #ifndef BR_MODULE_KV_REPLICATION_CONTACTS_H
 #define BR_MODULE_KV_REPLICATION_CONTACTS_H
 
 #include "module/kv/core.h"
 
 struct br_kv_contact {
-    uint32_t members; /* that it lists. One that we have not heard of yet may have keys, or a doubt */
+    uint32_t members; /* how many it lists. If we list fewer, an unknown member may have keys */
     uint8_t pings;
     bool is_seed;
     bool has_answered;
@@ -25,9 +25,10 @@ struct br_kv_contact br_kv_contact_peek(const struct br_kv *kv, bruit_node node)
 /* Pings the seeds, and the next part of the others. Peers that have answered may be synced by now. */
 void br_kv_contacts_ping_round(struct br_kv *kv);
 bool br_kv_contacts_has_compared_any(const struct br_kv *kv);
-/* Is some peer compared, and each other one too, or out of reach? */
+/* Have we compared with at least one peer, and with every other peer that we can reach? */
 bool br_kv_contacts_are_compared(const struct br_kv *kv);
-/* Compares with the next peer that has answered. Returns whether all are compared, and we share no doubt of theirs. */
+/* Compares with the next peer that has answered. Returns whether all are compared, and none misses a store that we
+ * must wait for too. */
 bool br_kv_contacts_compare_next(struct br_kv *kv);
 /* Call it as a comparison ends. If its peer is a source that may know more members, we wait for its list. */
 void br_kv_contacts_require_list(struct br_kv *kv, bool is_source);

@@ -18,13 +18,15 @@
 
 #include <bruit/status.h>
 
-/* Release 0.4 may have met members and kept the mark. */
+/* The mark on the disk is not enough. After a downgrade, release 0.4 may have met other members and left the mark
+ * in place. */
 bool br_kv_is_last_member(const struct br_kv *kv)
 {
     return kv->disk.is_last && !kv->disk.is_marked && !kv->catchup.has_members;
 }
 
-/* A disk has no members after a leave, or as a copy. That of the last member has none to lack. */
+/* A disk that names no members may be a copy, or that of a member that has left, so its keys may be outdated. The
+ * exception is the disk of the cluster's last member. */
 bool br_kv_is_newcomer(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
@@ -33,7 +35,8 @@ bool br_kv_is_newcomer(const struct br_kv *kv)
            (c->is_ignorant || (is_disk_doubtful && !bruit_host_config(kv->host)->start_empty));
 }
 
-/* A store with keys that the program has never waited for has founded a cluster of its own before. */
+/* A store that has keys, and that the program has never waited for, has no doubts: it has served as a cluster of
+ * its own before this join. */
 bool br_kv_can_doubt(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
@@ -41,7 +44,7 @@ bool br_kv_can_doubt(const struct br_kv *kv)
            br_time_since(c->begun_at, br_kv_now(kv)) < br_kv_forgetting_time(kv);
 }
 
-/* Each name counts, because the return or force-leave of one member says nothing about the keys of another. */
+/* We keep every name, because the return or force-leave of one member says nothing about the keys of another. */
 void br_kv_doubt_note_lost(struct br_kv *kv, bruit_node node)
 {
     struct br_kv_catchup *c = &kv->catchup;
@@ -97,7 +100,8 @@ static bool has_member_left_at(const struct bruit_engine *engine, const struct b
     return false;
 }
 
-/* A program that has stopped asking a seed that is down, and has met nobody, has decided to begin alone. */
+/* Is there a seed that has not answered? One that is down, and that the program no longer asks, does not count for
+ * an empty store that has met nobody: that program has decided to begin alone. */
 static bool has_unheard_seed(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;

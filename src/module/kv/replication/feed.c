@@ -122,7 +122,7 @@ static bool has_writes_up_to(const struct br_kv *kv, const struct br_kv_feed *fe
     return br_kv_context_base(&kv->store.context, feed->actor) >= counter;
 }
 
-/* Only the first batch tells how long a burst is. */
+/* A feed without an answer counts as behind, because only the first batch tells how long the burst is. */
 bool br_kv_feeds_are_behind(const struct br_kv *kv)
 {
     for (uint32_t i = 0; i < kv->feeds.count; i++) {
@@ -229,7 +229,8 @@ static void send_pull(struct br_kv *kv, struct br_kv_feed *feed)
     enter_state(kv, feed, PULLING, (TIMEOUT_MIN + 2 * feed->answer_time) << feed->attempts++);
 }
 
-/* A source that stops in the middle of a burst must not hold us up. Every peer logs the burst, so any may follow. */
+/* Changes to another source if ours has stopped answering in the middle of a burst. Every peer logs the burst, so
+ * any will do. */
 static void leave_silent_source(struct br_kv *kv, struct br_kv_feed *feed)
 {
     bruit_node peers[2];
@@ -290,8 +291,8 @@ void br_kv_on_offer(struct br_kv *kv, bruit_node from, struct br_reader *r)
 }
 
 /*
- * Logs all writes for our followers, but offers only new ones. Full stores would otherwise pass a burst round for
- * ever.
+ * Logs all writes for the peers that pull from us, but offers only those that we have merged. Otherwise full
+ * stores, which refuse the writes, would offer a burst to each other for ever.
  */
 static void merge_batch(struct br_kv *kv, struct br_kv_feed *feed, struct br_reader *r)
 {

@@ -34,7 +34,8 @@ struct br_buf *br_kv_item_space(struct br_kv *kv, const struct br_kv_put *put)
                                .ttl_ms = put->ttl_ms,
                                .owner = put->owner,
                                .past_count = put->replaces_count + BR_KV_ATTRIBUTES_MAX};
-    /* Its past is what the key holds now, what is given, and what those have pending. */
+    /* The past of the write holds at most the key's siblings, the dots that `put` names, and the siblings' pending
+     * dots. */
     uint32_t slot = br_kv_store_find(&kv->store, put->key);
     uint32_t at = slot == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(&kv->store, slot);
     for (; at != BR_KV_NONE; at = br_kv_store_next(&kv->store, at)) {
@@ -188,8 +189,8 @@ void br_kv_on_ack(struct br_kv *kv, struct br_reader *r)
 }
 
 /*
- * `status` is the result of the merge. A refusal is sent at once. A member that stops refuses too: its copy is about to
- * go, and it hands over only what it had before.
+ * `status` is the result of the merge. A refusal is sent at once. A member that shuts down refuses too: its copy
+ * is about to go, and it flushes only the writes that it had when the shutdown began.
  */
 static void ack_when_durable(struct br_kv *kv, bruit_node to, uint64_t ack, struct br_kv_dot dot, int status)
 {
@@ -223,7 +224,7 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
         return;
     }
     if (tell.ack != 0 &&
-        from == 0) { /* it may be meant for another cluster's member, whose address we have got */
+        from == 0) { /* we may have got the address of another cluster's member */
         bruit_host_drop(kv->host, BRUIT_DROP_KV_STRANGER);
         return;
     }
@@ -241,7 +242,7 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
     bool comes_in_batch = tell.ack != 0 && (is_in_burst || br_kv_flood_has_actor(kv, write.dot.actor));
     if (status != 0 || !merged.is_news || comes_in_batch)
         return;
-    (void)br_kv_count_load(kv, plain); /* it decides the way of our own writes */
+    (void)br_kv_count_load(kv, plain); /* the load decides how we send our own writes */
     br_kv_silence_on_news(kv);
     if (tell.ack == 0)
         broadcast_write(kv, write.dot.counter, identity, message); /* the bytes as they came; best effort */

@@ -1,5 +1,6 @@
 /*
- * The store's part of an orderly stop (docs/spec/wire/kv.md, "Stopping").
+ * The store's part of a graceful shutdown (docs/spec/wire/kv.md, "Stopping"). In identifiers, *handover* is the
+ * flush of our writes, and the *heir* is the receiving peer.
  *
  * We ask peers for their context, with the first question of a comparison. The stop is done when a peer that stays has
  * all writes that we had at its start. If the peer lacks some, it becomes the *heir*: we give it the turn to compare
@@ -8,8 +9,9 @@
  * The heir has our uplink to itself while it takes our writes. One that does not, for example because its store is
  * full, gives way to a peer that has not been the heir yet.
  *
- * We owe the writes of other actors too, however old: the only member that stays may be a newcomer. If none stays,
- * the log has our keys. They fail the stop only if a member has failed in silence, and some have reached nobody.
+ * We owe the writes of other actors too, however old: the only member that stays may be a newcomer. If no member
+ * stays, we log how many keys we hold. The stop then fails only if some member has failed without a leave message,
+ * and some of our writes have reached no peer.
  *
  * We owe our archive too, and the heir's may hold writes that we list. So if the two differ, we also compare with the
  * heir. Archives merge by union, and are equal afterwards.
@@ -24,13 +26,16 @@
 #define HANDOVER_PAUSE_MIN (10 * BRUIT_MILLISECOND)
 #define HANDOVER_PAUSE_MAX (250 * BRUIT_MILLISECOND)
 #define HANDOVER_ASKED_AT_ONCE 4
-/* An heir that has neither fetched nor taken any of our writes for so long gives way. */
+/* We look for another receiving peer if ours has neither fetched nor taken any of our writes for so long. */
 #define HANDOVER_HEIR_PATIENCE (3 * BRUIT_SECOND)
-/* So many fetches count as work before one must show an effect. On a slow link a peer asks so often for one key. */
+/* So many fetches of the receiving peer count as progress although it lacks as many writes as before. On a slow
+ * link a peer asks so often for one key. */
 #define HANDOVER_FETCHES_MAX 4
-/* Several of the rounds in which a newcomer looks for a source. A store that is full would never get complete. */
+/* How long we stay for a peer that has our writes but is still incomplete: several of the rounds in which it looks
+ * for a source. There must be a limit, because a full store never becomes complete. */
 #define HANDOVER_NEWCOMER_TIME BRUIT_SECOND
-/* How soon an heir passes on what it has fetched. Values that come by a comparison are not gossiped. */
+/* A peer that receives a flush compares with another member after this time, because fetched values are not
+ * gossiped. */
 #define HANDOVER_SPREAD_DELAY (500 * BRUIT_MILLISECOND)
 
 enum handover_mark { HANDOVER_STOPS_TOO = 1, HANDOVER_WAS_HEIR = 2, HANDOVER_IS_AWAY = 4 };
@@ -59,8 +64,8 @@ void br_kv_reserved_owe_removal(struct br_kv *kv)
 }
 
 /*
- * The peers of a minority may all stop before the partition ends, so what they confirm has not spread. After
- * cut_off_timeout they are the cluster.
+ * In a minority, a peer's confirmation does not count: all peers on our side may stop before the partition ends.
+ * After cut_off_timeout our side counts as the cluster.
  */
 static bool doubts_receipts(const struct br_kv *kv)
 {
@@ -78,7 +83,8 @@ void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *the
         h->unconfirmed = lacking;
 }
 
-/* Only the newest writes are among the unconfirmed for certain. */
+/* `unconfirmed` is only a count. We lower it for one of the newest writes, because an older one may have been
+ * subtracted already. */
 void br_kv_handover_on_ack(struct br_kv *kv, struct br_kv_dot dot)
 {
     struct br_kv_handover *h = &kv->handover;
@@ -97,7 +103,8 @@ static bool has_seen_writes(const struct br_kv *kv)
     return kv->store.context.actor_count > 0 || kv->store.context.archive.count > 0;
 }
 
-/* A delete leaves only a dot. A disk does not say whether that was a key's or a service's, so all its dots count. */
+/* A store without keys may still hold deletes, which leave only a dot. The disk does not say whether a dot deleted
+ * a key or a service, so all loaded dots count. */
 static bool may_hold_writes_of_programs(const struct br_kv *kv)
 {
     return has_keys_of_programs(kv) || kv->handover.unsettled_at != 0 || (kv->is_loaded && has_seen_writes(kv));
@@ -132,7 +139,8 @@ void br_kv_handover_on_question(struct br_kv *kv, bool is_stopping, uint64_t con
 
 /* ---- what we owe ---- */
 
-/* A disk does not say which of its writes another member has. */
+/* The disk does not say which of its writes other members have. Until a comparison is complete, we may have the
+ * only copy. */
 static bool may_disk_be_unspread(const struct br_kv *kv)
 {
     return kv->is_loaded && kv->sync.equal_at == 0 && may_hold_writes_of_programs(kv);
@@ -145,7 +153,7 @@ void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
     const struct br_kv_context *context = &kv->store.context;
     kv->is_leaving = h->is_on = true;
     h->is_restart = kind == BRUIT_STOP_RESTART;
-    if (!h->is_restart && may_disk_be_unspread(kv)) /* after a leave, nobody reads it again */
+    if (!h->is_restart && may_disk_be_unspread(kv)) /* after a leave, no next start spreads the disk */
         unsettle_store(kv);
     h->owes_archive = context->archive.count > 0;
     h->is_done = !has_seen_writes(kv);
@@ -215,7 +223,8 @@ static bool shares_archive(const struct br_kv *kv, const struct peer_context *th
     return theirs->archive == kv->store.context.archive.sum;
 }
 
-/* The peer does not list the actor. It has archived it, or it has never heard of it and lacks its deletes. */
+/* The peer does not list this actor. Has it archived the actor? Otherwise it has never heard of it, and lacks its
+ * deletes. */
 static bool has_archived(const struct br_kv *kv, const struct peer_context *theirs,
                          const struct br_kv_actor *ours)
 {
@@ -251,7 +260,8 @@ static bool has_handover_mark(const struct br_kv_handover *h, bruit_node node, e
     return node < h->mark_capacity && (h->marks[node] & mark) != 0;
 }
 
-/* Each new mark is a step of the search, and counts as progress. Returns false without memory. */
+/* A new mark counts as progress of the stop, because it is a step in the search for a receiving peer. Returns
+ * false without memory. */
 static bool set_handover_mark(struct br_kv *kv, bruit_node node, enum handover_mark mark)
 {
     struct br_kv_handover *h = &kv->handover;
@@ -264,7 +274,8 @@ static bool set_handover_mark(struct br_kv *kv, bruit_node node, enum handover_m
     return true;
 }
 
-/* The successor of a member that has announced a restart comes without a join, and may have lost its keys. */
+/* After an announced restart, the peer's new process appears without a join event. It may have lost its keys, so
+ * we treat it as a newcomer. */
 void br_kv_handover_on_process(struct br_kv *kv, bruit_node node)
 {
     if (br_host_is_restarting(kv->host, node)) {
@@ -286,7 +297,8 @@ static void send_digest(struct br_kv *kv, bruit_node to, uint32_t id, uint8_t fl
     uint8_t bytes[BR_KV_BEGIN_MAX + BR_KV_DIGEST_MAX];
     struct br_writer w;
     struct br_kv_digest ours = br_kv_own_digest(kv, 0);
-    /* Our list of actors may change before the answer comes, which could then not be read without their names. */
+    /* A wrong digest of our actors makes the peer send their IDs. Without those we could not read its context if
+     * our own list changed before the answer came. */
     ours.actors ^= wants_names;
     br_writer_init(&w, bytes, sizeof bytes);
     br_kv_begin_session(kv, &w, BR_KV_DIGEST, id, flags);
@@ -324,7 +336,8 @@ static void ask_round(struct br_kv *kv)
     h->pause = br_time_min(2 * h->pause, HANDOVER_PAUSE_MAX);
 }
 
-/* Only the answer of a peer tells how many writes of others it lacks. Without one, they count as one. */
+/* The number of writes that the stop reports as not flushed. Only a peer's answer tells how many writes of other
+ * members it lacks. Without an answer, we count all of them as one. */
 static uint64_t count_unconfirmed(const struct br_kv_handover *h, bool owes_others, bruit_time spread_until)
 {
     if (h->missing != UINT64_MAX)
@@ -345,7 +358,8 @@ static const char *describe_held(const struct br_kv *kv)
     return has_keys ? "keys, which it has only in memory" : "deletes, which it has only in memory";
 }
 
-/* A store without keys still holds its deletes. Those of services matter to nobody once all members have ended. */
+/* The number of keys that we hold; 1 if we hold only deletes. Deletes of services do not count, because they
+ * matter to nobody once all members have ended. */
 static uint64_t count_held(const struct br_kv *kv, bool has_unreached)
 {
     if (has_keys_of_programs(kv))
@@ -378,7 +392,7 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
         return;
     if (!has_disk) /* a disk that seems to be back may fail again at its first real write */
         h->disk_test = 0;
-    else if (h->disk_test == 0 && may_hold_writes_of_programs(kv)) /* the result may rely on the disk */
+    else if (h->disk_test == 0 && may_hold_writes_of_programs(kv)) /* test the disk before we report it */
         h->disk_test = br_kv_disk_test(&kv->disk);
     out->is_waiting |= has_disk && kv->disk.stored < h->disk_test;
     while ((peer = br_kv_next_peer(kv, peer)) != 0 && !may_inherit(kv, peer))
@@ -442,12 +456,14 @@ static void follow_heir(struct br_kv *kv, const struct peer_context *theirs, uin
     if (theirs->archive != 0 && !shares_archive(kv, theirs) && !is_compared)
         br_kv_sync_with(kv, h->heir);
     /*
-     * An heir may be busy with other members that stop. Then its context changes, and the stop goes on for our turn.
-     * One that has fetched in vain has had its turn.
+     * The receiving peer may be fetching from other members that stop. We count changes of its context as
+     * progress, so that our stop does not time out before our turn. That ends once it has fetched from us without
+     * effect.
      */
     h->progress += theirs->digest.context != h->heir_context && h->heir_fetches < HANDOVER_FETCHES_MAX;
     h->heir_context = theirs->digest.context;
-    /* Our deletes reach its context only at the end of a comparison. Until then they show as fewer keys. */
+    /* The peer's context shows our deletes only at the end of its comparison. Until then, fewer keys are the sign
+     * of progress. */
     if (missing >= h->heir_missing && theirs->digest.key_count >= h->heir_keys)
         return;
     h->heir_missing = missing < h->heir_missing ? missing : h->heir_missing;
@@ -457,8 +473,9 @@ static void follow_heir(struct br_kv *kv, const struct peer_context *theirs, uin
 }
 
 /*
- * While no heir is at work, former ones get their turns too, because they may only have been slow. Members mostly share
- * their limits. So after an heir that has fetched in vain, an incomplete store gets its turn, but no more time.
+ * Asks `peer` to fetch from us, unless another receiving peer is at work. A former one is asked again, because it
+ * may only have been slow. If the present one has fetched without effect, it is probably full, and an incomplete
+ * peer probably has the same limits. Such a peer may fetch, but does not prolong the stop.
  */
 static void let_fetch(struct br_kv *kv, bruit_node peer, const struct peer_context *theirs, uint64_t missing)
 {
@@ -476,7 +493,8 @@ static void let_fetch(struct br_kv *kv, bruit_node peer, const struct peer_conte
     send_digest(kv, peer, 0, BR_KV_TURN, false);
 }
 
-/* A newcomer that has all our writes knows that only by a comparison of its own, and we may be its last source. */
+/* A peer in its initial sync becomes complete only by a comparison of its own, even if it has all our writes. We
+ * may be the last complete store, so we stay a moment for that comparison. */
 static bool awaits_newcomer(struct br_kv *kv, const struct peer_context *theirs)
 {
     struct br_kv_handover *h = &kv->handover;

@@ -8,7 +8,8 @@
  */
 #include "module/kv/core.h"
 
-/* Other messages of the peer's host may follow each other without a pause. */
+/* The longest delay of a question. Other messages from the peer's host may arrive without a pause, and would delay
+ * it for ever. */
 #define HOLD_MAX (30 * BRUIT_SECOND)
 
 void br_kv_expect_large(struct br_kv *kv, bruit_node from, size_t last_size)

@@ -7,7 +7,8 @@
 #include "module/kv/core.h"
 
 #define LOG_SIZE_MAX 8388608
-/* The log borrows all beyond this from the room that the store has left, so their peaks do not add up. */
+/* Beyond this size, the log may use only the part of bytes_max that the store leaves free, so their peaks do not
+ * add up. */
 #define LOG_SIZE_OWN 3145728
 
 #define SEGMENTS_MAX 4096

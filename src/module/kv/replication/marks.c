@@ -1,12 +1,14 @@
 /*
- * What a disk says of catching up. A newcomer marks it as incomplete, so that a restart does not make it the equal of a
- * member that has had the whole state. The last member marks it as the last, so that its restart waits for nobody.
+ * Two marks on the disk tell the next process how the initial sync went. A newcomer marks its disk as incomplete,
+ * or after a restart it would pass for a member that has had all keys. The last member of a cluster marks its disk
+ * as the last, so that its restart waits for no other member.
  */
 #include "module/kv/replication/catchup.h"
 
 /*
- * A store that began empty has the mark before its first write, whatever its seeds do. One that began with keys and
- * without the mark has been complete, and lacks something only if it has company, or has lost a source.
+ * A store that began empty gets the mark before its first write. A store that began with keys and without the mark
+ * has been complete once. It gets the mark only if it is a newcomer that has found a peer, or if a source has
+ * failed.
  */
 void br_kv_catchup_mark_disk(struct br_kv *kv)
 {
@@ -18,7 +20,7 @@ void br_kv_catchup_mark_disk(struct br_kv *kv)
         br_kv_disk_mark_incomplete(&kv->disk);
 }
 
-/* Before the start, not all records may be loaded. The first comparison then takes the mark away. */
+/* Before br_kv_start(), records may still be loading, so we leave the mark. The first comparison then removes it. */
 void br_kv_unmark_if_complete(struct br_kv *kv)
 {
     if (kv->catchup.is_active || kv->health.limit != BRUIT_KV_LIMIT_NONE || !kv->is_started)
@@ -28,8 +30,9 @@ void br_kv_unmark_if_complete(struct br_kv *kv)
 }
 
 /*
- * Should the disk say that no other member is left? A member that has neither looked for others nor met any proves
- * nothing: its disk may be a copy. No hook tells us of each force-leave, so the deadline asks this.
+ * Should the disk say that no other member is left? Not if we have neither looked for others nor met any: our disk
+ * may be a copy from a running cluster. br_kv_catchup_deadline() polls this, because no hook reports every
+ * force-leave.
  */
 bool br_kv_should_be_marked_last(const struct br_kv *kv)
 {
@@ -43,7 +46,7 @@ void br_kv_review_last_mark(struct br_kv *kv)
 {
     if (br_kv_should_be_marked_last(kv) == kv->disk.is_last)
         return;
-    kv->catchup.has_members |= kv->disk.is_last; /* its first company must not make it a newcomer */
+    kv->catchup.has_members |= kv->disk.is_last; /* or the first member that joins makes us a newcomer */
     br_kv_start(kv);
     br_kv_disk_mark_last(&kv->disk, !kv->disk.is_last);
 }

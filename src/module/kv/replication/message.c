@@ -53,14 +53,15 @@ bool br_kv_has_failed_member(const struct br_kv *kv, bruit_time since)
     return false;
 }
 
-/* Without the status module nobody remembers a member, so the time is that of its default. */
+/* Without the status module there is no reconnect_timeout, so we use its default. */
 bruit_time br_kv_forgetting_time(const struct br_kv *kv)
 {
     bruit_time timeout = bruit_status_reconnect_timeout(bruit_host_engine(kv->host));
     return timeout != 0 ? timeout : BRUIT_SECOND * 24 * 3600;
 }
 
-/* No member has the empty name, and an unknown member is in doubt exactly while we are in a minority. */
+/* For an unknown name, bruit_status_is_in_doubt() is true exactly while we are in a minority. No member has the
+ * empty name. */
 bool br_kv_is_in_minority(const struct br_kv *kv)
 {
     return bruit_status_is_in_doubt(bruit_host_engine(kv->host), br_bytes_text(""));
@@ -206,9 +207,9 @@ void br_kv_expire_broadcasts(struct br_kv *kv)
 }
 
 /*
- * Such broadcasts would reach a new process as fresh writes, and it would keep values that were meant for its
- * predecessor (owned.c). Its first comparison brings them anyway. A member that is back from a cut keeps them, because
- * it has a whole cluster to tell.
+ * The joining process would take these broadcasts for fresh writes, and keep ephemeral keys that were meant for
+ * its predecessor (owned.c). Its first comparison brings the writes anyway. If we return from a minority, we keep
+ * the broadcasts, because the whole cluster has yet to hear them.
  */
 void br_kv_drop_unheard_broadcasts(struct br_kv *kv)
 {

@@ -11,19 +11,22 @@
 #include "module/kv_hidden.h"
 #include "module/search.h"
 
-/* A peer that is held back says so in each round. It may be restarting if it does not. */
+/* How long a peer's BR_KV_HELD_BACK holds us back. The peer repeats it in each round, but is silent while it
+ * restarts. */
 #define HELD_PEER_TIME (30 * BRUIT_SECOND)
 #define HELD_WARNING_INTERVAL (60 * BRUIT_SECOND)
 
-/* A store that serves already must not hold newcomers back for ever because of an old refusal. */
+/* Once our store serves, only a recent obstacle counts. Otherwise one old refusal by a seed would make us hold
+ * newcomers back for ever. */
 static struct br_obstacle own_obstacle(const struct br_kv *kv)
 {
     return kv->catchup.is_awaited ? br_host_lasting_obstacle(kv->host) : br_host_obstacle(kv->host);
 }
 
 /*
- * A disk that has never been complete may have only what clients wrote meanwhile, and name only other newcomers. One
- * that has lacked room is exempt, because all stores of its cluster may be as full, and then none ends the wait.
+ * Does the store lack the state of its cluster? A disk that has never been complete counts as empty: it may hold
+ * only what clients wrote meanwhile. That does not apply if it is incomplete for lack of room, because all stores
+ * of the cluster may be as full, and none could end our wait.
  */
 static bool has_no_state(const struct br_kv *kv)
 {
@@ -52,8 +55,8 @@ bool br_kv_obstacle_stands(const struct br_kv *kv)
 }
 
 /*
- * A member that stays alive answers our probes, at least through a relay. If no answer of its store arrives, it cannot
- * reach our address. Returns the clause that says so, or NULL.
+ * A member that is still listed as alive answers our probes, at least indirectly. If its store never answers us,
+ * the member cannot reach our address. Returns the part of a message that says so, or NULL.
  */
 static const char *explain_silent_stores(const struct br_kv *kv)
 {
@@ -118,7 +121,8 @@ uint8_t br_kv_obstacle_acceptance(const struct br_kv *kv)
     return serves && own_obstacle(kv).until <= br_kv_now(kv) ? BR_KV_ACCEPTS : 0;
 }
 
-/* The acceptor may not have asked its seeds lately. A whole wait lets it do so, and take its word back. */
+/* A peer that accepts us may not have asked its own seeds lately. So our wait starts anew, which gives the peer
+ * time to find an obstacle and withdraw BR_KV_ACCEPTS. */
 void br_kv_obstacle_note_acceptance(struct br_kv *kv, bruit_node from, bool accepts)
 {
     struct br_kv_catchup *c = &kv->catchup;
@@ -135,7 +139,7 @@ void br_kv_obstacle_note_acceptance(struct br_kv *kv, bruit_node from, bool acce
 
 /* ------------------------------------------------------------------ telling why */
 
-/* A lookup that is under way is worth a word only when the usual wait is over. */
+/* An obstacle that may still pass, such as a lookup under way, is reported only when the usual wait is over. */
 bruit_time br_kv_obstacle_told_from(const struct br_kv *kv)
 {
     return !is_held_back(kv) ? BRUIT_NEVER : obstacle_of(kv).is_certain ? 0 : kv->catchup.give_up_at;

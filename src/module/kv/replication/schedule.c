@@ -16,7 +16,8 @@
 #define HURRY_SHARE 8
 /* Between comparisons with peers that came together. BR_KV_MEETINGS_MAX of them fit into the 5 s of a backup. */
 #define MEETING_DELAY (100 * BRUIT_MILLISECOND)
-/* A peer that we cannot reach gives its keys to the others, so it must not keep us in doubt for ever. */
+/* After so many failed comparisons with a peer that has joined, we stop trying, or we would count as behind for
+ * ever. Its keys reach us through the other members. */
 #define MEETING_TRIES 3
 
 static void plan_sync(struct br_kv *kv, bruit_time delay)
@@ -70,7 +71,7 @@ void br_kv_sync_wake(struct br_kv *kv)
     br_kv_sync_soon(kv, 0, kv->options.sync_interval / 2);
 }
 
-/* A full store has gaps all the time, and keeps to the backoff of its failed comparisons. */
+/* A full store always has gaps. It keeps the backoff of its failed comparisons, or it would compare every second. */
 void br_kv_sync_gap(struct br_kv *kv, bruit_node node, struct br_kv_dot dot)
 {
     br_kv_health_on_dot(kv, dot);
@@ -130,7 +131,8 @@ static void leave_out_of_sample(struct br_kv_sync *sync, bruit_node node)
     sync->rest_last = node > sync->rest_last ? node : sync->rest_last;
 }
 
-/* Without a free place this is reservoir sampling, so that the members of a crowd do not all choose the same peers. */
+/* Without a free place this is reservoir sampling, so that members that start together do not all choose the same
+ * peers. */
 static void add_meeting(struct br_kv *kv, bruit_node node)
 {
     struct br_kv_sync *sync = &kv->sync;
@@ -167,7 +169,7 @@ bool br_kv_has_caught_up(const struct bruit_engine *engine)
     return kv != NULL && kv->catchup.is_done;
 }
 
-/* Makes a meeting with the next peer of the rest, unless another one is due. */
+/* Adds a meeting with the next peer that the sample has left out, unless another meeting is due. */
 static void take_from_rest(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
@@ -181,7 +183,8 @@ static void take_from_rest(struct br_kv *kv)
     sync->is_rest_wanted = next_meeting(kv) != NULL;
 }
 
-/* A catch-up and a stop choose their own peers, and a failed comparison has its backoff. */
+/* Plans nothing during the initial sync or a shutdown, which choose their own peers, or in the backoff after a
+ * failure. */
 void br_kv_sync_plan_meeting(struct br_kv *kv)
 {
     if (kv->sync.is_rest_wanted)
@@ -224,10 +227,10 @@ void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     br_kv_sync_soon(kv, node, 500 * BRUIT_MILLISECOND);
 }
 
-/* The question keeps its number, because its answer may just be slow. */
+/* The repeated question keeps its number, so that a slow answer to the first one still counts. */
 void br_kv_sync_on_first_answer(struct br_kv *kv, bruit_node node)
 {
-    /* The answer has gone to our former address if we have asked while the peer still listed that. */
+    /* If the peer still listed our name at its former address when we asked, its answer has gone there. */
     bool is_misdirected = kv->sync.state == BR_KV_SYNC_DIGEST && br_host_is_name_held(kv->host);
     if (!(br_kv_sync_is_unanswered(kv) || is_misdirected) || kv->sync.node != node)
         return;

@@ -4,8 +4,9 @@
  *
  * A *ping* is a question for no branches with session 0. Every release answers it with a few bytes.
  *
- * A reader of release 0.4 pings an owner before it shows that one's hidden values again, also by way of a third member,
- * the *relay*. Each of the four messages names the end that it does not touch, so the relay stores nothing.
+ * A member of release 0.4 pings the owner of hidden ephemeral keys before it shows them again, directly or through
+ * a third member, the *relay*. Each of the four relayed messages names the member at the far end, so the relay
+ * stores nothing.
  */
 #include "base/check.h"
 #include "module/kv/core.h"
@@ -30,10 +31,11 @@ void br_kv_ping(struct br_kv *kv, bruit_node to)
 /* The last byte of the answer to a ping. */
 enum {
     SETTLED = 1,
-    UNCOMPARED = 2, /* it would be, but has not compared with the asker yet; that takes no earlier answer back */
+    UNCOMPARED = 2, /* settled, but not yet compared with the asker; an earlier SETTLED still holds */
 };
 
-/* What an `asker` of release 0.4 must know before it shows our hidden values again. We need not be complete. */
+/* Tells an `asker` of release 0.4 whether we have deleted the values of our earlier processes. Only then does it
+ * show our hidden values again. Our store need not be complete for that. */
 static uint8_t settlement_for(struct br_kv *kv, bruit_node asker)
 {
     if (!br_kv_owned_is_settled(kv) || kv->catchup.is_awaited)

@@ -27,7 +27,8 @@
 /* Questions that wait for the disk are looked at again after this. */
 #define DISK_WAIT (20 * BRUIT_MILLISECOND)
 
-/* Many members ask a stale store that has just returned. One comparison answers all of them. */
+/* A stale store that is asked for its state compares with the asker after this time. Many members ask at once, and
+ * one comparison does the check for all. */
 #define CHECK_DELAY (100 * BRUIT_MILLISECOND)
 
 struct br_kv_digest br_kv_own_digest(const struct br_kv *kv, uint64_t salt)
@@ -47,7 +48,7 @@ static void send_answer(struct br_kv *kv, bruit_node to, const struct br_writer 
         return; /* without memory: asked again */
     br_kv_budget_take(&kv->budget, br_writer_size(w));
     (void)br_kv_send(kv, to, br_writer_bytes(w));
-    /* The room for a bulk answer was not needed, and the next timer may be minutes away. */
+    /* A short answer did not need the large buffer. We free it now, because the next tick may be minutes away. */
     if (kv->scratch_size >= BR_KV_BULK_MAX && br_writer_size(w) <= BR_KV_CHUNK && kv->feeds.count == 0)
         br_kv_scratch_release(kv);
 }
@@ -81,7 +82,8 @@ static bool is_equal_to(const struct br_kv *kv, const struct br_kv_digest *ours,
            (!trailer.has_archive || trailer.archive == kv->store.context.archive.sum);
 }
 
-/* A digest that differs, instead of the context, ends the comparison of the peer. */
+/* If we hide our state, or the peer could not read our context, we send only our digest. That ends the peer's
+ * comparison. */
 static void answer_digest(struct br_kv *kv, bruit_node from, const struct br_kv_session *session,
                           struct br_reader *r)
 {
@@ -278,7 +280,8 @@ static void add_key(struct br_kv *kv, struct keys_answer *a, uint32_t key, struc
     if (a->is_compared && delta.sibling_count == 0 && delta.gone_count == 0)
         add_twins(kv, &delta, want);
     if (!br_kv_key_delta_suits(kv, &delta, a->to))
-        return; /* the whole key: with a part of it the peer would join our context, and take the rest for deleted */
+        /* We omit the whole key: given a part, the peer would join our context and take the rest for deleted. */
+        return;
     size_t size = br_kv_key_delta_size(kv, &delta), used = br_writer_size(&a->w);
     if (size > br_writer_room(&a->w) && a->count > 0) {
         a->is_full = true;
@@ -428,7 +431,7 @@ static void park_question(struct br_kv *kv, bruit_node from, uint64_t id, struct
     if (place < BR_KV_PARKED_MAX && message.size <= BR_KV_CHUNK)
         copy = br_buf_new(kv->alloc, message);
     if (copy == NULL || kv->server.parked_count == BR_KV_PARKED_MAX)
-        bruit_host_drop(kv->host, BRUIT_DROP_KV_BUSY); /* this one, or the last */
+        bruit_host_drop(kv->host, BRUIT_DROP_KV_BUSY); /* this question is dropped, or the last parked one */
     if (copy == NULL)
         return;
     if (kv->server.parked_count == BR_KV_PARKED_MAX)

@@ -10,14 +10,16 @@
 #include "module/kv_hidden.h"
 #include "module/search.h"
 
-/* The first peer that answers gets this long, also if it is as empty as we are: together we may found the cluster. */
+/* After the first answer of any peer, we wait at least this long before we give up. Even if the peer is as empty
+ * as we are, a comparison with it may found the cluster. */
 #define FIRST_COMPARISON (10 * BRUIT_SECOND)
 /* A source then has 6.4 s for its first answer. With more, few sources could be tried within BR_KV_GIVE_UP. */
 #define DOUBLINGS_MAX 5
 
 /*
- * A complete peer has keys for every store. So may each member that we have not compared with, if our store is empty or
- * has found a source. Otherwise the whole cluster may be restarting from its disks, and need not wait for its dead.
+ * May this member hold keys that we lack? A complete peer always may. If our store is empty or has found a source,
+ * so may each member that we have not compared with. Otherwise the whole cluster may be restarting from its disks,
+ * and must not wait for members that stay down.
  */
 static bool may_have_keys_for_us(const struct br_kv *kv, bruit_node node)
 {
@@ -64,7 +66,8 @@ void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted)
         kv->catchup.round_at = br_kv_now(kv);
 }
 
-/* A comparison that has not got an answer yet, or is with a peer that knows no more than we do, makes way. */
+/* May we abandon the present comparison for one with the synced peer `node`? Yes if its peer is not synced, or has
+ * not answered yet; but a source first gets some time for its answer. */
 static bool may_interrupt(const struct br_kv *kv, bruit_node node)
 {
     const struct br_kv_sync *sync = &kv->sync;

@@ -42,7 +42,7 @@
  * stay, and the next comparison continues.
  */
 #define LONGEST (300 * BRUIT_SECOND)
-/* A new peer that lacks more keys than this is left to compare with us. */
+/* If a new peer lacks more keys than this, we ask it to compare with us instead. */
 #define NEWCOMER_KEYS 1024
 #define BULK_WANTS_MAX 1536
 /* Between two comparisons that each fetch a part of a large archive. */
@@ -229,7 +229,8 @@ static void ask_keys(struct br_kv *kv)
 
 /* ------------------------------------------------------------------ answers: the digest */
 
-/* After the archive, the peer's root is no longer recent enough to leave the keys out. */
+/* Goes on to the keys. If the archives were compared first, we ask for the tree even if the roots were equal: the
+ * peer's root is older than the ranges that it has sent since. */
 static void begin_keys(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
@@ -372,7 +373,8 @@ void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_k
 {
     struct br_kv_sync *sync = &kv->sync;
     uint32_t life = session->flags & BR_KV_ANSWER ? br_read_u32(r) : 0;
-    /* In an answer, the same two bits are BR_KV_HELD_BACK and BR_KV_IN_DOUBT. */
+    /* Only BR_KV_KEYS can be a push. In a pong, BR_KV_PUSH and BR_KV_STALE mean BR_KV_HELD_BACK and
+     * BR_KV_IN_DOUBT. */
     if (kind == BR_KV_KEYS && (session->flags & BR_KV_PUSH) && br_kv_upgrade_ignores_push(kv, session->flags))
         return;
     if (kind == BR_KV_KEYS && ((session->flags & BR_KV_PUSH) || session->id == 0)) {

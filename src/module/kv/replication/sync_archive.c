@@ -12,11 +12,11 @@
 #include "base/check.h"
 #include "module/kv/core.h"
 
-/* So many ranges are about as long as two branches. */
+/* Up to so many ranges are sent whole. They are about as long as two branches. */
 #define LEAF_RANGES 24
 #define ITEM_HEAD_MAX 16
 #define BRANCH_SIZE_MAX (2 + 16 * 8)
-/* Keys, and with them the services of a newcomer, wait no longer for the archive. */
+/* After this time a comparison leaves the rest of the archive, so that a newcomer gets keys and services soon. */
 #define ARCHIVE_TIME (2 * BRUIT_SECOND)
 
 enum { IS_BRANCH, IS_RANGES };

@@ -71,7 +71,8 @@ static void push_delta(struct br_kv *kv, const struct br_kv_key_delta *delta)
     sync->push_size = br_writer_size(&w);
 }
 
-/* The peer does not send the ranges that we have too. We hold a value of them if it came while we joined them. */
+/* The peer does not send the archived ranges that we have too, so `theirs` may lack a dot that the peer covers. We
+ * can hold a value with such a dot if it arrived while we were joining those ranges. */
 static bool is_archived_dot(const struct br_kv *kv, struct br_kv_dot dot)
 {
     return br_kv_archive_covers(&kv->store.context.archive, dot.actor,
@@ -331,7 +332,8 @@ static bool merge_item(struct br_kv *kv, const struct br_kv_state *state, bool i
     for (uint32_t i = 0; i < state->write_count; i++)
         if (!state->writes[i].is_delete)
             dots[count++] = state->writes[i].dot;
-    /* That holds for a forked actor too: we have just renamed its values, or had deleted them under their new dots. */
+    /* The dots that are gone here can be pushed even for a forked actor: we have just renamed its values, or had
+     * deleted them under their new dots. */
     push_key(kv, key, state->key, state, gone, br_kv_store_gone(&kv->store, key, dots, count, gone));
     return true;
 }
@@ -375,7 +377,8 @@ struct keys_message {
     bool is_answer, forward;
 };
 
-/* A push comes without the peer's context, which would show that our actor is forked. Our own comparison has it. */
+/* A push must not delete values of our own actor. It comes without the peer's context, which would show whether
+ * our actor is forked. Our next comparison gets that context, and the delete. */
 static void keep_own_values(const struct br_kv *kv, struct br_kv_state *key, struct br_kv_dot *gone)
 {
     uint32_t count = 0;
