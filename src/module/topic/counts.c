@@ -1,5 +1,6 @@
 /*
- * The final counts of a member that stops, in datagrams (docs/spec/wire/topics.md, "Stopping").
+ * A member that shuts down tells its neighbours how many messages each feed has, so that they can report a gap for
+ * those that never arrive. These are its final *counts* (docs/spec/wire/topics.md, "Stopping").
  *
  * On a link they wait behind the data, and a second signal may end the process before that is through. So they also go
  * ahead as datagrams, which hold the same haves. Nobody confirms these, so there are several *passes*. Each tells one
@@ -12,7 +13,7 @@
 #include "base/plain.h"
 #include "module/topic/state.h"
 
-/* So many datagrams go at once, and then one at each look of the hand-over. That is 1 Mbit/s for up to a second. */
+/* So many datagrams go at once, and then one with each call. That is 1 Mbit/s for up to a second. */
 #define COUNTS_BURST 16
 #define COUNTS_DATAGRAMS_MAX 128
 /* The pause before the second pass. It doubles, so that one full queue does not drop all copies. */
@@ -25,8 +26,9 @@
 _Static_assert(BR_TOPIC_PEERS_MAX <= 32, "br_topic_feed.counted has one bit for each peer");
 
 /*
- * A link that has never opened has brought no hello, so we go by the neighbour's release. If it lacks this module, it
- * drops the counts. Only in a plain cluster would its program get them as a message.
+ * Can this neighbour read counts? Its hello says so. If no session has opened, we go by its release: a member
+ * without this module drops them. We do not risk that in a plain memberlist cluster, where its program would get
+ * them as a user message.
  */
 static bool takes_counts(const struct br_topic *t, const struct br_topic_peer *peer)
 {
@@ -38,8 +40,9 @@ static bool takes_counts(const struct br_topic *t, const struct br_topic_peer *p
 }
 
 /*
- * Has the neighbour yet to hear how far the feed goes, or that it no longer may end with us? After the stop of a
- * neighbour, a publisher that seems to run on may be a successor that knows nothing of the feed.
+ * With `stands`: must the neighbour hear how far the feed goes? Without: must we withdraw an earlier count,
+ * because the feed is flushed? If a neighbour has stopped lately, we also send the counts of publishers that seem
+ * to run: the member of that name may be a new process that knows nothing of the feed.
  */
 static bool is_count_due(const struct br_topic *t, const struct br_topic_feed *feed, uint8_t peer, bool stands)
 {
@@ -69,7 +72,8 @@ static void write_count_frame(struct br_writer *w, const struct br_topic_frame *
     br_write_bytes(w, br_writer_bytes(&count));
 }
 
-/* Returns whether the count says that the feed may end with us. Of mere hearsay we cannot say that. */
+/* Returns whether the count says that we may hold the only copy. It never says so of messages that we have only
+ * heard of. */
 static bool write_count(const struct br_topic *t, struct br_writer *w, const struct br_topic_feed *feed,
                         bool stands)
 {
@@ -122,7 +126,8 @@ static bool send_counts(struct br_topic *t, uint8_t peer, uint32_t *next, bool s
     return size > head;
 }
 
-/* The link has it too, because a warning that stands by mistake costs all readers a gap. */
+/* A change is also sent on the link. If all datagrams that withdraw a warning were lost, every reader would get a
+ * false gap. */
 static void send_warning(struct br_topic *t, const struct br_topic_peer *peer, bool stands, bool is_new)
 {
     const struct br_topic_frame frame = {.type = BR_TOPIC_HAVE, .have = {.is_last = stands}};
@@ -163,7 +168,7 @@ static uint32_t count_datagrams(const struct br_topic *t)
     return datagrams;
 }
 
-/* The warning stands until no count is due. It is repeated at the looks 1, 2, 4, 8 and so on after each change. */
+/* The warning stands until no count is due. We send it in the calls 1, 2, 4, 8 and so on after each change. */
 static void review_warning(struct br_topic *t)
 {
     struct br_topic_counts *counts = &t->stop.counts;

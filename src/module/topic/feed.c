@@ -1,14 +1,14 @@
 /*
- * The table of feeds, with their topics and publishers.
+ * The table of feeds, with their topics and publishers. A feed is the stream of one publisher on one topic.
  *
  * Up to feeds_max feeds are *admitted*: we take their messages. The table also lists feeds that have ended, are idle
  * or were refused, because their heads prevent duplicates and tell neighbours exactly what they have missed. A feed is
  * *forgotten* after an hour of silence, or sooner if the table is full. The time of its last message then moves the
  * *horizon*, behind which we take no message, as it might be a duplicate.
  *
- * A stall is no silence, because the others may still lack the feed's last message, or its gap. Nor does an hour of
- * silence prove that a feed has ended: we may have been cut off. So such a feed leaves a *bookmark*, and goes on from
- * there if it comes back.
+ * A pause of this process does not count towards that hour, because the others may still lack the feed's last
+ * message, or its gap. Nor does an hour of silence prove that a feed has ended: we may have been in a partition.
+ * So such a feed leaves a *bookmark*, and goes on from there if it comes back.
  *
  * When room is short, the publisher with the most feeds bears it: its feeds give way to those of others, and are the
  * first to be refused and forgotten. So a program that makes a topic for each request harms only its own topics.
@@ -27,8 +27,9 @@
 #define FEED_TRACE_PAUSE (10 * BR_TOPIC_SECOND)
 
 /*
- * Places in the table. A busy publisher stops this much before the others would refuse its feeds, which would be a gap
- * for all readers. And twice as many places behind that limit are for the other publishers.
+ * Places in the table. A publisher with many feeds refuses its own new ones this far below the limit, because a
+ * refusal by other members would be a gap for all readers. Publishers with few feeds may exceed the limit by twice
+ * as much.
  */
 #define FEED_TABLE_MARGIN 512
 
@@ -104,7 +105,8 @@ static void leave_bookmark(struct br_topic *t, const struct br_topic_feed *feed)
                                                .skipped_as_refused = feed->skipped_as_refused};
 }
 
-/* Neighbours judge their own gaps by what we say of the messages before our head, so that comes back too. */
+/* Restores more than the head. Our announcements also say when and why the messages before it were lost, and
+ * neighbours decide by that which gap to report. */
 static void resume_at_bookmark(struct br_topic *t, struct br_topic_feed *feed)
 {
     BR_ASSERT(feed->head == 0);
@@ -132,7 +134,7 @@ static void forget_idle_feeds(struct br_topic *t, int64_t idle, uint32_t spared)
 {
     for (uint32_t i = t->feeds.count; i > 0; i--) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i - 1);
-        int64_t born = br_topic_later(feed->born, feed->lost_born); /* which leaves our stalls out */
+        int64_t born = br_topic_later(feed->born, feed->lost_born); /* `lost_born` omits our stalls */
         if (feed->entries > 0 || !is_feed_at_rest(feed) || br_topic_now(t) - born < idle ||
             feed->publisher->feeds <= spared)
             continue;
@@ -162,7 +164,8 @@ static void retire_feed(struct br_topic *t, struct br_topic_feed *feed)
     t->stats.feeds_in_use--;
 }
 
-/* Makes room for `publisher` with the quietest feed of one that would still have as many. */
+/* Makes room for `publisher` by retiring the quietest feed of the busiest publisher, if that still has at least as
+ * many afterwards. */
 static void displace_feed(struct br_topic *t, const struct br_topic_publisher *publisher)
 {
     const struct br_topic_publisher *busiest = br_topic_busiest(t, true);
@@ -195,7 +198,8 @@ static bool has_feed_room(const struct br_topic *t)
     return t->stats.feeds_in_use < t->stats.feeds_max;
 }
 
-/* A feed that was just refused waits for the pause. A new one does not, unless the table is large. */
+/* May we search the table for room? After a failed search, only when FEED_SWEEP_PAUSE is over, or for a new feed
+ * in a small table. */
 static bool may_sweep(const struct br_topic *t, bool is_new)
 {
     return br_topic_now(t) >= t->swept_at + FEED_SWEEP_PAUSE || (is_new && t->feeds.count <= 256);
@@ -305,7 +309,8 @@ static bool make_table_room(struct br_topic *t, const struct br_topic_frame *nam
     else if (names->life == t->life)
         limit -= FEED_TABLE_MARGIN;
     if (t->feeds.count >= limit && may_sweep(t, true)) {
-        /* Twice the slack keeps the horizon away from the messages that neighbours still keep. */
+        /* Forgetting a feed moves the horizon. We add twice the slack, or we might refuse messages that neighbours
+         * still keep. */
         int64_t idle = t->keep_time + 2 * br_topic_slack(t, now - t->keep_time);
         forget_idle_feeds(t, idle, modest);
         if (t->feeds.count >= limit && (!is_busy || modest < FEED_TABLE_MARGIN / 2))

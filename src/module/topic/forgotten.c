@@ -2,8 +2,9 @@
  * What remains of forgotten feeds: a *mark* of each, and the *horizon*, which is the birth of the newest message in any
  * of them.
  *
- * A member that was away for an hour can learn of such a feed only from its mark. So each hello has the mark of the
- * horizon, and the latest other marks go ahead of it. A member that never knew one of these feeds raises a notice.
+ * A member that was away for an hour can learn of such a feed only from its mark. So each hello has the mark of
+ * the horizon, and the latest other marks go ahead of it. A member that never knew one of these feeds raises a
+ * notice, which gives readers BRUIT_GAP_UNKNOWN (session.c).
  */
 #include "base/check.h"
 #include "module/topic/state.h"
@@ -45,7 +46,7 @@ bool br_topic_has_known(const struct br_topic *t, uint64_t id, uint64_t head)
 void br_topic_note_missed(struct br_topic *t, uint64_t id, uint64_t head, int64_t born, int64_t marked_born)
 {
     br_topic_note_forgotten(t, id, head, marked_born);
-    if (has_mark(t, id, head)) /* otherwise two that lack memory would never rest */
+    if (has_mark(t, id, head)) /* without memory for it, two members would greet each other for ever */
         br_topic_greet_all(t);
     if (!br_topic_is_before_start(t, born))
         br_topic_raise_notice(t, born);
@@ -86,7 +87,8 @@ int br_topic_send_marks(struct br_topic *t, bruit_node node)
 void br_topic_take_forgotten(struct br_topic *t, struct br_topic_forgotten theirs)
 {
     int64_t born = br_topic_now(t) - theirs.age;
-    /* A second for the time on the wire, but nothing for drift: a gap too many is the lesser fault. */
+    /* We ignore a mark as old as those that have left our ring, because we may have known its feed. We allow a
+     * second for transit, but nothing for drift: a false gap is better than a silent loss. */
     if (born <= t->unmarked_until + BR_TOPIC_SECOND || br_topic_has_known(t, theirs.feed, theirs.head))
         return;
     br_topic_note_missed(t, theirs.feed, theirs.head, born, born);

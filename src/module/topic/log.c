@@ -156,7 +156,8 @@ static void append_entry(struct br_topic *t, struct br_topic_entry *entry)
     t->stats.gaps += entry->gap != BRUIT_GAP_NONE;
     t->stats.lost += entry->lost;
     if (entry->feed != NULL) {
-        /* Ages lack different times on the wire. A reader that takes one entry for new must do so with the next. */
+        /* Estimates of births vary with the transit time. We keep them ascending within a feed, or a reader could
+         * get one message as new and miss the next as older than its subscription. */
         entry->born = entry->feed->logged_born = br_topic_later(entry->born, entry->feed->logged_born);
         entry->followed = entry->feed->followed;
         entry->feed->entries++;
@@ -233,11 +234,13 @@ static void postpone(int64_t *time, bruit_time gap, int64_t now)
 }
 
 /*
- * We cannot tell a stall from a jump of our clock. After a jump, others would take our messages for older than their
- * own start, and pass over them without a gap. So the ages that decide this leave the stall out, and a have says how
- * much of its age are stalls. What has expired in the stall goes first, so that no message is delivered long after its
- * time: only its gap is young. Our other own messages stay that much longer, because perhaps nobody else has them.
- * Nor does a stall count as the silence of a neighbour, which we could not have heard.
+ * We cannot tell a pause of this process from a jump of our clock. After a jump, other members would take our
+ * messages for older than their own start, and skip them without a gap. So the ages that decide this omit the
+ * pause, and a have says how much of its age were pauses.
+ *
+ * Messages that have expired in the pause are removed first, so that none is delivered long after its time; only
+ * their gap counts as recent. The rest of our own messages stay longer by the pause, because we may have the only
+ * copy. The pause does not count as the silence of a neighbour either, because we could not have heard it.
  */
 void br_topic_on_stall(void *self, bruit_time gap)
 {

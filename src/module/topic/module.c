@@ -128,7 +128,7 @@ static void topic_on_link_up(void *self, bruit_node node)
 {
     struct br_topic *t = self;
     struct br_topic_peer *peer = br_topic_peer_find(t, node);
-    if (!t->stop.is_on) /* otherwise the mark may stand for a member that stops too */
+    if (!t->stop.is_on) /* while we stop, `lacks` also marks the members that stop too */
         br_topic_set_lacks(t, node, false);
     if (peer != NULL)
         peer->is_up = true;
@@ -175,7 +175,8 @@ static void *resize_for_topics(void *host, void *old, size_t old_size, size_t ne
     return bruit_host_resize(host, old, old_size, new_size);
 }
 
-/* Members with one seed, and a program with one seed for every start, must still draw different numbers. */
+/* Mixes in our name and the time, because a program may give the same random seed to all members, or to every
+ * start. */
 static uint64_t draw_unique(struct br_topic *t)
 {
     const struct bruit_engine *engine = bruit_host_engine(t->host);
@@ -350,7 +351,7 @@ int bruit_topic_publish(struct bruit_engine *engine, struct bruit_bytes topic, s
         t->stats.held_back++;
         return BRUIT_EFULL;
     }
-    /* The caller may have the name from a feed that is forgotten to make room. */
+    /* We copy the name, because it may point into a feed that is freed to make room. */
     int status = obtain_own_feed(t, br_bytes(memcpy(name, topic.data, topic.size), topic.size), &feed);
     if (status == 0 && (status = publish_on_feed(t, feed, payload)) != 0 && feed->head == 0)
         br_topic_feed_free(t, feed);

@@ -1,7 +1,7 @@
 /*
  * Readers of the log. The engine keeps nothing about a reader: it is a cursor, a name, and the time at which it
- * subscribed. Messages can arrive long after they were published, at a start or after a cut, so the place in the log
- * does not tell what is new to a reader. Their time of birth does.
+ * subscribed. Messages can arrive long after they were published, at a start or after a partition, so the place in
+ * the log does not tell what is new to a reader. Their time of birth does.
  *
  * A reader that has had one entry of a feed gets all later ones. Births never fall within a feed, which settles that
  * for new messages. For a reader that began with the newest old one, the feed remembers when it subscribed.
@@ -13,9 +13,11 @@
 #include "module/topic/state.h"
 
 #define READ_FLAGS (BRUIT_TOPIC_EXACT | BRUIT_TOPIC_REPLAY | BRUIT_TOPIC_NEWEST)
-/* The members on the way measure an age. Their clocks may run faster than ours by one part in this many. */
+/* An age is summed up by the members that pass the message on. Their clocks may run faster than ours by one part
+ * in this many. */
 #define READ_DRIFT 256
-/* Programs of 0.3 publish at one member and then subscribe at another, and expect the message if that is immediate. */
+/* A bare cursor also gets messages that were born this long before it. Programs of 0.3 publish at one member,
+ * subscribe at another right afterwards, and expect the message. */
 #define READ_BARE_LEAD (250 * BR_TOPIC_MS)
 
 void br_topic_describe(const struct br_topic *t, const struct br_topic_entry *entry,
@@ -58,8 +60,8 @@ static bool has_overrun(const struct br_topic *t, uint64_t cursor, struct bruit_
 }
 
 /*
- * Moves a cursor that lies outside the log to its beginning. Returns whether `out` has a gap for that. The cursor 0
- * takes whatever is kept of older messages, but is owed all that came behind `subscribed`, if that is known.
+ * Moves a cursor that lies outside the log to its beginning. Returns whether `out` has a gap for that. The cursor
+ * 0 asks for whatever is kept, so it gets a gap only if entries behind `subscribed` were evicted.
  */
 static bool catch_up_cursor(struct br_topic *t, uint64_t *cursor, uint64_t subscribed, struct bruit_bytes name,
                             uint32_t flags, struct bruit_topic_message *out)
@@ -90,7 +92,8 @@ static const struct br_topic_entry *next_selected(const struct br_topic *t, uint
     return entry;
 }
 
-/* An age lacks the time on the wire, so only the drift of clocks can make a message seem older than it is. */
+/* Allows for the drift of clocks, the only error that makes a message seem older. Transit time makes it seem
+ * younger. */
 static bool is_born_before(const struct br_topic_entry *entry, int64_t since)
 {
     return entry->born + br_topic_later(entry->arrived - since, 0) / READ_DRIFT < since;

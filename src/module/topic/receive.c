@@ -3,9 +3,10 @@
 #include "module/topic/state.h"
 
 /*
- * Takes an estimate of when a message was born. An age lacks the time on the wire, so the earliest is the best. It
- * often comes from a have, which has gone ahead of the pieces that fill a slow link. But a neighbour whose clock has
- * jumped gives one that is too early. So it only ranks feeds, and never makes a message older than a reader.
+ * Takes an estimate of when a message was born. An age omits the transit time, so the earliest estimate is the
+ * best. It often comes from a have that has overtaken the pieces on a slow link. But a neighbour whose clock has
+ * jumped gives one that is too early. So we use the earliest only to find a topic's newest message, never to
+ * decide that a message is too old for a reader.
  */
 static void estimate_birth(struct br_topic_feed *feed, uint64_t number, int64_t born, int64_t stalled)
 {
@@ -31,7 +32,8 @@ static void take_topic_ask(struct br_topic *t, struct br_topic_feed *feed, uint8
 {
     struct br_topic_edge *edge = &feed->edges[peer];
     bool is_new_child = have->mode == BR_TOPIC_PUSH && edge->mode != BR_TOPIC_PUSH;
-    /* A child learns our position only from the pieces, so one that goes has yet to hear of the rest. */
+    /* We send a child pieces, but no announcements. If it leaves us before it has all pieces, we must announce the
+     * rest. */
     if (edge->mode == BR_TOPIC_PUSH && have->mode == BR_TOPIC_QUIET && edge->told < br_topic_offer(feed))
         br_topic_spread(t, feed);
     edge->from = have->from;
@@ -69,7 +71,7 @@ static void take_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint
             br_topic_dismiss(t, feed, 0);
     }
     br_topic_note_held(t, feed, peer);
-    if (t->peers[peer].is_stopping) /* a have from before its stop must not take back a count that has overtaken it */
+    if (t->peers[peer].is_stopping) /* or an old have could withdraw a count whose datagram has overtaken it */
         br_topic_note_last(t, feed, t->peers[peer].node, have);
     br_topic_join_round(t);
     br_topic_review(t, feed);
@@ -179,17 +181,19 @@ static struct br_topic_feed *meet_feed(struct br_topic *t, const struct br_topic
     int64_t born = now - (is_have ? frame->have.age : frame->piece.age) + stalled;
     if (br_topic_is_beyond_horizon(t, born)) {
         uint64_t head = is_have ? br_topic_messages_at(frame->have.offer) : frame->piece.number;
-        if (!br_topic_has_known(t, frame->feed, head)) /* the horizon stays, or it would creep by the slack */
+        /* The mark gets the time of the horizon. `born` may be later by the slack, and each such feed would move
+         * the horizon forward, until we refused current messages. */
+        if (!br_topic_has_known(t, frame->feed, head))
             br_topic_note_missed(t, frame->feed, head, born, t->horizon.born);
     } else if (br_topic_feed_new(t, frame, born, &feed) != 0) {
         br_topic_raise_notice(t, born);
     } else {
-        estimate_birth(feed, 0, born - stalled, stalled); /* behind a bookmark, no other estimate may follow */
+        estimate_birth(feed, 0, born - stalled, stalled); /* a feed that resumes at a bookmark may get no other */
     }
     return feed;
 }
 
-/* We have forgotten the feed, or had no room. */
+/* The neighbour assumes that we know this feed, but we have forgotten it or had no room. We ask for its names. */
 static void ask_for_names(struct br_topic *t, uint8_t peer, uint64_t id)
 {
     if (br_topic_send(t, t->peers[peer].node, &(struct br_topic_frame){.type = BR_TOPIC_WHAT, .feed = id}) != 0)

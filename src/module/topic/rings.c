@@ -150,7 +150,8 @@ static bool is_in_wants(const struct ring_wants *wants, bruit_node node)
     return false;
 }
 
-/* A neighbour that no link has reached may have missed all that we have forgotten, without ever failing. */
+/* Do we still wait for a session with this neighbour? If no link has reached it, it may have missed the feeds that
+ * we have forgotten, although it was never declared failed. */
 static bool is_unanswered(const struct br_topic *t, bruit_node node)
 {
     const struct br_topic_peer *peer = br_topic_peer_find(t, node);
@@ -160,7 +161,7 @@ static bool is_unanswered(const struct br_topic *t, bruit_node node)
 static bool needs_session(struct br_topic *t, bruit_node node)
 {
     struct bruit_member member;
-    if (t->feeds.count > 0 || (t->stop.is_on && t->has_horizon)) /* a stop hands the horizon over too */
+    if (t->feeds.count > 0 || (t->stop.is_on && t->has_horizon)) /* a member that stops must pass its horizon on */
         return true;
     int64_t until = t->awake_until;
     if (bruit_host_must_dial(t->host) || (t->has_horizon && is_unanswered(t, node)))
@@ -190,7 +191,7 @@ static struct ring_wants list_ring_wants(struct br_topic *t)
     return wants;
 }
 
-/* The engine ends its wish when a member fails, so each call renews it. */
+/* We ask for the link in each call, because the engine forgets that we want it when the member fails. */
 static bool want_neighbour(struct br_topic *t, bruit_node node)
 {
     struct br_topic_peer *peer = br_topic_peer_find(t, node);
@@ -223,7 +224,8 @@ static void release_neighbour(struct br_topic *t, struct br_topic_peer *peer)
         br_topic_peer_reset(t, peer);
 }
 
-/* A member also becomes a neighbour when those in between go. */
+/* A member also becomes our neighbour, without a join, when those between us go. We keep sessions for a while
+ * then, so that it hears of our forgotten feeds. */
 static void note_new_neighbours(struct br_topic *t)
 {
     for (size_t side = 0; side < BR_TOPIC_SIDES; side++) {

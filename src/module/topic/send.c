@@ -5,7 +5,8 @@
 #include "base/check.h"
 #include "module/topic/state.h"
 
-/* A message of this size is its own announcement to a neighbour without a parent, which saves a round trip. */
+/* To a neighbour without a parent, we send a message up to this size instead of announcing it. That saves a round
+ * trip. */
 #define SEND_UNASKED_MAX 1024
 /*
  * Quiet neighbours hear of our position within this time. A member may have to wait twice for it and for the patience
@@ -150,7 +151,8 @@ int br_topic_send(struct br_topic *t, bruit_node node, const struct br_topic_fra
     return send_topic_frame(t, node, frame, false);
 }
 
-/* A quiet neighbour needs our position only if its parent fails, so a dead link may take longer to show. */
+/* Such a frame is sent unhurried: a quiet neighbour needs our position only if its parent fails, so the engine may
+ * take longer to notice a dead link. */
 static bool is_mere_announcement(const struct br_topic *t, const struct br_topic_edge *edge,
                                  const struct br_topic_frame *frame)
 {
@@ -173,7 +175,8 @@ static int send_about_feed(struct br_topic *t, struct br_topic_feed *feed, uint8
     return status;
 }
 
-/* A member that owes a feed asks from just before its end, so that a neighbour answers as soon as it has all. */
+/* While we flush a feed, we claim the position just before its end. A neighbour is then ahead of us as soon as it
+ * has all, and says so at once. */
 static void choose_ask(const struct br_topic *t, const struct br_topic_feed *feed, uint8_t peer,
                        struct br_topic_have *have)
 {
@@ -185,7 +188,8 @@ static void choose_ask(const struct br_topic *t, const struct br_topic_feed *fee
     have->from = feed->owed > 0 ? br_topic_position(feed->owed, 0) - 1 : br_topic_got(feed);
 }
 
-/* Without the stalls on the way to us, members further on could take an old message for the newest of its topic. */
+/* The age includes the stalls of members before us. Otherwise later members could take an old message for the
+ * newest of its topic. */
 void br_topic_date_have(const struct br_topic *t, const struct br_topic_feed *feed, struct br_topic_have *have)
 {
     BR_ASSERT(feed->latest_born >= feed->born);
@@ -252,7 +256,8 @@ static int send_topic_piece(struct br_topic *t, struct br_topic_feed *feed, uint
     edge->from = edge->told = br_topic_piece_end(&piece);
     feed->sent_at = br_topic_now(t);
     br_topic_taken(t, entry, edge->from == br_topic_position(entry->number, 0));
-    /* Each piece ends the neighbour's NEXT, so a member that owes the feed asks again behind the last. */
+    /* A piece from us cancels our BR_TOPIC_NEXT at the neighbour. In a flush we need its answer, so we ask again
+     * after the last piece. */
     edge->owes_ask |= feed->owed > 0 && edge->from == br_topic_position(feed->owed, 0);
     if (edge->mode == BR_TOPIC_NEXT)
         edge->mode = BR_TOPIC_QUIET;

@@ -9,13 +9,13 @@
 #include "base/check.h"
 #include "module/topic/state.h"
 
-/* Members that choose us cannot take the slots of those that we choose. */
+/* The limit of sessions that only the other member wants. It keeps slots free for the neighbours that we choose. */
 #define SESSION_GUESTS_MAX (BR_TOPIC_PEERS_MAX - BR_TOPIC_SIDES - 4)
 /* A member without feeds keeps its sessions this long, to pass a notice or a mark on. A dead link ends sooner. */
 #define SESSION_NOTICE_TIME (30 * BR_TOPIC_SECOND)
 /* After this time we greet a member again that had no room, or has not answered. */
 #define SESSION_GREETING_PAUSE (5 * BR_TOPIC_SECOND)
-/* The same for a member without room while we stop. Many that stop together may wait for the same heir. */
+/* The same for a member without room while we stop. Many members that stop together may queue for one that stays. */
 #define SESSION_STOP_PAUSE (200 * BR_TOPIC_MS)
 
 struct br_topic_peer *br_topic_peer_find(const struct br_topic *t, bruit_node node)
@@ -108,13 +108,15 @@ void br_topic_greet_all(struct br_topic *t)
         t->peers[i].owes_hello |= t->peers[i].has_greeted;
 }
 
-/* Notices go back and forth for ever, and clocks drift meanwhile. One that gave no gap stands only for older times. */
+/* May a notice with this time be our own, come back from a neighbour? Every hello repeats it, and its time drifts
+ * on the way. If ours was from before our start and gave no gap, a time after our start is no echo. */
 static bool may_be_echo(const struct br_topic *t, int64_t time)
 {
     return t->has_notice && time <= t->notice + br_topic_slack(t, t->notice) && (t->notice_covers > 0 || time < 0);
 }
 
-/* The report waits for the slack, so that it also covers the later notices that we take for echoes of this one. */
+/* We delay the gap until the slack has passed. A slightly later notice is ignored as an echo, so the gap must
+ * cover its messages too. */
 void br_topic_raise_notice(struct br_topic *t, int64_t time)
 {
     if (may_be_echo(t, time) && time <= t->notice_covers)
@@ -227,9 +229,9 @@ int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer)
 }
 
 /*
- * In a session, a have without names about an unknown feed gets a what. Outside one, only a hello that wants a session
- * gets an answer, and a second hello ends that session again. If the link is too full for these frames, the member's
- * next credit answers instead.
+ * Provokes an answer. In a session we send a have for an unknown feed, and the member asks for its names. Outside
+ * a session it answers only a hello that wants one, so we send that, and end the session with a second hello. If
+ * the link is too full for these frames, the member's next credit serves as the answer.
  */
 void br_topic_probe(struct br_topic *t, bruit_node node)
 {

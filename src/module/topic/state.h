@@ -2,20 +2,32 @@
  * The state of the topic module (docs/internals/decisions/0025-topics.md). The module uses only the public headers and
  * the containers of base/.
  *
- * Members stand on four rings, and have a *session* with their neighbours on each. A *feed* numbers its messages, and
- * a member takes only the next piece, which removes duplicates, keeps the order and reveals gaps. For each feed one
- * neighbour is the *parent* and pushes pieces; the others announce how far they are. Nothing is queued for a
- * neighbour: an *edge* holds its position in the kept messages, and frames are written when its link has room.
+ * Members stand on four rings, and have a *session* with their neighbours on each. A *feed* is the stream of one
+ * publisher on one topic. It numbers its messages, and a member takes only the next piece, which removes
+ * duplicates, keeps the order and reveals gaps. For each feed one neighbour is the *parent* and pushes pieces; the
+ * others announce how far they are. Nothing is queued for a neighbour: an *edge* holds its position in the kept
+ * messages, and frames are written when its link has room.
  *
- *     rings.c    chooses neighbours          session.c  hellos, and losses that have no feed
- *     feed.c     admits and forgets feeds    log.c      kept messages and back-pressure; read.c has the readers
- *     receive.c  haves and pieces            verdict.c  messages that wait for the program
- *     tree.c     chooses parents; gaps       send.c     what each neighbour is owed
- *     module.c   hooks, timers, publishing   report.c   lists and counters
- *     stop.c     the orderly stop            counts.c   its final counts, in datagrams
- *     verify.c   the whole-structure check   forgotten.c  what remains of forgotten feeds
+ *     module.c      hooks, timers, publishing
+ *     rings.c       chooses neighbours
+ *     session.c     hellos, and losses that have no feed
+ *     feed.c        admits and forgets feeds
+ *     forgotten.c   what remains of forgotten feeds
+ *     receive.c     takes announcements (*haves*) and pieces
+ *     verdict.c     messages that wait for the program's validation
+ *     log.c         kept messages and back-pressure
+ *     read.c        readers
+ *     tree.c        chooses parents; gaps
+ *     send.c        what each neighbour is owed
+ *     stop.c        graceful shutdown: flushes our messages
+ *     counts.c      graceful shutdown: our final counts, in datagrams
+ *     report.c      lists and counters
+ *     verify.c      the whole-structure check
  *
  * Times are signed, and count from the start of this engine: a message may be older than that.
+ *
+ * A message is *born* when it is published. A *verdict* is the program's validation result. A *stall* is a pause
+ * of this process. In a graceful shutdown, an *heir* is a neighbour that stays and receives our messages.
  */
 #ifndef BR_MODULE_TOPIC_STATE_H
 #define BR_MODULE_TOPIC_STATE_H
@@ -44,8 +56,8 @@ struct br_topic_entry {
     uint64_t cursor; /* while it waits for a verdict: the ticket */
     int64_t born;    /* of a gap: that of the newest message that it stands for */
     int64_t arrived;
-    int64_t stalled;  /* that of the module, when the entry was made */
-    int64_t followed; /* that of its feed, when it came into the log */
+    int64_t stalled;  /* br_topic.stalled when the entry was made */
+    int64_t followed; /* the feed's `followed` when the entry came into the log */
     uint32_t size;
     bruit_node source; /* the neighbour that sent its last piece */
     uint8_t gap;       /* enum bruit_gap */
@@ -68,10 +80,10 @@ struct br_topic_subject {
 
 struct br_topic_publisher {
     struct br_topic_item item; /* the key is the name */
-    uint64_t life;             /* the one that published last */
-    int64_t born;              /* of that message */
+    uint64_t life;             /* the run ID of the process that published last */
+    int64_t born;              /* when it did so */
     uint32_t feeds;
-    uint32_t admitted; /* of these */
+    uint32_t admitted; /* how many of its feeds are admitted */
 };
 
 /* One feed and one neighbour. */
@@ -79,8 +91,8 @@ struct br_topic_edge {
     struct br_list turn; /* in the neighbour's `turns`, while we may owe it a frame */
     uint64_t offer;      /* the position that the neighbour has */
     uint64_t floor;      /* the position from which it keeps messages */
-    int64_t lost_born;   /* of the message before that */
-    uint64_t from;       /* PUSH: the position that we have sent. NEXT: that of its ask */
+    int64_t lost_born;   /* when the message before `floor` was born */
+    uint64_t from;       /* PUSH: the position up to which we have sent. NEXT: the one in its request */
     uint64_t told;       /* the position that we have announced */
     uint8_t mode;        /* enum br_topic_mode: what it has asked of us */
     bool is_named;       /* it knows the feed's names */
@@ -93,12 +105,12 @@ struct br_topic_edge {
     bool has_missed; /* it has a gap in the place of the newest message that it offers */
 };
 
-/* What a neighbour that stops has said of a feed that nobody else may have in full. */
+/* A neighbour that shuts down has said how far a feed goes, and that it may hold the only full copy. */
 struct br_topic_last {
-    uint64_t number;     /* of its last message; 0: nothing is said */
+    uint64_t number;     /* of the feed's last message; 0: no neighbour has said so */
     bruit_node sender;   /* 0: its process is known to have ended */
-    int64_t heard_at;    /* when we last had a session with it */
-    int64_t quiet_since; /* since when it is gone, and no neighbour is ahead of us */
+    int64_t heard_at;    /* when we last had a session with the sender */
+    int64_t quiet_since; /* since when the sender is gone, and no neighbour is ahead of us */
 };
 
 /* Counts in two periods, from which a sliding mean follows. */
@@ -120,16 +132,16 @@ struct br_topic_feed {
     struct br_ring kept;            /* struct br_topic_entry *: the messages up to `head`, without holes */
     struct br_ring waiting;         /* the same: whole messages behind `head`; the first lacks a verdict */
     struct br_topic_entry *partial; /* the message behind those, or NULL */
-    uint32_t pieces;                /* that it has */
+    uint32_t pieces;                /* that `partial` has so far */
     uint32_t entries;               /* in the log */
     uint64_t evicted;               /* the cursor of the newest one that has left the log */
     int64_t born;                   /* of the newest message that we know of */
-    int64_t latest_born;            /* the same if our stalls since then were jumps of the clock */
+    int64_t latest_born;            /* `born`, if our stalls since then were really jumps of the clock */
     uint64_t newest;                /* the number of that message, unless the feed is our own */
     int64_t newest_born;            /* the earliest estimate of its birth, where `born` is the latest */
     int64_t newest_stalled;         /* the stalls on the way that this estimate includes, and `born` does not */
     int64_t logged_born;            /* of the last entry that has come into the log */
-    int64_t followed;               /* when the latest reader subscribed that has had an entry as the newest */
+    int64_t followed;               /* the latest subscription of a BRUIT_TOPIC_NEWEST reader that got an old entry */
     int64_t sent_at;                /* when we last gave a piece to a link */
     int64_t lost_born;              /* of the newest one that is not kept, at the latest: see br_topic_on_stall() */
     struct br_topic_meter meter;
@@ -148,15 +160,15 @@ struct br_topic_feed {
     uint8_t switches;   /* of parents, since we last reached a goal */
     int64_t bulk_at;    /* when the last large message began */
     int64_t bulk_since; /* when the limit on the number of children began */
-    uint64_t bulk_end;  /* it counts the children before this position */
+    uint64_t bulk_end;  /* that limit counts the children that have not reached this position */
     uint64_t rejected;  /* the number of a message that the program has rejected */
     uint64_t rejected_hash;
-    uint64_t dropped;   /* the last whole message that went with a rejected one */
+    uint64_t dropped;   /* the last whole message that we dropped together with a rejected one */
 
     uint64_t skipped; /* the head behind our last gap */
     uint64_t held;    /* the messages that some neighbour is known to have had */
     uint64_t owed;    /* we stop, and no heir has the messages up to this one; or 0 */
-    uint32_t counted; /* by bit, the peers to which a datagram has said that it may end with us */
+    uint32_t counted; /* by bit, the peers whom a datagram has told that we may hold the only copy */
     struct br_topic_last last;
 
     bool is_own;
@@ -187,7 +199,7 @@ struct br_topic_mark {
     uint64_t id;
     uint64_t head;
     int64_t born;    /* of its newest message */
-    int64_t stalled; /* that of the module, when the mark was made */
+    int64_t stalled; /* br_topic.stalled when the mark was made */
 };
 
 /* A member with which we have or want a session. */
@@ -204,7 +216,7 @@ struct br_topic_peer {
     bool owes_hello;
     bool is_blocked; /* the link is full */
     bool has_failed; /* it cannot be reached, or has no room */
-    bool lacks_feed; /* a refusal has kept a feed from it for which we have room */
+    bool lacks_feed; /* it lacks a feed that we have room for, because a member has refused that feed */
     bool hands_over; /* these three are from its last hello */
     bool is_stopping;
     bool says_heir;
@@ -215,10 +227,10 @@ struct br_topic_counts {
     int64_t due; /* of the next pass */
     uint32_t passes;
     uint32_t sent;
-    uint32_t feed; /* the place of the next feed in this pass, */
-    uint8_t peer;  /* and who hears of it */
-    bool warns;    /* that there are more counts than may arrive */
-    uint32_t warned_looks; /* since that last changed; 0: it never has */
+    uint32_t feed; /* the place of the next feed in this pass */
+    uint8_t peer;  /* the peer that gets it */
+    bool warns;    /* we have warned the neighbours that not all counts may arrive */
+    uint32_t warned_looks; /* calls of br_topic_send_counts() since `warns` changed; 0: it never has */
 };
 
 struct br_topic_stop {
@@ -272,19 +284,19 @@ struct br_topic {
     struct bruit_topic_stats stats; /* also holds feeds_max, feeds_in_use, kept_bytes and backlog_bytes */
     uint8_t events_armed;           /* by bit, from BRUIT_EVENT_TOPIC on: the program waits for the event */
     uint8_t events_owed;
-    bool is_leaving; /* the hand-over of a leave has ended */
+    bool is_leaving; /* we leave, and the flush has ended */
     struct br_topic_stop stop;
     struct br_topic_last warnings[BR_TOPIC_WARNINGS_MAX]; /* of neighbours that stop; `number` is 1 while one stands */
-    int64_t relied_until; /* a neighbour has stopped lately, and we may be the only one to have what it had */
+    int64_t relied_until; /* until then, we may hold the only copy of what a stopped neighbour flushed */
 
     /* log.c */
     struct br_ring log;     /* struct br_topic_entry * */
     uint64_t origin;        /* the cursor before our first entry */
     uint64_t evicted;       /* the cursor before the oldest entry */
-    uint64_t evicted_blind; /* the newest such cursor that no feed remembers */
+    uint64_t evicted_blind; /* the newest evicted cursor that no feed's `evicted` records */
     size_t pending_bytes;   /* of entries that are not in the log yet */
     uint32_t pending;       /* their number; the log has room for them */
-    int64_t short_at;       /* when a message last found no room among them */
+    int64_t short_at;       /* when a message last found no room among the pending entries */
     uint64_t written_off;   /* messages up to this cursor are no backlog */
     int64_t backlog_moved_at;
     int64_t stalled;        /* the sum of our stalls */
@@ -292,8 +304,8 @@ struct br_topic {
     /* read.c */
     struct {
         uint64_t first; /* the first result of bruit_topic_newest(), or 0 */
-        int64_t since;  /* what was born earlier is old to all bare cursors */
-        bool replays;   /* one of them has asked for old messages */
+        int64_t since;  /* bruit_topic_next() skips the messages that were born earlier */
+        bool replays;   /* some cursor has asked for old messages, so none are skipped */
     } bare;
 
     /* verdict.c */
@@ -330,7 +342,7 @@ struct br_topic {
     bool has_notice;
     bool owes_notice_gap;
     int64_t notice; /* messages of unknown feeds that were born up to this time may be missing */
-    int64_t notice_covers; /* when its gap is due, which says nothing about later messages; 0 without a gap */
+    int64_t notice_covers; /* when we report its gap, which covers no later message; 0 without a gap */
 
     /* rings.c */
     struct br_topic_near near[BR_TOPIC_SIDES][BR_TOPIC_NEAR];
@@ -405,7 +417,8 @@ static inline bool br_topic_has_prefix(struct bruit_bytes name, struct bruit_byt
     return name.size >= prefix.size && br_bytes_equal(br_bytes(name.data, prefix.size), prefix);
 }
 
-/* How far two members' estimates of one time may differ: ages lack the time on the wire, and clocks drift. */
+/* How far two members' estimates of one time may differ. An age in a frame omits the frame's own transit time, and
+ * clocks drift. */
 static inline int64_t br_topic_slack(const struct br_topic *t, int64_t time)
 {
     return BR_TOPIC_SECOND + (br_topic_now(t) - time) / 256;
@@ -575,12 +588,12 @@ void br_topic_on_stop(void *self, enum bruit_stop_kind kind);
 void br_topic_hand_over(void *self, struct bruit_handover *out);
 /* Remembers how much of the feed this neighbour has, beyond the end of its session. */
 void br_topic_note_held(const struct br_topic *t, struct br_topic_feed *feed, uint8_t peer);
-/* While we stop: does the feed have all the children that it may? May it end with us? */
+/* While we stop: has the feed reached its limit of children? And may we hold its only full copy? */
 bool br_topic_stop_is_crowded(const struct br_topic *t, const struct br_topic_feed *feed);
 bool br_topic_is_last_holder(const struct br_topic *t, const struct br_topic_feed *feed);
-/* Is the feed owed, and no neighbour that may stay known to have all of it? */
+/* Must we flush the feed, and is no neighbour that may stay known to have all of it? */
 bool br_topic_may_lack_heir(const struct br_topic *t, const struct br_topic_feed *feed);
-/* Have we heard of messages that neither we nor any such neighbour is known to have? */
+/* Have we heard of messages that neither we nor a neighbour that may stay are known to have? */
 bool br_topic_has_only_heard(const struct br_topic *t, const struct br_topic_feed *feed);
 /* These take what a hello or a have says about a stop. */
 void br_topic_take_stop_flags(struct br_topic *t, struct br_topic_peer *peer,
@@ -589,12 +602,13 @@ void br_topic_note_last(struct br_topic *t, struct br_topic_feed *feed, bruit_no
                         const struct br_topic_have *have);
 /* `sender` says that its counts may not all arrive, or takes that back. */
 void br_topic_note_warning(struct br_topic *t, bruit_node sender, bool stands);
-/* Reports the messages that have ended with their sender as gaps. */
+/* Reports a gap for the messages that a stopped neighbour has announced and no member has received. */
 void br_topic_review_lasts(struct br_topic *t);
 
 /* ---- counts.c ---- */
 
-/* Sends the counts that are due, and takes back those of feeds that are handed over. For each look of a stop. */
+/* Sends the counts that are due, and withdraws those of feeds that are flushed. br_topic_hand_over() calls it each
+ * time. */
 void br_topic_send_counts(struct br_topic *t);
 /* The hook on_message. */
 void br_topic_take_counts(void *self, struct bruit_bytes message, struct bruit_bytes body,

@@ -1,10 +1,11 @@
 /*
- * The topics' part of an orderly stop (docs/spec/wire/topics.md, "Stopping").
+ * The topics' part of a graceful shutdown (docs/spec/wire/topics.md, "Stopping").
  *
  * A member that stops *owes* every feed of which it keeps messages, also those of others: their publisher may have
- * relied on it. It takes no further message, and says in a hello that it stops. A neighbour that answers that it stays
- * is an *heir*, and a feed is handed over when an heir has all of it. Neighbours that stop too are stepped over like
- * members without the module, so the rings lead on to somebody who stays.
+ * relied on it. It takes no further message, and says in a hello that it stops. A neighbour that answers that it
+ * stays is a receiving peer, an *heir* in identifiers. A feed is flushed, or *handed over*, when an heir has all
+ * of it. Neighbours that stop too are stepped over like members without the module, so the rings lead on to
+ * somebody who stays.
  *
  * The second half of the file is the neighbours' side. They note how far an owed feed goes. If its sender is gone
  * before anybody has that much, they report the rest as a gap.
@@ -13,28 +14,34 @@
 #include "base/time.h"
 #include "module/topic/state.h"
 
-/* Our uplink is shared by all children. After this time the best child of each feed is known, and gets it alone. */
+/* All children share our bandwidth. After this time we know the fastest child of each feed, and send only to that
+ * child. */
 #define STOP_TRIAL_TIME (250 * BR_TOPIC_MS)
 /* After so long without progress, each feed may have one child more. */
 #define STOP_WIDEN_AFTER (1500 * BR_TOPIC_MS)
 /* After so many members that stop too, we take it that all do. */
 #define STOP_ASKED_MAX 256
-/* A link that has been up so long since a message was sent has delivered it: a stalled one would have been replaced. */
+/* We assume that a message has arrived if its link is still up so long after we sent it. The engine would have
+ * replaced a stuck link by then. */
 #define STOP_SETTLED (30 * BR_TOPIC_SECOND)
 
 /* How long after the end of a sender another neighbour may still announce more. Announcements take 250 ms. */
 #define LAST_PATIENCE (600 * BR_TOPIC_MS)
-/* The hand-over may fill the sender's uplink so that it fails. It then has this time to refute. */
+/* A flush may fill the sender's bandwidth so that it is wrongly declared failed. It gets this time to refute,
+ * before we report a gap. */
 #define LAST_VERDICT_PATIENCE (3 * BRUIT_SECOND)
-/* A gap ends what our children can fetch from us, so it waits for them this long. */
+/* When we skip to a gap, we drop the kept messages before it. So we wait this long for children that are still
+ * fetching them. */
 #define LAST_CHILD_PATIENCE (10 * BR_TOPIC_SECOND)
-/* A sender that has restarted may never talk to us again. */
+/* A sender counts as gone after so long without a session. If it has restarted, it stays listed as alive, but may
+ * never talk to us again. */
 #define LAST_SILENCE_MAX (30 * BR_TOPIC_SECOND)
 #define LAST_REVIEW_EVERY (100 * BR_TOPIC_MS)
 
 /* ---- who has a feed ---- */
 
-/* An old message may have been sent just now, after a cut or at the end of a long transfer. */
+/* The time of sending counts too: an old message may have been sent just now, after a partition or at the end of a
+ * long transfer. */
 static bool is_feed_settled(const struct br_topic *t, const struct br_topic_feed *feed)
 {
     return br_topic_now(t) - br_topic_later(feed->born, feed->sent_at) >= STOP_SETTLED;
@@ -64,7 +71,8 @@ static bool is_heir(const struct br_topic *t, const struct br_topic_peer *peer)
            bruit_host_is_staying(t->host, peer->node);
 }
 
-/* Of messages that we no longer keep, an heir need only have the gap. */
+/* The most messages that one neighbour has which does not stop; with `must_confirm`, it must be an heir. A
+ * neighbour with a gap at the end counts only if we no longer keep the messages either. */
 static uint64_t messages_at_heirs(const struct br_topic *t, const struct br_topic_feed *feed,
                                   bool must_confirm)
 {
@@ -82,8 +90,9 @@ static uint64_t messages_at_heirs(const struct br_topic *t, const struct br_topi
 /* ---- the member that stops ---- */
 
 /*
- * A publisher that runs on still answers for its messages. But the member of that name may be a successor that knows
- * nothing of the feed, so we answer for the gap of those that we no longer keep.
+ * We are not the last holder while the publisher runs, because neighbours can fetch from it. But the member of
+ * that name may be a new process that knows nothing of the feed. So if we keep no message any more, we make sure
+ * ourselves that neighbours learn of the gap.
  */
 bool br_topic_is_last_holder(const struct br_topic *t, const struct br_topic_feed *feed)
 {
@@ -95,7 +104,7 @@ bool br_topic_may_lack_heir(const struct br_topic *t, const struct br_topic_feed
     return feed->owed > messages_at_heirs(t, feed, false);
 }
 
-/* What a rejection has dropped may be forged. */
+/* Messages that we dropped after a rejection do not count: they may be forged, and would cause a false gap. */
 bool br_topic_has_only_heard(const struct br_topic *t, const struct br_topic_feed *feed)
 {
     return feed->newest > feed->head && feed->dropped <= feed->head &&
@@ -111,8 +120,9 @@ static void tell_neighbours(struct br_topic *t, struct br_topic_feed *feed)
 }
 
 /*
- * A neighbour does not tell us unasked that it has caught up with us. We spare the question while one is known to have
- * the feed, but that one may turn out to stop too, or go. Once is enough, because each new session asks anyway.
+ * Asks all neighbours to tell us when they have the whole feed, which they do not do unasked. We do not ask while
+ * one is known to have it, but that neighbour may still stop or fail. Asking once is enough, because each new
+ * session asks anyway.
  */
 static void seek_heir(struct br_topic *t, struct br_topic_feed *feed)
 {
@@ -143,7 +153,7 @@ void br_topic_on_stop(void *self, enum bruit_stop_kind kind)
         if (feed->parent != BR_TOPIC_NO_PARENT)
             br_topic_adopt(t, feed, BR_TOPIC_NO_PARENT);
     }
-    t->are_rings_stale = true; /* members that restart leave them */
+    t->are_rings_stale = true; /* while we stop, the rings omit members that restart */
     br_topic_choose_neighbours(t);
     br_topic_flush(t);
 }
@@ -199,7 +209,8 @@ static void share_uplink(struct br_topic *t, uint64_t progress)
     }
 }
 
-/* The hello in which a member that restarts said that it stops may never come. */
+/* Takes members that have announced a restart off the rings. We cannot wait for their hello to say so: it may
+ * never come. */
 static void step_over_restarts(struct br_topic *t)
 {
     for (size_t side = 0; side < BR_TOPIC_SIDES; side++) {
@@ -240,8 +251,9 @@ static bool has_heir(const struct br_topic *t)
 }
 
 /*
- * A feed that had spread before the stop is not owed at first. But those that had it may have ended since, or stop
- * too, and the heirs may be newcomers or back from a cut. So it is owed as soon as the heirs turn out to lack it.
+ * Updates whether we still owe the feed. One that had spread before our stop is not owed at first. But its holders
+ * may have ended since, or stop too, and the heirs may be new or back from a partition. So we owe it as soon as
+ * they turn out to lack it.
  */
 static void review_debt(struct br_topic *t, struct br_topic_feed *feed)
 {
@@ -264,7 +276,8 @@ static bool may_be_unspread(const struct br_topic *t, int64_t born, const struct
     return t->started + (bruit_time)br_topic_later(born, 0) >= out->spread_until;
 }
 
-/* What only members have that stop too is at stake as well. */
+/* How many messages of the feed may be lost with us. If a neighbour has stopped lately, we do not trust `held` for
+ * the messages that we keep: that neighbour may have been their only other holder. */
 static uint64_t count_at_stake(const struct br_topic *t, const struct br_topic_feed *feed)
 {
     uint64_t staying = messages_at_heirs(t, feed, false);
@@ -275,7 +288,8 @@ static uint64_t count_at_stake(const struct br_topic *t, const struct br_topic_f
     return safe < feed->owed ? feed->owed - safe : 0;
 }
 
-/* A sender takes what it has pushed for held. But we pass on no message that still waits for its verdict. */
+/* Messages that wait for validation may be lost with us too. Their sender assumes that we hold them, but we cannot
+ * pass them on yet. */
 static uint64_t count_unjudged(const struct br_topic *t, const struct br_topic_feed *feed)
 {
     return messages_at_heirs(t, feed, false) < feed->head + feed->waiting.count ? feed->waiting.count : 0;
@@ -307,7 +321,7 @@ void br_topic_hand_over(void *self, struct bruit_handover *out)
         out->is_waiting |= has_hope;
     }
     if (t->has_horizon && !t->stop.had_heir && may_anybody_stay && may_be_unspread(t, t->horizon.born, out)) {
-        out->count++; /* of the feeds that we have forgotten we know only the newest time, so they count as one */
+        out->count++; /* we do not know the messages of forgotten feeds, so all of them count as one */
         out->is_waiting |= has_hope;
     }
     bruit_host_note_held(t->host, held, out->what);
@@ -342,7 +356,7 @@ void br_topic_take_stop_flags(struct br_topic *t, struct br_topic_peer *peer,
             feed->edges[index].mode = BR_TOPIC_QUIET;
         }
         if (!hello->is_stopping && feed->last.number > 0 && feed->last.sender == peer->node)
-            feed->last.sender = 0; /* this is its successor */
+            feed->last.sender = 0; /* a new process greets us, so the sender has ended */
     }
     for (size_t i = 0; i < BR_TOPIC_WARNINGS_MAX && hello->is_first && !hello->is_stopping; i++)
         if (t->warnings[i].sender == peer->node)
@@ -379,7 +393,7 @@ void br_topic_note_warning(struct br_topic *t, bruit_node sender, bool stands)
     }
     if (!stands)
         return;
-    if (place == NULL) { /* we cannot follow it, so we take it to stand */
+    if (place == NULL) { /* no room to wait for its withdrawal, so we report the gap now */
         br_topic_raise_notice(t, now);
         return;
     }
@@ -421,7 +435,7 @@ static void review_last(struct br_topic *t, struct br_topic_feed *feed)
         br_topic_review(t, feed);
 }
 
-/* The messages in doubt were born before the warning came, which is its `quiet_since`. */
+/* `quiet_since` of a warning is the time of its arrival. The messages that may be missing were born before that. */
 static void review_warnings(struct br_topic *t)
 {
     for (size_t i = 0; i < BR_TOPIC_WARNINGS_MAX; i++) {

@@ -97,7 +97,7 @@ struct tree_choice {
     uint8_t skipper; /* among those that have dropped it, the one that keeps the oldest message */
     bool has_spoiled;
     bool has_keeper;  /* one keeps our next piece, though it may be slow or busy */
-    bool has_hopeful; /* one that is not our child has not come as far as that piece, or has not said so */
+    bool has_hopeful; /* one that is not our child may still get that piece */
 };
 
 static struct tree_choice survey_edges(const struct br_topic *t, const struct br_topic_feed *feed)
@@ -155,8 +155,8 @@ static int64_t await_announced(struct br_topic *t, struct br_topic_feed *feed)
 }
 
 /*
- * The same for messages that a rejection has dropped. They may have been forged, so we skip their numbers sooner only
- * if the publisher will not use them any more.
+ * We wait in the same way for messages that we dropped after a rejection. If they were forged, the publisher has
+ * yet to use their numbers. So we skip those early only if the publisher has ended.
  */
 static int64_t await_dropped(struct br_topic *t, struct br_topic_feed *feed)
 {
@@ -199,11 +199,11 @@ static int64_t await_or_skip(struct br_topic *t, struct br_topic_feed *feed, con
     int64_t due = feed->wait_since + TREE_SKIP_PATIENCE;
     if (is_history)
         due = c->has_hopeful || c->has_keeper ? feed->wait_since + TREE_SILENT_PATIENCE : now;
-    else if (is_outrun) /* If we are too slow for all, this parent would outrun us again while we wait. */
+    else if (is_outrun) /* if we have skipped already, we are too slow: waiting would lose more */
         due = feed->follows_gap ? now : hope_ends(feed, c, parent);
     else
         due = br_topic_later(due, hope_ends(feed, c, edge));
-    if (now < due && is_outrun) { /* Its further pieces are of no use, and the others announce at once. */
+    if (now < due && is_outrun) { /* we cannot use its later pieces, and the others then announce at once */
         br_topic_orphan(t, feed);
         return now;
     }
@@ -219,7 +219,8 @@ static int64_t await_or_skip(struct br_topic *t, struct br_topic_feed *feed, con
     return now;
 }
 
-/* Neighbours without room for the feed will never bring it, so we look behind them. */
+/* A neighbour that has refused the feed will never bring it, so we also open a session with the next member on its
+ * ring. */
 static void look_behind_refusals(struct br_topic *t, const struct br_topic_feed *feed)
 {
     for (uint8_t i = 0; i < t->peer_end; i++) {
@@ -239,8 +240,9 @@ static int64_t seek_parent(struct br_topic *t, struct br_topic_feed *feed, const
         return now;
     }
     /*
-     * No other copy of a rejected message has come, so we ask its sender again, which may keep later ones too. A skip
-     * waits for that only once, or a neighbour with ever new bytes could hold up the feed.
+     * No other copy of a rejected message has come, so we ask its sender again, which may keep later messages too.
+     * If we could skip instead, we ask only once. Otherwise a neighbour that sends other bytes each time could
+     * hold up the feed for ever.
      */
     bool may_refetch = c->has_spoiled && (c->skipper == BR_TOPIC_NO_PARENT || !feed->has_refetched);
     if (may_refetch && now >= feed->wait_since + TREE_LONG_PATIENCE) {
@@ -261,7 +263,7 @@ static int64_t judge_parent(struct br_topic *t, struct br_topic_feed *feed, cons
     int64_t now = br_topic_now(t), factor = INT64_C(1) << feed->switches;
     int64_t heard = br_topic_later(feed->wait_since, t->peers[feed->parent].piece_at);
     int64_t due = heard + TREE_SILENT_PATIENCE * factor;
-    if (c->server == BR_TOPIC_NO_PARENT) /* asking all again makes the failed ones candidates */
+    if (c->server == BR_TOPIC_NO_PARENT) /* no other candidate: we ask all again, and answers clear `has_failed` */
         due = heard + TREE_SKIP_PATIENCE * factor;
     else if (due > feed->wait_since + TREE_SLOW_PATIENCE * factor)
         due = feed->wait_since + TREE_SLOW_PATIENCE * factor;

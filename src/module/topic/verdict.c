@@ -1,6 +1,7 @@
 /*
- * Checked topics: whole messages wait in their feed until the program has judged them and all before them. Neighbours
- * hear nothing of such a message, so they go round a member whose program is slow.
+ * Validation of messages. On a checked topic, a whole message waits in its feed until the program has given its
+ * validation result, the *verdict*, for this message and all before it. Neighbours hear nothing of such a message,
+ * so they go round a member whose program is slow.
  *
  * A ticket names one copy of a message. A number would not do: after a rejection, other bytes come under that number.
  */
@@ -75,7 +76,8 @@ static uint64_t payload_hash(const struct br_topic *t, const struct br_topic_ent
     return br_siphash13(t->feeds.secret, br_bytes(entry->data, entry->size));
 }
 
-/* Later messages go too: they came from the same neighbour. */
+/* The program has rejected `entry`. We drop the later messages too, because they came from the same neighbour, and
+ * ask the other neighbours. */
 static void fetch_elsewhere(struct br_topic *t, struct br_topic_feed *feed,
                             const struct br_topic_entry *entry)
 {

@@ -61,7 +61,7 @@ struct br_topic_hello {
     bool wants;       /* the sender has chosen the receiver as a neighbour */
     bool is_full;     /* the sender has no room for the session */
     bool hands_over;  /* the sender sets the next two, which release 0.3 does not */
-    bool is_stopping; /* the sender has begun an orderly stop */
+    bool is_stopping; /* the sender has begun a graceful shutdown */
     bool is_heir;     /* the sender has heard that the receiver stops, and stays */
     bool has_forgotten;
     bool has_notice;
@@ -73,8 +73,8 @@ struct br_topic_have {
     uint64_t offer;   /* the position up to which the sender can send */
     uint64_t kept;    /* whole messages before that position that the sender keeps */
     int64_t age;      /* of the newest message */
-    int64_t stalled;  /* so much of that age are stalls, at the sender or before it, which may be jumps of a clock */
-    int64_t lost_age; /* of the newest one that is not kept */
+    int64_t stalled;  /* the part of `age` that members were paused; it may really be a jump of a clock */
+    int64_t lost_age; /* the age of the newest message that is not kept */
     bool declines;    /* the sender takes no further child at present */
     bool is_refused;  /* the newest one that is not kept was refused, by the sender or on the way to it */
     bool has_missed;  /* the sender has a gap in the place of the newest message */
@@ -89,7 +89,7 @@ struct br_topic_piece {
     int64_t age;
     uint32_t size;   /* of the message */
     uint32_t index;  /* of this piece */
-    bool is_ignored; /* a verdict has removed the message */
+    bool is_ignored; /* validation has removed the message */
     struct bruit_bytes bytes;
 };
 
