@@ -1,4 +1,4 @@
-/* The evidence of a verdict as one phrase, for logs and people. */
+/* The evidence for a member's failure as one phrase, for logs and people. */
 #ifndef BR_MEMBER_CAUSE_H
 #define BR_MEMBER_CAUSE_H
 

@@ -19,7 +19,8 @@
 #define BR_SEQ_WATCH_BASE_MAX 0x7fffffffu
 /* Added for a ping that is sent after a sign of a crash. Its ack cannot be a late one from before the crash. */
 #define BR_SEQ_WATCH_FRESH 0x40000000u
-/* In these bits such a ping has the number of its examination, because an earlier one may have had a sign too. */
+/* In these bits such a ping has the number of its confirmation (detect/watch/exam.c). A late ack from an earlier
+ * confirmation must not count either. */
 #define BR_SEQ_WATCH_EXAM 0x0f000000u
 /* Added for a ping through a relay. Its ack shows that the member lives, and not that we reach it. */
 #define BR_SEQ_WATCH_RELAYED 0x10000000u

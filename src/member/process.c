@@ -6,12 +6,12 @@
 /* Quarters of a second since the start of 2026 last for thirty years. */
 #define INCARNATION_EPOCH (UINT64_C(1767225600) * BRUIT_SECOND)
 #define INCARNATION_STEP (BRUIT_SECOND / 4)
-/* A wild date must leave so many numbers for refutations. */
+/* We ignore a clock so far in the future that it would leave fewer incarnations than this for refutations. */
 #define INCARNATIONS_SPARE (UINT32_C(1) << 28)
 
 /*
- * Only an alive can prove a restart, because only an alive is ordered by an incarnation. A late copy says nothing that
- * the member would not have told us itself, unless it tells of a restart.
+ * Only an alive can prove a restart, because only an alive is ordered by an incarnation. We ignore a late copy of
+ * one unless it shows a restart: by then the member itself has told us its run ID.
  */
 #define KEEP BR_PROCESS_KEEP
 #define STORE BR_PROCESS_STORE
@@ -50,8 +50,9 @@ enum br_process_step br_process_rule(enum br_heard heard, enum br_kinship kinshi
 }
 
 /*
- * Can this way of hearing add to what the view has? A copy only completes a life, and never corrects one. A suspect is
- * the exception: the suspicion may have brought the incarnation of an announcement before the announcement itself.
+ * Can this message add to what the view has? A second copy of an alive may supply a run ID that the first lacked,
+ * but never corrects one. The exception is a suspect's announcement of a restart: the suspicion may have brought
+ * that incarnation first, so that the announcement looks like a copy.
  */
 static bool is_process_news(const struct br_core *core, uint32_t slot, enum br_heard heard,
                             struct br_life life)
@@ -79,7 +80,7 @@ enum br_process_step br_process_step(const struct br_core *core, uint32_t slot, 
     if (core->life == 0 || slot == core->self || !is_process_news(core, slot, heard, life))
         return BR_PROCESS_KEEP;
     enum br_kinship kinship = br_kinship_of(core->view.life[slot], life.word);
-    /* A verdict that names a life is not about a process that is known to have none. */
+    /* A failure that names a run ID is about another process, if we know that the member's present one has none. */
     if (heard == BR_HEARD_VERDICT && br_life_number(life.word) != 0 && br_core_watches(core) &&
         br_process_succession(core, slot, br_life_number(life.word)) == BRUIT_PROCESS_UNNUMBERED)
         kinship = BR_KIN_REPLACED;
@@ -98,8 +99,9 @@ static void hold_life(struct br_core *core, uint32_t slot, uint32_t word, uint32
 }
 
 /*
- * One message without a life may be relayed, or a late one of an earlier process, so it only puts the life in doubt.
- * If the member itself then names none, it runs Serf or release 0.2, and the restart that it announced is over.
+ * One message without a run ID may have been relayed by Serf, or be a late one of an earlier process. So we drop
+ * only the traits. If the member itself then names no run ID, it now runs Serf or release 0.2: we drop the number
+ * too, and any announced restart.
  */
 static uint32_t life_after_none(uint32_t known, enum br_heard heard)
 {
@@ -112,7 +114,8 @@ void br_process_store(struct br_core *core, uint32_t slot, enum br_heard heard, 
 {
     if (core->life == 0 || slot == core->self)
         return;
-    /* Release 0.3 relays the word alone. The same word names the same process, which has the same traits. */
+    /* Release 0.3 relays `word` without `more`. An equal word names the same process, so we keep the `more` that
+     * we have. */
     bool is_relayed = life.more == 0 && life.word == core->view.life[slot] &&
                       br_life_number(life.word) != 0 && heard != BR_HEARD_MEMBER;
     if (life.word & BR_TRAIT_LINKS)
@@ -196,9 +199,10 @@ bool br_process_is_unproven(const struct br_core *core, uint32_t slot, struct br
     enum br_kinship kinship = br_kinship_of(known, heard.word);
     if (heard.word & BR_TRAIT_RESTARTING)
         return false;
-    if (!(known & BR_TRAIT_RESTARTING)) /* We may have slept through the announcement. */
+    if (!(known & BR_TRAIT_RESTARTING)) /* We may have missed the announcement. */
         return kinship == BR_KIN_REPLACED || kinship == BR_KIN_CONTINUED;
-    /* One that does not watch continues no life. It has links, and no number. */
+    /* A successor without link monitoring never sets BR_TRAIT_CONTINUED. We recognise it by links without a run
+     * ID. */
     return heard.word & BR_TRAIT_CONTINUED || (heard.word & BR_TRAIT_LINKS && br_life_number(heard.word) == 0);
 }
 
@@ -244,7 +248,7 @@ void br_process_begin(struct br_core *core, bool watches)
 void br_process_set_own(struct br_core *core, struct br_life life)
 {
     BR_ASSERT(br_life_number(life.word) == br_life_number(core->life));
-    if (core->life & BR_TRAIT_LINKS) /* Before that, br_core_own_life() hides them. */
+    if (core->life & BR_TRAIT_LINKS) /* Without links, br_core_own_life() has left `more` out of `life`. */
         core->more = life.more;
     core->life = life.word;
 }
@@ -269,7 +273,8 @@ uint8_t br_process_version_with(struct br_life life, uint8_t plain)
 
 bool br_process_is_mistaken(const struct br_core *core, uint32_t known)
 {
-    /* A word that has links and no number was not stripped on its way. It is that of a process that does not watch. */
+    /* A relay that drops the run ID drops the traits too. So links without a run ID describe a process without
+     * link monitoring. */
     bool is_complete = br_life_number(known) != 0 || known & BR_TRAIT_LINKS;
     return is_complete && br_life_number(known) != br_life_number(core->life);
 }

@@ -1,17 +1,19 @@
 /*
- * Which process stands behind a member's name. Like transition.h, this has no timer and tells nobody.
+ * Which process stands behind a member's name. Like transition.h, this has no timer and calls no other part of the
+ * engine.
  *
- * A process that watches draws a number at its start: its *life* (codec/life.h). Another number under the same name
- * shows a restart, however quick it was. After an announced restart the successor continues the old number
- * if its disk has it (module/kv/owned.c). It takes no number on the cluster's word.
+ * A process with link monitoring draws a number at its start: its run ID, the *life* in identifiers
+ * (codec/life.h). Another number under the same name shows a restart, however quick it was. After an announced
+ * restart the successor continues the old number if its disk has it (module/kv/owned.c). It never adopts a number
+ * that other members report.
  *
- * Lives have no order, but incarnations do: a process takes its first one from the wall clock. So the table of
- * transitions discards all news of earlier processes, also at Serf agents. If the clock is behind, or the last process
- * was ahead, the new one refutes what it hears, as in memberlist (decision 97).
+ * Run IDs have no order, but incarnations do: a process takes its first one from the wall clock. So the table of
+ * transitions discards all news of earlier processes, also at Serf agents. If the clock is behind, or the last
+ * process was ahead, the new one refutes what it hears, as in memberlist (decision 97).
  *
- * Serf agents and older releases drop the life when they pass an alive on. The view then keeps the number without the
- * traits, until a complete copy or the member itself tells them again. If the member itself names no life either, the
- * view forgets the number too.
+ * Serf agents and older releases drop the run ID when they pass an alive on. The view then keeps the number
+ * without the traits, until a complete copy or the member itself tells them again. If the member itself names no
+ * run ID either, the view forgets the number too.
  */
 #ifndef BR_MEMBER_PROCESS_H
 #define BR_MEMBER_PROCESS_H
@@ -22,9 +24,9 @@
 enum br_heard {
     BR_HEARD_ALIVE,     /* an alive with a new incarnation, by gossip or in a sync */
     BR_HEARD_COPY,      /* another copy of the alive that the view has */
-    BR_HEARD_LATE_COPY, /* the same after a probe round, in which the member itself has told us its life */
+    BR_HEARD_LATE_COPY, /* the same after a probe round, in which the member itself has told us its run ID */
     BR_HEARD_MEMBER,  /* the member's own ping, ack or hello, which may be a late one of an earlier process */
-    BR_HEARD_VERDICT, /* a verdict or a goodbye, which names the life that has ended */
+    BR_HEARD_VERDICT, /* a failure or a leave message, which names the run ID that has ended */
 };
 
 /* How the process that we hear of relates to the one that the view has. */
@@ -40,7 +42,7 @@ enum br_process_step {
     BR_PROCESS_KEEP,  /* the view stays as it is */
     BR_PROCESS_STORE, /* the view takes the life */
     BR_PROCESS_END,   /* the known process has ended, so the member fails; then the view takes the life */
-    BR_PROCESS_DOUBT, /* the verdict may be about another process, and counts only as a suspicion */
+    BR_PROCESS_DOUBT, /* the failure may be that of another process, and counts only as a suspicion */
 };
 
 enum br_kinship br_kinship_of(uint32_t known, uint32_t heard);
@@ -52,21 +54,25 @@ enum br_process_step br_process_step(const struct br_core *core, uint32_t slot, 
 
 /* ---- what the view holds of others ---- */
 
-/* Stores `life`. Without one, the known traits stay only if `has_link`, which proves that the process still runs. */
+/* Stores `life`. If the message had none, we keep the known traits only with `has_link`: an open link shows that
+ * the same process still runs. */
 void br_process_store(struct br_core *core, uint32_t slot, enum br_heard heard, struct br_life life,
                       bool has_link);
-/* Has such a link kept the life, and nobody has told it since? Behind a broken line a link outlasts its process. */
+/* Is an open link our only reason to believe the member's run ID? That is weak, because in a partial partition we
+ * do not see the link close when its process ends. */
 bool br_process_rests_on_link(const struct br_core *core, uint32_t slot);
-/* A failed or left member returns. If its alive lacks the life, the old number would fake another restart later. */
+/* Forgets the run ID of a failed or left member that returns. If its alive lacks the new ID and we kept the old,
+ * we would see a second restart when the new one arrives. */
 void br_process_forget(struct br_core *core, uint32_t slot);
-/* The member has said on a link that it restarts. Its alive may come later than its end. */
+/* The member has said on a link that it restarts. The alive that announces this may arrive only after its process
+ * has ended. */
 void br_process_expect_restart(struct br_core *core, uint32_t slot);
 bool br_process_is_restarting(const struct br_core *core, uint32_t slot);
-/* Does `heard` announce a restart of the life `number`? */
+/* Does `heard` announce the restart of the process with the run ID `number`? */
 bool br_process_is_last_word(uint32_t number, struct br_life heard);
 /* Heartbeats carry no life, so the member's protocol version tells its traits. Returns true if they have changed. */
 bool br_process_follow_version(struct br_core *core, uint32_t slot);
-/* The number of the life; 0 if there is none, or if an alive without a life has put it in doubt. */
+/* The member's run ID; 0 if it has none, or if a later alive has come without one. */
 uint32_t br_process_number(const struct br_core *core, uint32_t slot);
 /* Does the version of this known member say that it has a life and modules? */
 bool br_process_runs_0_4(const struct br_core *core, uint32_t slot);
@@ -79,7 +85,8 @@ bool br_process_is_unmet(const struct br_core *core, uint32_t slot);
 bool br_process_is_unproven(const struct br_core *core, uint32_t slot, struct br_life heard);
 /* Do both have a number, and is that of `heard` not `number`? */
 bool br_process_is_another(uint32_t number, struct br_life heard);
-/* The member has left, and a goodbye names the life `heard`, or 0. A bare number does not prove it over. */
+/* The member has left, and the leave message names the run ID `heard`, or 0. We mark that process as ended only if
+ * the ID comes with its traits; a bare number is no proof. */
 void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard);
 /* bruit_member_succession() for a known member. */
 enum bruit_succession br_process_succession(const struct br_core *core, uint32_t slot, uint32_t number);
@@ -100,12 +107,12 @@ bool br_process_is_mistaken(const struct br_core *core, uint32_t known);
 /* Says in our life that our predecessor has announced its restart, and takes its `number` unless that is 0. */
 void br_process_follow_restart(struct br_core *core, uint32_t number);
 /*
- * Others know us with the life `known`. If that announces a restart which is news to us, we say that we follow it. So
- * no member takes that restart for a failure, even if it has missed the announcement. Returns true if our life has
- * changed, so that the others need a new alive.
+ * Other members list us with `known`. If that says that our predecessor announced a restart, we set
+ * BR_TRAIT_CONTINUED, so that a member that has missed the announcement does not take the restart for a failure.
+ * Returns true if our life has changed, so that the others need a new alive.
  */
 bool br_process_meet_announcement(struct br_core *core, uint32_t known);
-/* The incarnation with which a process begins at config.wall_clock; 1 if that is unknown or wild. */
+/* The incarnation with which a process begins at config.wall_clock; 1 if that is unknown or implausible. */
 uint32_t br_process_first_incarnation(uint64_t wall_clock);
 
 #endif

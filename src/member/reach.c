@@ -1,4 +1,4 @@
-/* Who counts when a member asks whether it is cut off; see reach.h. */
+/* Which members count when we decide whether we are in a minority; see reach.h. */
 #include "member/reach.h"
 
 #include "base/check.h"

@@ -1,5 +1,6 @@
 /*
- * Examinations: ping a member at each step, dial it, and ask witnesses to do the same.
+ * Confirms that a member has failed: pings it at each step, dials it, and asks indirect probers to do the same. In
+ * identifiers, such a confirmation is an *exam*, and an indirect prober is a *witness*.
  *
  * This file gathers the evidence, as watcher and as witness. witnesses.c asks the others, and judge.c says what the
  * evidence proves. The watcher repeats its ask at each step, and a witness answers each one, so no single loss matters.
@@ -14,11 +15,13 @@
 
 /* A kernel sends only about six ICMP errors at once. */
 #define ICMP_TRIES 3
-/* The listener of a dying process outlives its links by a moment, and resets what it has accepted. */
+/* After a reset we dial again at once, so often. The listener of a dying process outlives its links by a moment,
+ * and resets what it has accepted. */
 #define REDIALS_MAX 4
-/* After all of these, a listener that gives no ack is another process, which has got the address. */
+/* If we have seen all of these, a listener that accepts but gives no ack is another process that has taken the
+ * address. */
 #define SIGNS_OF_A_CRASH (BRUIT_EVIDENCE_CLOSED | BRUIT_EVIDENCE_REFUSED | BRUIT_EVIDENCE_NO_PORT)
-/* Nearly all examinations of a healthy member end within these steps, and then nothing is gossiped. */
+/* We gossip a suspicion only after so many steps. A healthy member has nearly always answered by then. */
 #define STEPS_BEFORE_SUSPICION 4
 
 static const char *finding_text(unsigned finding)
@@ -108,7 +111,8 @@ static void renumber(struct br_watch *w, struct br_exam *exam)
     exam->is_dialling = exam->is_open = false;
 }
 
-/* The member may as well have refuted, so all evidence but the close is gathered anew. */
+/* A change of the member normally ends the confirmation. After a closed link, the change may be a refutation, or a
+ * message from before the crash. So we start again, and keep only the close as evidence. */
 void br_exam_member_changed(struct br_watch *w, uint32_t slot)
 {
     struct br_exam *exam = find_exam(w, slot);
@@ -174,7 +178,8 @@ static void ask_for_icmp(struct br_watch *w, const struct br_exam *exam)
                                           .wants_refusal = true});
 }
 
-/* It sends its first ping. Its first connection waits a step, in which most members answer. */
+/* Sends the first ping. The first connection follows a step later, because most members answer the ping before
+ * that. */
 static struct br_exam *new_exam(struct br_watch *w, uint32_t slot, bool doubts_old_word)
 {
     BR_ASSERT_SLOW(find_exam(w, slot) == NULL);
@@ -207,14 +212,15 @@ bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t
     if (!exam->is_ours) {
         BR_TRACE(&w->core->tracer, examining, .node = br_core_name(w->core, slot), .why = why);
         exam->is_ours = true;
-        exam->started = w->core->now; /* A witness asks no relays. So what we saw as one shortens no window. */
+        exam->started = w->core->now; /* the window starts anew: as a witness we asked no relays */
         exam->silent_since = br_time_min(since, w->core->now);
         exam->lead = since - exam->silent_since;
         exam->ends = br_time_add(w->core->now + exam->lead, br_time_mul(br_exam_window(w, slot), 3));
     }
     exam->lead = br_time_min(exam->lead, br_time_since(exam->silent_since, since));
     if (evidence != 0) {
-        /* What a ping, a connection or a witness has found before the close proves no hang, and no life. */
+        /* Pings, connections and reports from before the close may have met the process before it crashed. A new
+         * number makes us ignore them. */
         if (exam->is_open || (!is_new && !(exam->evidence & evidence)))
             renumber(w, exam);
         doubt_old_word(w, exam);
@@ -280,14 +286,14 @@ void br_exam_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int 
     br_exam_judge(w, exam);
 }
 
-/* Returns false if we have had an ask of that examination already. */
+/* Returns false if this watcher has asked us before, in the same confirmation. */
 static bool add_asker(struct br_exam *exam, struct br_asker asker)
 {
     unsigned i = 0;
     while (i < exam->asker_count && exam->askers[i].slot != asker.slot)
         i++;
     if (i == BR_ASKERS_MAX)
-        return false; /* it gets the answers to its own asks */
+        return false; /* no room: it gets a report only each time that it asks */
     bool is_new = i == exam->asker_count || exam->askers[i].number != asker.number;
     exam->askers[i] = asker;
     exam->asker_count = (uint8_t)(exam->asker_count + (i == exam->asker_count));
@@ -295,8 +301,9 @@ static bool add_asker(struct br_exam *exam, struct br_asker asker)
 }
 
 /*
- * What we have asked the member before may bring word from before its end. A close of our own has voided that. As a
- * watcher we void only an open connection: our new number would be news to the asker in turn, and so on.
+ * The asker has seen a sign of a crash. Our earlier pings and connections may have met the member before that, so
+ * we void them with a new number, unless the close of our own link has done so. If we are a watcher too, we do it
+ * only for an open connection. Otherwise two watchers that ask each other would renumber in turn for ever.
  */
 static void take_sign_of_crash(struct br_watch *w, struct br_exam *exam, bool is_new)
 {
@@ -310,10 +317,14 @@ static void take_sign_of_crash(struct br_watch *w, struct br_exam *exam, bool is
 }
 
 /*
- * Of a live member that takes no part we know nothing, and must not end the asker's examination: a sync with a member
- * that drops traits may only have kept from us that it watches. One that we have failed is silent to us, whatever the
- * cause: the asker may have missed the verdict, or have come over from the other side of a cut, and have no other
- * witnesses. A crash that has just been found stands for a refusal, which the asker needs to come to the same verdict.
+ * Answers an ask about a member that we do not probe.
+ *
+ * If we list it as live, we report no finding. It may well take part in link monitoring, and a sync through a
+ * member that drops traits has hidden that from us; "alive" would wrongly end the asker's confirmation.
+ *
+ * If we list it as failed, we report silence. The asker may have missed the failure, or come from the other side
+ * of a partition, and have nobody else to ask. For a crash that was just found we report a refusal, which the
+ * asker needs to declare a crash too.
  */
 static void report_from_view(struct br_watch *w, struct br_asker asker, uint32_t subject)
 {
@@ -351,8 +362,9 @@ void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const stru
 }
 
 /*
- * A witness speaks of a name at an address. If it reaches the name elsewhere while our address stays silent for the
- * window, we have missed a move. The process that we knew has ended, and a sync with the witness brings its successor.
+ * The witness knows the member at another address. If it reaches the member there, and our address stays silent
+ * for the window, we have missed a move. We declare the old process failed, and learn of the new one by a sync
+ * with the witness.
  */
 static void take_report_of_move(struct br_watch *w, const struct br_exam *exam, uint32_t from,
                                 unsigned finding)
@@ -366,7 +378,8 @@ static void take_report_of_move(struct br_watch *w, const struct br_exam *exam, 
         (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = from});
 }
 
-/* A witness that speaks from its view calls a crash silence after a window. That does not undo its refusal. */
+/* Silence does not replace an earlier refusal of the same witness. report_from_view() reports a crash as a refusal
+ * only for one window, and as silence afterwards. */
 static void take_finding(const struct br_watch *w, struct br_witness *witness, const struct br_note *note)
 {
     if (witness->finding == note->flag || (witness->finding == BR_FOUND_REFUSED && note->flag == BR_FOUND_SILENT))
@@ -437,8 +450,9 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
         br_exam_ask_relays(w, exam);
     }
     /*
-     * A member that anybody reaches hears of the suspicion, and its refutation ends the examination in time. Each
-     * watcher accuses, because one wave of gossip misses some members in a partition, which would delay the verdict.
+     * We gossip a suspicion first. If any member reaches the suspect, it refutes before we declare it failed.
+     * Every watcher does so, because in a partition one wave of gossip misses some members, and they would accept
+     * the failure later.
      */
     if (exam->steps >= STEPS_BEFORE_SUSPICION && !exam->is_open &&
         br_exam_count_witnesses(exam, BR_FOUND_SILENT, 0) > 0)
@@ -447,7 +461,8 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
         br_exam_review_majority(w, exam);
 }
 
-/* In a mass failure, a silent member needs only one examiner: the last one before it on the ring that still runs. */
+/* In a mass failure, only one member confirms the failure of a silent one: its nearest running predecessor on the
+ * ring. */
 static bool is_left_to_neighbour(const struct br_watch *w, const struct br_exam *exam)
 {
     return exam->is_ours && br_is_mass_failure(w->core) && !(exam->evidence & BRUIT_EVIDENCE_CLOSED) &&
@@ -460,7 +475,8 @@ bruit_time br_exams_tick(struct br_watch *w)
     uint32_t kept = 0;
     for (uint32_t i = 0; i < w->exam_count; i++) {
         struct br_exam *exam = &w->exams[i];
-        /* Nothing but this examination remembers the close, so it outlasts a stall. */
+        /* After a pause of this process, we extend a confirmation that follows a closed link. Nothing else
+         * remembers the close, so the crash would be left to the probes. */
         if (exam->evidence & BRUIT_EVIDENCE_CLOSED && br_time_since(exam->step_at, w->core->now) > w->step)
             exam->ends = br_time_add(exam->ends, w->core->now - exam->step_at);
         if (exam->slot != 0 && (exam->ends <= w->core->now || is_left_to_neighbour(w, exam)))

@@ -1,5 +1,6 @@
 /*
- * What the evidence of an examination proves, and from when. exam.c gathers it.
+ * Decides whether the evidence suffices to declare a member failed. exam.c gathers it in a confirmation, an *exam*
+ * in identifiers, with the help of indirect probers, the *witnesses*.
  *
  *     an ack to anybody                                      alive: nothing is told
  *     a connection stays open for anybody, without an ack    stalled: SWIM decides
@@ -8,14 +9,15 @@
  *     either, and the witnesses are absent or miss its host  crashed
  *     silence or refusals for the window, at most witnesses  unreachable, if we are in the majority
  *
- * Each signal alone lies somewhere: a REJECT rule gives a refusal and ICMP, and a proxy that dies gives FIN and a
+ * No single signal proves a crash: a REJECT rule gives a refusal and ICMP, and a proxy that dies gives FIN and a
  * refusal.
  */
 #include "base/check.h"
 #include "detect/watch/parts.h"
 
 #define WITHOUT_ICMP (200 * BRUIT_MILLISECOND)
-/* No verdict of silence comes earlier, so that relays and the suspicion get their turn. Each window has so many. */
+/* We declare a silent member failed only after so many steps, so that relays can try it and it can refute. Every
+ * window has at least so many. */
 #define STEPS_MIN 6
 
 /* ---- times ---- */
@@ -25,7 +27,8 @@ bruit_time br_exam_window(const struct br_watch *w, uint32_t slot)
     return br_watch_window_for(w, br_patience_of(w->core, slot));
 }
 
-/* Without a witness, the silence of a roll call is too little: we may be slow. */
+/* Silence during a quorum check counts towards the window, but a confirmation takes some time of its own. Without
+ * a witness it takes a whole window, because we may be the slow member. */
 bruit_time br_exam_window_end(const struct br_watch *w, const struct br_exam *exam)
 {
     bruit_time least = exam->witness_count == 0 ? w->window : br_time_max(w->window / 4, STEPS_MIN * w->step);
@@ -45,7 +48,8 @@ static bruit_time crash_time_without_icmp(const struct br_exam *exam)
     return br_time_add(br_time_max(exam->refused_at, exam->silent_since), WITHOUT_ICMP);
 }
 
-/* A proxy that has died refuses all witnesses. If their lines are broken too, only a relay shows the life behind it. */
+/* With signs of a crash the relays are due earlier. A proxy that has died gives the same signs, to the witnesses
+ * too. Only a relay with another path can then show that the member behind it runs. */
 bruit_time br_exam_relays_due(const struct br_watch *w, const struct br_exam *exam)
 {
     bruit_time end = br_exam_window_end(w, exam);
@@ -87,7 +91,7 @@ static unsigned count_recent(const struct br_exam *exam, bruit_time since, enum 
     return count;
 }
 
-/* The last one stays, since an examination without witnesses has other rules. */
+/* We keep the last witness, because without any our own evidence would suffice to declare the member failed. */
 void br_exam_drop_ended_witnesses(const struct br_watch *w, struct br_exam *exam)
 {
     for (unsigned i = exam->witness_count; i-- > 0 && exam->witness_count > 1;)
@@ -109,11 +113,13 @@ static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
         return false;
     bool is_confirmed = has_icmp ? br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) > 0
                                  : do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);
-    /* A witness whose own line is broken finds silence. That disproves no crash: a firewall closes no link. */
+    /* We wait only a quarter of the window for the witnesses. One that cannot reach the host finds silence, which
+     * does not disprove the crash: a firewall would not have closed our link. */
     return is_confirmed || exam->witness_count == 0 || br_time_since(exam->asked_at, w->core->now) >= w->window / 4;
 }
 
-/* If all of five random members answer, we are hardly in a minority. They must still answer: a cut may have begun. */
+/* If all of five random members answer, we are hardly in a minority. Only reports from `since` on count, because a
+ * partition may have begun after the earlier ones. */
 static bool have_all_reported(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
 {
     uint32_t others = br_view_live_count(&w->core->view) - 2;
@@ -121,7 +127,7 @@ static bool have_all_reported(const struct br_watch *w, const struct br_exam *ex
     return count > 0 && count >= (others < BR_WITNESSES ? others : BR_WITNESSES);
 }
 
-/* The caller will not judge itself. */
+/* The member that runs the quorum check confirms all failures but its own. */
 static bool is_left_to_caller(const struct br_watch *w, const struct br_exam *exam)
 {
     return br_roll_call_is_deferred(w) && w->roll.caller != exam->slot;
@@ -147,9 +153,11 @@ static bool is_in_majority(const struct br_watch *w, const struct br_exam *exam,
 }
 
 /*
- * Only answers from after the window count. Earlier ones may be from before we were cut off ourselves. On links that
- * are too slow even for the longest window, silence proves nothing, and SWIM decides. Probes seldom measure such a
- * round trip, because they end first. But no witness can report sooner.
+ * Only reports from after the window count, because we may have fallen into a minority since the earlier ones.
+ *
+ * If the network is too slow even for the longest window, silence proves nothing, and SWIM decides. Probes seldom
+ * measure such a round trip, because they time out first. So a late first report (`is_slow`) counts as a sign of
+ * it too.
  */
 static bool is_unreachable(const struct br_watch *w, const struct br_exam *exam)
 {
@@ -171,7 +179,7 @@ void br_exam_judge(struct br_watch *w, struct br_exam *exam)
     if (!is_crash && !is_unreachable(w, exam))
         return;
     bool is_alone = br_exam_count_witnesses(exam, is_crash ? BR_FOUND_REFUSED : BR_FOUND_SILENT, 0) == 0;
-    bool is_belief = !is_crash && br_watch_is_minority(w); /* our witnesses are on our side of the cut */
+    bool is_belief = !is_crash && br_watch_is_minority(w); /* our witnesses share our side of the partition */
     uint32_t evidence = exam->evidence | (is_alone || is_belief ? 0 : BRUIT_EVIDENCE_WITNESSED);
     uint8_t cause = br_cause_make(is_crash ? BRUIT_CAUSE_CRASHED : BRUIT_CAUSE_UNREACHABLE, evidence);
     (void)br_watch_act(w, (struct br_watch_act){
@@ -183,7 +191,8 @@ void br_exam_review_majority(struct br_watch *w, const struct br_exam *exam)
     BR_ASSERT(exam->is_ours);
     bool lacks_witnesses = br_time_since(exam->asked_at, w->core->now) >= w->window / 4 &&
                            !have_all_reported(w, exam, br_exam_reports_due(w));
-    /* In a mass failure, the call also finds the members behind the subject, whose watchers may all be lost. */
+    /* In a mass failure we always check. That also finds the failed members behind the subject on the ring, whose
+     * watchers may all have failed too. */
     if (!exam->is_open && (lacks_witnesses || br_is_mass_failure(w->core)))
         br_roll_call_begin(w, false);
 }

@@ -1,4 +1,4 @@
-/* The datagrams of watching; see message.h. */
+/* The datagrams of link monitoring; see message.h. */
 #include "detect/watch/message.h"
 
 #include "base/check.h"

@@ -1,5 +1,6 @@
 /*
- * The datagrams of watching (docs/spec/wire/watch.md). They go only to members that watch.
+ * The datagrams of link monitoring (docs/spec/wire/watch.md), called *notes* in identifiers. They go only to
+ * members that take part in it. watch.h explains the other words.
  *
  *     49  kind:u8  number:u32  from:name  and by kind:
  *
@@ -20,12 +21,13 @@
 
 enum br_note_kind { BR_NOTE_ASK, BR_NOTE_REPORT, BR_NOTE_CALL, BR_NOTE_VERDICTS, BR_NOTE_RECEIPT, BR_NOTE_COUNT };
 
-/* In the number of a call: the caller will share its count if it ends in a minority. */
+/* A bit in the number of BR_NOTE_CALL: if the sender finds no majority, it will send its list of those who
+ * answered. */
 #define BR_CALL_SHARES 1u
-/* In one part of a count. The receiver searches them for each member. */
+/* The most hashes in one BR_NOTE_COUNT. The receiver searches all of them for each member. */
 #define BR_COUNT_HASHES_MAX 512
 
-/* What a witness has found. */
+/* What an indirect prober has found. */
 enum br_testimony {
     BR_FOUND_NO_REPORT,
     BR_FOUND_NOTHING_YET,

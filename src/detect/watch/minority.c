@@ -1,8 +1,9 @@
 /*
- * What a member does without a majority: when it fails the absent, and when it calls the roll again.
- * roll_call.c finds out who is absent.
+ * What a member does in a minority: when it lists the members that it cannot reach as failed, and when it repeats
+ * the quorum check. That check is the *roll call* in identifiers (roll_call.c); who does not answer it is
+ * *absent*.
  *
- * Timer: `roll.fail_at`, from the call that has found no majority until the absent fail.
+ * Timer: `roll.fail_at`, from the check that has found no majority until the absent fail.
  */
 #include "base/check.h"
 #include "base/num.h"
@@ -12,8 +13,8 @@
 /* ---- failing the absent ---- */
 
 /*
- * The absent fail about when probes alone would have failed the last of them. Exactly half of the members do not wait,
- * because no side has a majority that could report them.
+ * We fail the absent about when probes alone would have failed the last of them. If we are exactly half of the
+ * cluster we do not wait, because neither side has a majority that would declare the failures.
  */
 bruit_time br_minority_absence_time(const struct br_watch *w, uint32_t present, uint32_t total)
 {
@@ -55,7 +56,8 @@ bool br_watch_is_minority(const struct br_watch *w)
     return w->keeper != NULL && w->keeper->is_minority(w->keeper_state);
 }
 
-/* Refutations can end a partition without any ack, so count again when a member changes. */
+/* When a partition heals, gossiped refutations may arrive before any ack of our pings. So we count again whenever
+ * a member changes. */
 void br_watch_review_cut(struct br_watch *w)
 {
     const struct br_view *view = &w->core->view;

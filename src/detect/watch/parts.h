@@ -1,4 +1,4 @@
-/* What the files of detect/watch/ do for each other. */
+/* What the files of detect/watch/ do for each other. watch.h explains the words in their identifiers. */
 #ifndef BR_DETECT_WATCH_PARTS_H
 #define BR_DETECT_WATCH_PARTS_H
 
@@ -44,7 +44,7 @@ static inline uint32_t br_watch_slot_of(const struct br_watch *w, uint32_t seq)
 uint64_t br_watch_ring_place(const struct br_core *core, uint32_t slot);
 /* Is `slot` ahead of us on the ring before `other`, which may be nobody? */
 bool br_watch_is_nearer(const struct br_core *core, uint32_t slot, uint32_t other);
-/* Drops what finds no room: every step repeats it. */
+/* Drops the message if the queue is full. Confirmations and quorum checks repeat theirs at each step. */
 void br_watch_send(struct br_watch *w, struct br_send send);
 /* Asks `relay` to ping `slot`. The ack will show that it was relayed. */
 void br_watch_ping_through(struct br_watch *w, uint32_t slot, uint32_t relay, uint32_t seq);
@@ -69,12 +69,15 @@ static inline uint32_t br_exam_seq(const struct br_watch *w, const struct br_exa
     return br_watch_seq(w, exam->slot, exam->doubts_old_word) + tag;
 }
 
-/* Begins our examination of a member. Its window counts from `since`, which may lie ahead. False: no room. */
+/* Begins to confirm the failure of a member. The window counts from `since`, which may be in the future. False: no
+ * room. */
 bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why);
-/* These end the examination of this member, if there is one, unless their news may be older than a crash. */
+/* A sign of life ends the confirmation for this member, if there is one. It does not if the member may have
+ * crashed after sending it. */
 void br_exam_acked(struct br_watch *w, uint32_t slot, uint32_t seq);
 void br_exam_member_changed(struct br_watch *w, uint32_t slot);
-/* Ends all examinations. While we still watch, those of a crash go on, because that verdict needs no majority. */
+/* Ends all confirmations. While link monitoring is on, those that follow a closed link go on, because declaring a
+ * crash needs no majority. */
 void br_exams_abandon(struct br_watch *w);
 void br_exam_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open);
 void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note);
@@ -84,59 +87,64 @@ bruit_time br_exams_tick(struct br_watch *w);
 
 /* ---- witnesses.c ---- */
 
-/* Asks each witness for its finding. It chooses them first if none were asked yet, or a roll call has counted anew. */
+/* Asks each indirect prober for its finding. It chooses them first if none were asked yet, or after a new quorum
+ * check. */
 void br_exam_ask_witnesses(struct br_watch *w, struct br_exam *exam);
 void br_exam_ask_relays(struct br_watch *w, struct br_exam *exam);
 void br_exam_pass_suspicion_through(struct br_watch *w, const struct br_exam *exam, uint32_t witness);
 
 /* ---- judge.c ---- */
 
-/* For how long this member may be silent, and when that time is over in an examination. */
+/* For how long this member may be silent, and when that time is over in a confirmation. */
 bruit_time br_exam_window(const struct br_watch *w, uint32_t slot);
 bruit_time br_exam_window_end(const struct br_watch *w, const struct br_exam *exam);
-/* By then the relays must have been asked, because a verdict may follow. */
+/* When the relays must have been asked, because the member may be declared failed from then on. */
 bruit_time br_exam_relays_due(const struct br_watch *w, const struct br_exam *exam);
 bruit_time br_exams_longest_lead(const struct br_watch *w);
-/* A witness that has left or failed can confirm nothing, and must not count against those that do. */
+/* An indirect prober that has left or failed can confirm nothing, and must not count against those that do. */
 void br_exam_drop_ended_witnesses(const struct br_watch *w, struct br_exam *exam);
-/* A witness that has not reported since this time is missing. */
+/* An indirect prober that has not reported since this time is missing. */
 bruit_time br_exam_reports_due(const struct br_watch *w);
-/* The witnesses that have found at least `finding`, for at least `silence`. */
+/* The indirect probers that have found at least `finding`, for at least `silence`. */
 unsigned br_exam_count_witnesses(const struct br_exam *exam, enum br_testimony finding, bruit_time silence);
-/* In a mass failure, others are not asked while the verdict is the caller's, and half as often before it is due. */
+/* May this step leave out the indirect probers and relays? In a mass failure we ask none while we defer to another
+ * member's quorum check. After our own, we ask at every second step until the window ends. */
 bool br_exam_may_skip_step(const struct br_watch *w, const struct br_exam *exam);
 /* Declares the member crashed or unreachable, if the evidence suffices. */
 void br_exam_judge(struct br_watch *w, struct br_exam *exam);
-/* Calls the roll if witnesses are missing, because a verdict of silence needs a majority. */
+/* Begins a quorum check if indirect probers are missing, because only a majority may declare a silent member
+ * failed. */
 void br_exam_review_majority(struct br_watch *w, const struct br_exam *exam);
 
 /* ---- roll_call.c ---- */
 
-/* Connections of a roll call have this number, which no examination has. */
+/* Connections of a quorum check have this number, which no confirmation has. */
 #define BR_ROLL_CALL_DIAL 0
 
 static inline bool br_roll_call_is_cut_off(const struct br_watch *w)
 {
     return w->roll.fail_at != BRUIT_NEVER;
 }
-/* A member that can send and not receive calls the roll too. Nobody waits for it once it is a suspect. */
+/* Do we leave the quorum check to another member? Not once that member is suspect: one that can send but not
+ * receive also begins a check, and would keep everybody waiting. */
 static inline bool br_roll_call_is_deferred(const struct br_watch *w)
 {
     return w->core->now < w->roll.deferred_until && w->core->view.state[w->roll.caller] == BRUIT_ALIVE;
 }
-/* Calls the roll, unless we or another member are doing so. */
+/* Begins a quorum check, unless we or another member are running one. */
 void br_roll_call_begin(struct br_watch *w, bool is_follower);
 void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority, bool will_share);
 void br_roll_call_counted(struct br_watch *w, const struct br_note *note);
-/* Is this member absent from a call that has found a majority, and ours to examine? */
+/* Has our quorum check found a majority without this member, and is it up to us to confirm its failure? */
 bool br_roll_call_wants_exam(const struct br_watch *w, uint32_t slot);
 void br_roll_call_ack(struct br_watch *w, uint32_t slot, bool is_relayed);
 void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open);
 void br_roll_call_forget(struct br_watch *w, uint32_t slot);
-/* May this member be a witness, as far as the roll call knows? */
+/* May this member be an indirect prober, as far as the quorum check knows? */
 bool br_roll_call_admits_witness(const struct br_watch *w, uint32_t slot);
 bool br_roll_call_has_direct_answer(const struct br_watch *w, uint32_t slot);
-/* Has a member answered the call only by stream? We may then be deaf to datagrams, which all witnesses use. */
+/* Has a member answered the check only over TCP? Then we may be receiving no datagrams, and so no reports of
+ * indirect probers. */
 bool br_roll_call_has_stream_answer(const struct br_watch *w);
 void br_roll_call_stop(struct br_watch *w);
 bruit_time br_roll_call_tick(struct br_watch *w);
@@ -147,19 +155,19 @@ void br_roll_count_write(const struct br_watch *w, const struct br_note *note, s
 
 /* ---- roll_relays.c ---- */
 
-/* `number` counts the passes of this count that use relays, from 0. */
+/* `number` counts the passes of this quorum check that use relays, from 0. */
 void br_roll_relays_begin_pass(struct br_watch *w, uint32_t number);
-/* Calls this silent member through the next relay, if it is its turn. */
+/* Pings this silent member through the next relay, if it is its turn. */
 void br_roll_relays_call(struct br_watch *w, uint32_t slot);
-/* A relay has reached a silent member. The next round may find more, so the call waits for that. */
+/* A relay has reached a silent member. The next round may reach more, so the quorum check waits for it. */
 void br_roll_relays_found(struct br_watch *w);
 
 /* ---- minority.c ---- */
 
-/* How long after a call without a majority the absent fail. */
+/* How long after a quorum check without a majority we list the members that did not answer as failed. */
 bruit_time br_minority_absence_time(const struct br_watch *w, uint32_t present, uint32_t total);
 void br_minority_fail_absent(struct br_watch *w);
-/* A force-leave takes a member that does not answer out of the count, as in the status module. */
+/* Has force-leave taken this silent member out of the count? The status module knows. */
 bool br_minority_is_dismissed(const struct br_watch *w, uint32_t slot);
 /* Has a majority answered since this member failed? */
 bool br_minority_is_settled(const struct br_watch *w, uint32_t slot);

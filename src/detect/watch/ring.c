@@ -1,4 +1,7 @@
-/* Whom we watch, the way in for all inputs, and the way out for what is sent; see watch.h. */
+/*
+ * Link monitoring: which members we monitor, and the entry points for all inputs and outputs. watch.h explains the
+ * words.
+ */
 #include "base/check.h"
 #include "base/num.h"
 #include "codec/addr.h"
@@ -20,17 +23,19 @@
  * would all notice a dead host at the same moment, up to a second later than links that take turns.
  */
 #define SECOND_LINK_DELAY (500 * BRUIT_MILLISECOND)
-/* Each of 256 examinations sends a ping and five asks in a step. */
+/* Each of 256 confirmations sends a ping and five asks in a step. */
 #define WATCH_SENDS_MAX 4096
 #define WATCH_ACTS_MAX 1024
 #define WATCH_QUEUES_KEPT 16
 /* So many small datagrams fit into a socket's usual buffer. Further members hear of a restart by gossip alone. */
 #define ANNOUNCEMENTS_MAX 256
-/* A closed link explains refusals for this long. In a large crash, our turn to call may come after several others'. */
+/* For this long after a link was closed, a quorum check takes refused connections for crashes. When many members
+ * crash, our check may have to wait for those of several others. */
 #define CRASH_MEMORY (30 * BRUIT_SECOND)
-/* A process that dies before it has read our hello resets the new link. Keepalive needs a second to break one. */
+/* A link that breaks younger than this is no sign of a firewall. A process that dies before it has read our hello
+ * resets the link, while keepalive needs a second to break one. */
 #define YOUNG_LINK (500 * BRUIT_MILLISECOND)
-/* A partition asks a witness about 128 members in a quarter of the window. */
+/* In a partition, an indirect prober is asked about 128 members within a quarter of the window. */
 #define ASKS_PER_SECOND 512
 
 /* A sixth of the profile's shortest suspicion gives 5 s in a WAN. */
@@ -78,8 +83,9 @@ void br_watch_fini(struct br_watch *w)
 }
 
 /*
- * The process ends after one round of gossip, which may go wholly into a cut. And among Serf agents, gossip can be
- * slower than our successor, whose new life would then be taken for a crash. So each member gets our alive directly.
+ * Sends the announcement of our restart to each member directly. This process ends after one round of gossip, all
+ * of which a partition may swallow. And among Serf agents, our next process may be faster than the gossip, and its
+ * new run ID would then be taken for a crash.
  */
 static void announce_to_all(struct br_watch *w)
 {
@@ -216,7 +222,7 @@ void br_watch_member_changed(struct br_watch *w, uint32_t slot)
         br_watch_review_cut(w);
     bool is_successor = slot == w->successors[0] || slot == w->successors[1];
     if (is_successor && !br_watch_takes_part(w, slot))
-        br_watch_set_timer(w, &w->relink_at, 0); /* verdicts about it go to the next one */
+        br_watch_set_timer(w, &w->relink_at, 0); /* its failure must reach our next successor */
     else if (!is_successor && w->relink_at == BRUIT_NEVER && br_watch_takes_part(w, slot) &&
              (!br_watch_takes_part(w, w->successors[1]) ||
               br_watch_is_nearer(w->core, slot, w->successors[1])))
@@ -239,8 +245,9 @@ static void beat(struct br_watch *w)
 /* ---- members that may come back ---- */
 
 /*
- * Nobody probes the dead, and an examination ends long before a suspicion would. Without these pings, the halves of a
- * short partition would wait for a reconnect, and so would a crashed member that returns and knows nobody.
+ * We ping members that have just failed, because SWIM probes no failed member, and link monitoring fails one long
+ * before a suspicion would. Otherwise the sides of a short partition would wait for a reconnect, and so would a
+ * crashed member that returns without seeds.
  */
 #define RECALL_DRAWS 3
 #define RECALL_INTERVAL BRUIT_SECOND
@@ -265,7 +272,8 @@ static void ping_the_missed(struct br_watch *w)
 {
     const struct br_view *view = &w->core->view;
     for (unsigned i = 0; i < RECALL_DRAWS; i++) {
-        /* The absent fail within seconds, so a minority takes them in turn: chance might miss one that is back. */
+        /* In a minority we ping the absent in turn. We fail them within seconds, and a random choice might miss
+         * one that is back. */
         uint32_t place = br_roll_call_is_cut_off(w) ? w->recall_turn++ : br_rng_below(&w->rng, view->count);
         uint32_t slot = view->order[place % view->count];
         if (is_missed(w, slot))
@@ -276,7 +284,8 @@ static void ping_the_missed(struct br_watch *w)
         br_watch_set_timer(w, &w->recall_at, RECALL_INTERVAL);
 }
 
-/* This ends with the window, so that a false verdict does not last where our pings are lost. */
+/* This holds only for one window. Otherwise a member that was wrongly declared crashed could never refute where
+ * our pings to it are lost. */
 bool br_watch_has_just_crashed(const struct br_watch *w, uint32_t slot)
 {
     const struct br_view *view = &w->core->view;
@@ -297,7 +306,8 @@ bool br_watch_doubts_alive(struct br_watch *w, uint32_t slot, uint32_t relay)
 
 /* ---- inputs ---- */
 
-/* The silence of an absent member is no news. Its crash is, and that verdict needs no majority. */
+/* For a member that is already absent, only a closed link counts: we know that it is silent, but even a minority
+ * may declare a crash. */
 static void examine(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why)
 {
     if (br_watch_is_on(w) && br_watch_takes_part(w, slot) && (evidence != 0 || !br_watch_is_absent(w, slot)))
@@ -311,7 +321,7 @@ void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const c
 
 void br_watch_link_closed(struct br_watch *w, uint32_t slot)
 {
-    bruit_time memory = br_time_max(CRASH_MEMORY, br_time_mul(w->window, 2)); /* the call waits for the window too */
+    bruit_time memory = br_time_max(CRASH_MEMORY, br_time_mul(w->window, 2)); /* a quorum check takes a window */
     w->crash_until = br_time_add(w->core->now, memory);
     br_watch_hint(w, slot, BRUIT_EVIDENCE_CLOSED, "its link was closed");
 }
@@ -324,8 +334,9 @@ void br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age)
 }
 
 /*
- * A hint that comes after less silence than the end of a link must not shorten the pause that the member may make.
- * The last ping before a verdict is a step old, so that much is added.
+ * A member may pause for the time in which a link breaks, plus the window. If a hint comes after less `silence`
+ * than that time, the window starts later by the difference. We add a step, because the last ping before the
+ * decision is that old.
  */
 static void examine_after(struct br_watch *w, uint32_t slot, bruit_time silence, const char *why)
 {
@@ -374,7 +385,8 @@ void br_watch_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int
         br_exam_dial_ended(w, slot, number, error, was_open);
 }
 
-/* Answers go to the known address of the sender, and only known members are examined: nobody can name a stranger. */
+/* We answer to the sender's known address, and probe only known members. So a forged note cannot make us send to
+ * another host. */
 bool br_watch_note(struct br_watch *w, const struct br_note *note)
 {
     const struct br_view *view = &w->core->view;
@@ -442,8 +454,8 @@ bool br_watch_act(struct br_watch *w, struct br_watch_act act)
 }
 
 /*
- * After a link was closed, refusals tell crashes from silence. Some may be slow to come: our round trips are those to
- * most members, and hide a few that are far away.
+ * After a link was closed we wait longer for a connection, because only its refusal tells a crash from silence. A
+ * distant member refuses late, and our round trips do not show a few distant members.
  */
 bool br_watch_dial(struct br_watch *w, uint32_t slot, uint32_t number)
 {

@@ -1,28 +1,31 @@
-/* What the files of the roll call do for each other; roll_call.c has the stages. */
+/*
+ * What the files of the quorum check, the *roll call* in identifiers, do for each other. roll_call.c has the
+ * stages.
+ */
 #ifndef BR_DETECT_WATCH_ROLL_H
 #define BR_DETECT_WATCH_ROLL_H
 
 #include "detect/watch/parts.h"
 
 enum mark {
-    UNCALLED, /* also a member that has joined or refuted since */
-    AWAITED,  /* the caller has yet to tell us about it */
+    UNCALLED, /* not pinged; also a member that has joined or refuted since */
+    AWAITED,  /* the leader's count has yet to tell us about it */
     CALLED,
-    PASSED_OVER, /* absent, and another member calls or examines it */
+    PASSED_OVER, /* absent, and another member pings it or confirms its failure */
     DIALLING,
     HELD,    /* a connection has opened, and brought no answer */
-    DIALLED, /* none opens */
+    DIALLED, /* no connection opens */
     REFUSED,
     ENDED, /* it refuses, and our links show that this is a crash */
     ANSWERS_BY_STREAM,
-    BRIDGED, /* it answers through a relay, so it cannot be one, nor a witness */
+    BRIDGED, /* it answers only through a relay, so it can be no relay or indirect prober */
     PRESENT,
 };
 
 /* ---- roll_call.c ---- */
 
 bool br_roll_call_is_silent(const struct br_watch *w, uint32_t slot);
-/* Is this another live member, for which the call has a mark? */
+/* Is this another live member, for which the quorum check has a mark? */
 bool br_roll_call_includes(const struct br_watch *w, uint32_t slot);
 
 /* ---- roll_sample.c ---- */
@@ -32,14 +35,16 @@ enum br_sample { BR_SAMPLE_UNCLEAR, BR_SAMPLE_MAJORITY, BR_SAMPLE_MINORITY };
 /* Marks the members of this pass as called. */
 void br_roll_sample_draw(struct br_watch *w);
 enum br_sample br_roll_sample_judge(const struct br_watch *w);
-/* Passes over the absent that another member precedes on the ring, because that one examines them. */
+/* Leaves to us only the absent members between us and the next one on the ring that has answered. That member
+ * confirms the failures behind it. */
 void br_roll_sample_keep_own(struct br_watch *w);
 
 /* ---- roll_count.c ---- */
 
 /* Sends the count to the next members, in about `batch` datagrams. Returns false if all had it already. */
 bool br_roll_count_send(struct br_watch *w, uint32_t batch);
-/* Takes one part. Returns true if the count is complete, and has then marked some of its absent as called. */
+/* Takes one part of the count. Returns true if all have come; some of the absent are then marked for our own
+ * pings. */
 bool br_roll_count_take(struct br_watch *w, const struct br_note *note);
 
 #endif

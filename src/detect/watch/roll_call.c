@@ -1,14 +1,18 @@
 /*
- * The roll call: pings all members, to learn whether we are on the larger side of a partition.
+ * The quorum check: pings all members, to learn whether we are on the larger side of a partition. In identifiers
+ * it is the *roll call*, and the member that runs it is the *caller*. Members are *present* if they answer, and
+ * otherwise *absent*. *Cut off* means in the minority.
  *
- *     IDLE -> ALL -> MAJORITY -> IDLE     we examine the absent, with witnesses among the present
+ *     IDLE -> ALL -> MAJORITY -> IDLE     we confirm the failures, with indirect probers among the present
  *                 -> IDLE, cut off        we accuse nobody; after a while the absent fail
  *
  * The answers may come from both sides of a partition that moves, so the majority may be false. That does little
- * harm, because the others check a verdict of silence against their own suspicion (engine/claim.c).
+ * harm, because a member that is told of an unreachable one checks that against its own suspicion
+ * (engine/claim.c).
  *
- * Only an answer makes a member present, because a proxy accepts connections across a cut. One that refuses has either
- * ended, or a firewall stands between us. Our links tell which: crashes close them, and a firewall closes none.
+ * Only an answer makes a member present, because a proxy accepts connections across a partition. One that refuses
+ * has either ended, or a firewall stands between us. Our links tell which: crashes close them, and a firewall
+ * closes none.
  *
  * One member calls for the majority: whoever hears a call defers. In a minority each member calls for itself, because
  * only its own evidence can show that it is cut off. In a small cluster it does so at once, as the caller may be slow.
@@ -16,7 +20,7 @@
  *
  * A large cluster cannot afford that (roll_sample.c, roll_count.c):
  *
- *     IDLE -> SAMPLE -> MAJORITY                      we examine only the absent that follow us on the ring
+ *     IDLE -> SAMPLE -> MAJORITY                      we confirm only the failures that follow us on the ring
  *                    -> ALL -> SHARE -> cut off       one member *leads* the call, and tells the present its count
  *     IDLE -> LISTEN -> CHECK -> cut off              they ping a few of the absent; in any doubt they go to ALL
  */
@@ -28,16 +32,17 @@
 
 #define ABSENT_MARK br_cause_make(BRUIT_CAUSE_NONE, BRUIT_EVIDENCE_ABSENT)
 
-/* At 30 % loss, a member misses four pings once in fifteen calls. */
+/* At 30 % loss, a member misses all of four pings in one of fifteen checks. */
 #define PASSES_MIN 4
-/* Up to this many members, all may call at once: that costs each some 200 pings, and as many through relays. */
+/* Up to this many members, all may check at once: that costs each some 200 pings, and as many through relays. */
 #define ALL_CALL_MAX 32
-/* Fewer will do for a leader, whose sample has had four, and for those who check its count. */
+/* A leader needs fewer passes, because its sample has had four. So do the members that verify its count. */
 #define PASSES_AGAIN 2
 /* The acks of a batch fit into a socket's default buffer. */
 #define CALL_BATCH 128
 #define CALL_BATCH_PAUSE (10 * BRUIT_MILLISECOND)
-/* A leader's lost pings would mislead its whole side. It sends 1,600 a second, or enough for a pass in 0.64 s. */
+/* A leader pings in smaller batches, because its lost pings would mislead its whole side. It sends 1,600 a second,
+ * or enough for a pass in 0.64 s. */
 #define LEADER_BATCH_MIN 16
 #define LEADER_BATCHES_MAX 64
 
@@ -58,8 +63,9 @@ static enum mark mark_of(const struct br_watch *w, uint32_t slot)
 }
 
 /*
- * A member that has announced a restart is left to restarts.c while its host, or a proxy, responds. Refusals in a
- * sample lead to a call of all, because only that finds the living witnesses.
+ * Does the member count as absent? One that has announced a restart does not, while its host or a proxy responds:
+ * restarts.c waits for it. In a sample it counts all the same, so that many refusals lead to a check of all
+ * members. Only that check finds the indirect probers that still run.
  */
 static bool is_silent(const struct br_watch *w, uint32_t slot)
 {
@@ -102,7 +108,8 @@ void br_roll_call_forget(struct br_watch *w, uint32_t slot)
         w->roll.marks[slot] = UNCALLED;
 }
 
-/* On slow links most members are suspects most of the time. One that has just answered is a witness all the same. */
+/* A suspect that has just answered our check may be an indirect prober. On a slow network most members are
+ * suspects most of the time, and we would find none. */
 bool br_roll_call_admits_witness(const struct br_watch *w, uint32_t slot)
 {
     if (br_watch_is_absent(w, slot))
@@ -161,7 +168,8 @@ static void tell_call(struct br_watch *w, uint32_t slot, bool is_minority)
                                           .token = br_note_token(BR_NOTE_CALL, is_minority)});
 }
 
-/* Many samples end at the same time. Each caller first tells those who have answered it, so most give way at once. */
+/* Many members finish their samples together, and all would lead. So each first tells those who have answered it,
+ * and most of them stop their own check at once. */
 static void lead_call(struct br_watch *w)
 {
     begin_passes(w, BR_ROLL_CALL_ALL);
@@ -205,7 +213,8 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower)
     br_roll_sample_draw(w);
 }
 
-/* A call of all outweighs our sample, which may have found a majority by chance. */
+/* A leader has found no majority, and we wait for its count. We drop a majority of our own sample for that,
+ * because a sample can be wrong by chance. */
 static void await_count(struct br_watch *w)
 {
     struct br_roll_call *roll = &w->roll;
@@ -235,7 +244,8 @@ void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority, b
     const struct br_core *core = w->core;
     if (is_calling(w) && !roll->is_follower) {
         bool do_we_win = br_bytes_compare(br_core_name(core, core->self), br_core_name(core, caller)) < 0;
-        /* A leader's first pass is slow, so others begin meanwhile. To give way after it would lose that time. */
+        /* A leader that has finished its first pass does not give way. That pass is slow, and the other member
+         * would have to repeat it. */
         bool is_ahead = is_leading(w) && roll->passes > PASSES_MIN - PASSES_AGAIN;
         if (roll->stage == BR_ROLL_CALL_ALL && (do_we_win || is_ahead || is_minority))
             return;
@@ -259,7 +269,8 @@ static uint32_t batch_size(const struct br_watch *w)
     return !is_leading(w) || share > CALL_BATCH ? CALL_BATCH : share > LEADER_BATCH_MIN ? share : LEADER_BATCH_MIN;
 }
 
-/* Returns true at the end of the pass. A call that outlasts PASSES_MIN is in a minority, and tells the present. */
+/* Returns true at the end of the pass. A check that goes on after PASSES_MIN has found no majority, and says so to
+ * those who answer. */
 static bool ping_batch(struct br_watch *w)
 {
     BR_ASSERT(is_calling(w));
@@ -340,8 +351,9 @@ static void explain_refusals(struct br_watch *w)
 }
 
 /*
- * Members that were lost in this incident, or that we have failed as a minority, count until a majority has answered
- * since. Otherwise a minority would shrink the cluster until it is none.
+ * A failed member still counts as out of reach if it failed within three windows, or if we failed it as a
+ * minority. That ends when a majority has answered since. Otherwise a minority would fail the others until it
+ * looked like the majority.
  */
 static enum br_standing standing_in_call(const struct br_watch *w, uint32_t slot)
 {
@@ -375,7 +387,9 @@ uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
             br_watch_is_absent(w, slot) == (br_roll_call_is_cut_off(w) && is_silent(w, slot)))
             continue;
         view->cause[slot] ^= ABSENT_MARK;
-        view->has_answered[slot] &= !is_silent(w, slot); /* a majority ends its absence too, but not its silence */
+        /* Finding a majority clears the absence of all members. A silent one must still answer before it counts as
+         * back. */
+        view->has_answered[slot] &= !is_silent(w, slot);
         return slot;
     }
     if (w->roll.stage == BR_ROLL_CALL_IDLE)
@@ -383,7 +397,7 @@ uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
     return 0;
 }
 
-/* How much longer the examination of some absent member would have waited. */
+/* The longest time beyond the window that a confirmation would have granted one of the absent members. */
 static bruit_time longest_extra_wait(const struct br_watch *w)
 {
     bruit_time longest = br_exams_longest_lead(w);
@@ -401,7 +415,7 @@ static void become_cut_off(struct br_watch *w, bruit_time fail_after)
         return;
     if (!br_roll_call_is_cut_off(w))
         br_watch_set_timer(w, &roll->fail_at, br_time_max(fail_after, longest_extra_wait(w)));
-    roll->stage = BR_ROLL_CALL_IDLE; /* the marks stay until the view has them */
+    roll->stage = BR_ROLL_CALL_IDLE; /* br_watch_next_absence() still needs the marks, and frees them */
     roll->step_at = BRUIT_NEVER;
     roll->rest_until = br_time_add(w->core->now, w->window / 2);
     br_exams_abandon(w);
@@ -481,7 +495,8 @@ static void share_count(struct br_watch *w)
         conclude_call(w, true);
 }
 
-/* The absent have been silent since the call began, so all reach their verdicts together, as one list. */
+/* All windows count from the start of the check. So the absent are declared failed together, and travel as one
+ * list. */
 static void examine_absent(struct br_watch *w)
 {
     BR_ASSERT(w->roll.stage == BR_ROLL_CALL_MAJORITY);
@@ -539,7 +554,8 @@ static void step_call(struct br_watch *w)
 bruit_time br_roll_call_tick(struct br_watch *w)
 {
     struct br_roll_call *roll = &w->roll;
-    /* This comes first: a call that ends now would tell its absences when the cut seems over, and so clear them. */
+    /* The absent must fail before the step. If a check ended first, we would reset `fail_at` before the engine
+     * reads its result, and br_watch_next_absence() would clear all absences. */
     if (roll->fail_at <= w->core->now)
         br_minority_fail_absent(w);
     if (roll->step_at <= w->core->now)

@@ -1,5 +1,6 @@
 /*
- * The count that the caller of a large minority shares, so that the others need not call everybody (roll_call.c).
+ * In a large minority, the leader of the quorum check (roll_call.c) sends its result to its side, so that the
+ * others need not ping everybody. This result is the *count*.
  *
  * It lists the present by a hash of their names, because no two views need have the same members or order. The hash
  * also assigns each member to one part. So a part says who is absent by itself, and parts may come in any order.
@@ -50,7 +51,8 @@ bool br_roll_count_send(struct br_watch *w, uint32_t batch)
     return sent > 0;
 }
 
-/* A part that lacked a member would call it absent. So none is sent if it does not fit, or the marks are gone. */
+/* The receiver takes a member that a part omits for absent. So we send no part that does not fit, or after the
+ * check has ended. */
 void br_roll_count_write(const struct br_watch *w, const struct br_note *note, struct br_writer *writer, size_t room)
 {
     BR_ASSERT(note->number < note->flag);

@@ -1,9 +1,9 @@
 /*
- * A roll call (roll_call.c) that lacks a majority also calls the silent through the members that have answered. Only
- * our own lines to them may be broken.
+ * A quorum check (roll_call.c) that lacks a majority also pings the silent members through those that have
+ * answered. In a partial partition, only our own paths to them may be broken.
  *
- * Such a call costs three datagrams. So in a large cluster the silent take turns, and a round of turns lasts several
- * passes. The relays take turns too, because few of them may reach both sides.
+ * Such a ping costs three datagrams. So in a large cluster the silent take turns, and a round of turns lasts
+ * several passes. The relays take turns too, because few of them may reach both sides.
  */
 #include "base/check.h"
 #include "detect/watch/parts.h"
@@ -27,14 +27,15 @@ static uint32_t next_relay(struct br_watch *w)
     return 0;
 }
 
-/* Our probes have measured the way to a relay. Its own way on gets as long as a connection would. */
+/* Keeps the check open for relayed acks. We know only our own round trips, so we wait for two of them, and at
+ * least as long as for a connection. */
 static void await_relays(struct br_watch *w, bruit_time lead)
 {
     bruit_time wait = br_time_add(lead, br_time_max(2 * br_watch_round_trip(w), br_watch_dial_time(w)));
     w->roll.open_until = br_time_max(w->roll.open_until, br_time_add(w->core->now, br_time_min(wait, w->window)));
 }
 
-/* Each round begins one relay further, so that a silent member is not always called through the same one. */
+/* Each round begins one relay further, so that a silent member is not always pinged through the same relay. */
 void br_roll_relays_begin_pass(struct br_watch *w, uint32_t number)
 {
     struct br_roll_call *roll = &w->roll;

@@ -1,5 +1,5 @@
 /*
- * The sample with which a roll call (roll_call.c) begins in a large cluster
+ * The sample with which a quorum check (roll_call.c) begins in a large cluster
  * (docs/internals/decisions/0120-a-lost-zone.md).
  *
  * It is the stretch of the ring ahead of us, and doubles with each pass until the result is clear. Places on the ring

@@ -1,11 +1,13 @@
 /*
- * Passes verdicts on, beside gossip, until they are received.
+ * Passes failures on, beside gossip, until they are received. A *verdict* is the message that declares a member
+ * failed.
  *
- * An examination ends long before a suspicion would, so a member that misses its verdict would not learn it for a long
- * time. And gossip fails when half of its targets are unreachable. So each member that takes such a verdict sends it at
- * once to both successors and one random member, and repeats it at each step until they send a receipt. The verdicts of
- * a partition travel as one list. They expire after the window, so that they do not cross a partition that has healed.
- * That of a crash stays true, and waits longer: in a mass crash, all targets may be dead until the roll call has ended.
+ * A confirmation (exam.c) ends long before a suspicion would, so a member that misses its verdict would not learn
+ * it for a long time. And gossip fails when half of its targets are unreachable. So each member that takes such a
+ * verdict sends it at once to both successors and one random member, and repeats it at each step until they send a
+ * receipt. The verdicts of a partition travel as one list. They expire after the window, so that they do not cross
+ * a partition that has healed. That of a crash stays true, and waits longer: in a mass crash, all targets may be
+ * dead until the quorum check has ended.
  */
 #include "base/check.h"
 #include "detect/watch/parts.h"
@@ -63,7 +65,8 @@ static bool lacks_verdicts(const struct br_watch *w, const struct br_verdict_tar
            br_watch_takes_part(w, target->slot);
 }
 
-/* The verdicts of a lost zone come from many examiners. They wait for the next step, unless they fill a datagram. */
+/* When a zone is lost, many watchers declare failures one by one. We collect them until the next step, or until
+ * they fill a datagram. */
 static bool is_worth_sending(const struct br_watch *w, const struct br_verdict_target *target)
 {
     return !br_is_mass_failure(w->core) ||

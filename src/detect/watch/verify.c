@@ -1,6 +1,7 @@
 /*
- * The whole-structure check of watching: we watch the right members, each examination and roll call has its timer, and
- * only a member that is cut off has absent ones. It holds between any two calls of the engine.
+ * The whole-structure check of link monitoring: we monitor the right members, each confirmation and quorum check
+ * has its timer, and members are marked absent only while we are in a minority. It holds between any two calls of
+ * the engine.
  */
 #include "base/check.h"
 #include "detect/watch/parts.h"

@@ -1,16 +1,23 @@
 /*
- * Watching: failure detection by evidence, beside SWIM (docs/internals/decisions/0024-watching.md).
+ * Link monitoring, *watching* in identifiers: failure detection by evidence, beside SWIM
+ * (docs/internals/decisions/0024-watching.md).
  *
- * Each member keeps watch links with the next two members on a ring, so it has four watchers. The end of a link, or a
- * failed probe, is only a *hint*. The watcher then *examines* the member with pings and connections, and has
- * *witnesses* do the same. If witnesses do not answer, it holds a *roll call*, to learn whether it is cut off itself.
+ * Each member keeps watch links with the next two members on a ring, so it has four watchers. The end of a link,
+ * or a failed probe, is only a *hint*. The watcher then confirms the failure with pings and connections, which is
+ * an *exam*. It asks indirect probers, the *witnesses*, to do the same. If they do not answer, it runs a quorum
+ * check, the *roll call*, to learn whether it is in the minority of a partition, or *cut off*. Members that do not
+ * answer that check are *absent*. A *verdict* declares a member failed.
  *
- *     ring.c      whom we watch; hints; pings that find a healed partition; what is sent
- *     exam.c      examinations, as watcher and as witness        roll_call.c  the roll call
- *     judge.c     what the evidence of an examination proves
- *     verdicts.c  passes verdicts on until they are received     message.c    the bytes
- *     verify.c    the whole-structure check                      minority.c   what a member does without a majority
- *     restarts.c  waits for announced restarts
+ *     ring.c        whom we watch; hints; pings that find a healed partition; what is sent
+ *     exam.c        confirms a failure, as watcher and as indirect prober
+ *     witnesses.c   chooses and asks the indirect probers
+ *     judge.c       what the evidence proves
+ *     verdicts.c    passes failures on until they are received
+ *     roll_call.c   the quorum check
+ *     minority.c    what a member does without a majority
+ *     restarts.c    waits for announced restarts
+ *     message.c     the bytes
+ *     verify.c      the whole-structure check
  *
  * Nothing here changes the state of a member. After each input, the engine carries out br_watch_next_act().
  * At rest there is no timer, except for the ping of BRUIT_WATCH_FAST.
@@ -25,7 +32,7 @@
 #include "member/send.h"
 
 #define BR_WITNESSES 5
-/* Watchers for which one examination is a witness at a time. A member has four. */
+/* For how many watchers at a time we probe one member. A member has four watchers. */
 #define BR_ASKERS_MAX 6
 #define BR_EXAMS_MAX 256
 /* The window follows the round trips of so many probes. With fewer, it would often forget a distant zone. */
@@ -33,11 +40,11 @@
 #define BR_WATCH_DIALS_MAX 160 /* open at once; processes commonly have 1,024 descriptors */
 
 struct br_exam {
-    bruit_time started; /* or when it became ours */
+    bruit_time started; /* reset when we turn from indirect prober into watcher */
     bruit_time silent_since; /* not counting the time in which we were stalled */
-    bruit_time lead;         /* added to the window, if the examination began before any silence was noticed */
+    bruit_time lead;         /* added to the window, if the hint came before any silence was noticed */
     bruit_time step_at;
-    bruit_time ends; /* without a verdict */
+    bruit_time ends; /* when we give up without a result */
     bruit_time dial_at;
     bruit_time asked_at;   /* when the witnesses were chosen; 0: not yet */
     bruit_time refused_at; /* the first refusal since a connection did anything else; or 0 */
@@ -45,7 +52,7 @@ struct br_exam {
     uint32_t number;
     uint32_t steps;
     uint32_t relay_place; /* of the next relay, in the order of the view */
-    uint32_t roll; /* the number of the roll call after which the witnesses were chosen */
+    uint32_t roll; /* the number of the quorum check after which the witnesses were chosen */
     struct br_witness {
         bruit_time asked_at; /* for the first time */
         bruit_time reported_at;
@@ -61,13 +68,13 @@ struct br_exam {
     uint8_t asker_count;
     uint8_t evidence; /* enum bruit_evidence */
     uint8_t redials;
-    bool is_ours; /* we judge; otherwise we are only a witness */
+    bool is_ours; /* we decide; otherwise we only probe for other watchers */
     bool is_dialling;
     bool is_open; /* that connection has opened */
     bool has_dialled;
     bool has_report;
     bool is_slow;         /* the first report took longer than a connection may */
-    bool doubts_old_word; /* we or an asker have a sign of a crash: only the ack of a later ping shows life */
+    bool doubts_old_word; /* we or an asker have a sign of a crash: only the ack of a later ping counts */
 };
 
 enum br_roll_call_stage {
@@ -84,9 +91,9 @@ struct br_roll_call {
     bruit_time started;
     bruit_time step_at;
     bruit_time open_until;     /* until then, answers through relays are waited for */
-    bruit_time deferred_until; /* another member is calling */
-    bruit_time rest_until;     /* no new call before this */
-    bruit_time fail_at;        /* while we are cut off: when the absent fail; else BRUIT_NEVER */
+    bruit_time deferred_until; /* until then, we leave the quorum check to `caller` */
+    bruit_time rest_until;     /* no new check before this */
+    bruit_time fail_at;        /* in a minority: when the absent fail; else BRUIT_NEVER */
     uint8_t *marks; /* by slot: roll.h */
     uint32_t mark_capacity;
     uint32_t caller; /* the member that we defer to; of several, the last one that was no suspect */
@@ -95,10 +102,10 @@ struct br_roll_call {
     uint32_t cursor;      /* the slot at which this pass goes on */
     uint32_t dial_cursor; /* the same for connections */
     uint32_t relay;       /* the member that has relayed last */
-    uint32_t first_relay; /* what that was when this round of turns began */
+    uint32_t first_relay; /* `relay` at the beginning of this round of turns */
     uint8_t stage;        /* enum br_roll_call_stage */
-    bool is_follower;     /* we call only to learn whether we are cut off */
-    bool is_leader;       /* we call for a side of a large cluster */
+    bool is_follower;     /* we check only to learn whether we are in the minority */
+    bool is_leader;       /* we check for our whole side of a large cluster */
 };
 
 #define BR_VERDICT_TARGETS 3 /* both successors, and a random member */
@@ -124,7 +131,7 @@ enum br_watch_act_kind {
     BR_WATCH_MOVED,   /* `slot` is dead at the address that we know, and others reach its name elsewhere */
     BR_WATCH_SYNC,    /* `slot` can be reached again */
     BR_WATCH_ABSENCE, /* BRUIT_EVIDENCE_ABSENT has changed for some members: see br_watch_next_absence() */
-    BR_WATCH_FAIL_ABSENT, /* the absent are dead, for us alone */
+    BR_WATCH_FAIL_ABSENT, /* we list the absent as failed, and do not gossip that */
 };
 
 struct br_watch_act {
@@ -134,7 +141,7 @@ struct br_watch_act {
     uint32_t witness; /* TELL */
     uint8_t kind;     /* enum br_watch_act_kind */
     uint8_t cause;
-    bool is_private; /* DECLARE: the engine records the verdict, and does not gossip it */
+    bool is_private; /* DECLARE: the engine records the failure, and does not gossip it */
 };
 
 struct br_count_keeper;
@@ -148,7 +155,7 @@ struct br_watch {
     bruit_time window;                           /* window_min, or more on slow links */
     bruit_time window_min;                       /* from the settings */
     bruit_time round_trips[BR_ROUND_TRIPS_KEPT]; /* the latest first */
-    bruit_time step;     /* between two pings of an examination */
+    bruit_time step;     /* between two pings of a confirmation */
     bruit_time deadline; /* no timer is earlier */
     uint32_t seq;        /* our pings have this number plus the slot of their target */
     uint32_t last_number;
@@ -157,18 +164,18 @@ struct br_watch {
     uint32_t successors[2];
     bruit_time relink_at;
     bruit_time second_at; /* when the link with the second successor is dialled */
-    bruit_time beat_at; /* BRUIT_WATCH_FAST */
-    uint32_t beaten;    /* the member that owes an ack for it */
+    bruit_time beat_at; /* the next ping of BRUIT_WATCH_FAST */
+    uint32_t beaten;    /* the member that has not answered the last such ping */
     bruit_time recall_at;
     bruit_time recall_until;
     uint32_t recall_turn;
     bruit_time sync_after;
-    bruit_time crash_until; /* a link was closed: until then, members that refuse have ended too */
+    bruit_time crash_until; /* a link was closed: until then, a refused connection also counts as a crash */
 
     struct br_exam *exams;
     uint32_t exam_count;
     uint32_t exam_capacity;
-    struct br_token_bucket asks; /* examinations that others may begin here */
+    struct br_token_bucket asks; /* limits the indirect probes that others may ask of us */
     struct br_roll_call roll;
     struct br_verdict_log log;
     struct br_ring restarts; /* restarts.c */
@@ -179,7 +186,7 @@ struct br_watch {
 
 void br_watch_init(struct br_watch *w, struct br_core *core, struct br_links *links);
 void br_watch_fini(struct br_watch *w);
-/* We leave or restart: ends the links with a bye, and judges nobody any more. */
+/* We leave or restart: ends the links with a bye, and declares no member failed any more. */
 void br_watch_stop(struct br_watch *w, bool restarts);
 
 static inline bool br_watch_is_on(const struct br_watch *w)
@@ -194,10 +201,10 @@ static inline bool br_watch_is_absent(const struct br_watch *w, uint32_t slot)
 
 /* Do we know that we are a minority? That lasts after the absent have failed, when the view alone looks whole. */
 bool br_watch_is_minority(const struct br_watch *w);
-/* Calls the roll if we are cut off, but most of those who count are not absent any more. */
+/* In a minority, repeats the quorum check if most of the members that count are no longer absent. */
 void br_watch_review_cut(struct br_watch *w);
 
-/* Is this another live member that takes part in watching? */
+/* Is this another live member that takes part in link monitoring? */
 bool br_watch_takes_part(const struct br_watch *w, uint32_t slot);
 /* The window for a member: ours, doubled as often as it asks, up to the shortest suspicion. */
 bruit_time br_watch_window_for(const struct br_watch *w, unsigned doublings);
@@ -205,24 +212,26 @@ bruit_time br_watch_window_for(const struct br_watch *w, unsigned doublings);
 /* ---- inputs ---- */
 
 void br_watch_member_changed(struct br_watch *w, uint32_t slot);
-/* A verdict from an examination, ours or another's, has failed this member. */
+/* Link monitoring, ours or another member's, has declared this member failed. We pass that on. */
 void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_bytes accuser);
 
 /* Pings another member, unless the queue is full. Its ack comes to br_watch_ack(). */
 void br_watch_ping(struct br_watch *w, uint32_t slot);
 /*
- * An alive of the process that has just been found crashed may have been on its way. Returns true if so, and then
- * pings the member, also through `relay` unless that is 0. Once it has answered, its alives count again.
+ * Should the engine ignore an alive message of this member? If it has just been found crashed, the message may
+ * have been sent before the crash. We then return true and ping it, also through `relay` unless that is 0. Once it
+ * has answered, its alive messages count again.
  */
 bool br_watch_doubts_alive(struct br_watch *w, uint32_t slot, uint32_t relay);
 /* Queues a ping whose ack is for another part of the engine (member/ping.h). That works without watching too. */
 void br_watch_ping_as(struct br_watch *w, uint32_t slot, uint32_t seq);
-/* A reason to examine a member. `evidence` is BRUIT_EVIDENCE_CLOSED or 0, and `why` is for the trace. */
+/* A sign that a member may have failed, which we then confirm. `evidence` is BRUIT_EVIDENCE_CLOSED or 0, and `why`
+ * is for the trace. */
 void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why);
 void br_watch_probe_failed(struct br_watch *w, uint32_t slot);
 /* Another address claims the name of this member, which may have moved. */
 void br_watch_name_claimed(struct br_watch *w, uint32_t slot);
-/* Ends the examination of this member, if there is one, without a finding. */
+/* Ends the confirmation for this member, if there is one, without a finding. */
 void br_watch_abandon_exam(struct br_watch *w, uint32_t slot);
 /* Hints: a watch link has ended without a bye. The member's kernel has closed it, or it broke after `age`. */
 void br_watch_link_closed(struct br_watch *w, uint32_t slot);
@@ -240,14 +249,15 @@ void br_watch_no_port(struct br_watch *w, uint32_t seq);
 void br_watch_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number);
 /* `error` 0: the member has answered. */
 void br_watch_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open);
-/* Returns true if the caller shall take the note's verdicts. */
+/* Returns true if the note lists failed members, which the caller must apply. */
 bool br_watch_note(struct br_watch *w, const struct br_note *note);
 void br_watch_tick(struct br_watch *w);
 
 /* ---- outputs ---- */
 
 bool br_watch_next_act(struct br_watch *w, struct br_watch_act *out);
-/* Makes the view's absence of the member after `previous` agree with the roll call. Returns the member, or 0. */
+/* Finds the next member after `previous` whose BRUIT_EVIDENCE_ABSENT differs from the result of the quorum check,
+ * and corrects it in the view. Returns the member, or 0. */
 uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous);
 /* A ping, an indirect one, a refutation, or a BR_SEND_WATCH_NOTE, which br_watch_write() writes in `room` bytes. */
 bool br_watch_next_send(struct br_watch *w, struct br_send *out);

@@ -1,12 +1,17 @@
-/* Whom a watcher asks in an examination (exam.c): the witnesses, which report, and the relays, which only ping. */
+/*
+ * Whom a watcher asks to confirm a failure (exam.c). Indirect probers, the *witnesses*, ping and dial the member
+ * and report what they find. *Relays* only forward a ping.
+ */
 #include "base/check.h"
 #include "detect/watch/parts.h"
 #include "member/pick.h"
 
-/* So many members are asked to relay before a verdict. Three at each step are enough for the default window. */
+/* So many members are asked to relay before we declare a failure. Three at each step are enough for the default
+ * window. */
 #define RELAYS_WANTED 48
 #define RELAYS_A_STEP 3
-/* What all examinations together may ask at a step to keep up, so that a large partition causes no flood. */
+/* Confirmations that are short of time ask more relays at a step. They share this limit, or a large partition
+ * would cause a flood. */
 #define RELAYS_IN_HASTE 192
 
 static const struct br_witness *find_witness(const struct br_exam *exam, uint32_t slot)
@@ -64,7 +69,7 @@ static void choose_witnesses(struct br_watch *w, struct br_exam *exam)
             exam->witnesses[i].reported_at >= br_exam_reports_due(w))
             exam->witnesses[kept++] = exam->witnesses[i];
     exam->witness_count = kept;
-    if (br_is_large_cluster(w->core) && w->roll.stage == BR_ROLL_CALL_MAJORITY) /* the uncalled may be lost */
+    if (br_is_large_cluster(w->core) && w->roll.stage == BR_ROLL_CALL_MAJORITY) /* unsampled ones may be dead */
         add_witnesses(w, exam, &before, fits_witness_and_has_answered);
     add_witnesses(w, exam, &before, fits_witness);
     exam->asked_at = br_time_max(w->core->now, 1);
@@ -72,8 +77,8 @@ static void choose_witnesses(struct br_watch *w, struct br_exam *exam)
 }
 
 /*
- * How many relays to ask at this step. The window of `fast` has few steps, and after a roll call only one may be left.
- * If there is time, the first step asks none, because the witnesses nearly always settle the matter.
+ * How many relays to ask at this step. The window of `fast` has few steps, and after a quorum check only one may
+ * be left. If there is time, the first step asks none, because the witnesses nearly always settle the matter.
  */
 static uint32_t relays_due(const struct br_watch *w, const struct br_exam *exam)
 {
@@ -88,11 +93,12 @@ static uint32_t relays_due(const struct br_watch *w, const struct br_exam *exam)
 }
 
 /*
- * Few members may still reach the subject, and five witnesses easily miss them. So others relay pings in turn, also
- * those that take no part in watching: they cannot testify to silence, but they can show that a member lives.
+ * Few members may still reach the subject, and five witnesses easily miss them. So others relay pings in turn,
+ * also those that take no part in link monitoring: they cannot report silence, but they can show that a member
+ * lives.
  *
- * A witness pings by itself. But one that reports a whole window of silence may speak from its view, and that may be
- * from a cut that has healed. So it relays too.
+ * A witness pings by itself. But one that reports a whole window of silence may only be repeating its member list,
+ * which may date from a partition that has healed. So it relays too.
  */
 void br_exam_ask_relays(struct br_watch *w, struct br_exam *exam)
 {
@@ -130,8 +136,8 @@ void br_exam_ask_witnesses(struct br_watch *w, struct br_exam *exam)
 }
 
 /*
- * The gossip of a suspicion may have ended on broken lines, and the suspect has to hear of it. So a witness that
- * reaches it is told, and asked once more: the next ack makes it pass the suspicion on.
+ * In a partial partition, gossip may never bring the suspicion to the suspect, which then cannot refute it. So we
+ * tell a witness that reaches the suspect, and ask it once more: at the next ack it passes the suspicion on.
  */
 void br_exam_pass_suspicion_through(struct br_watch *w, const struct br_exam *exam, uint32_t witness)
 {
