@@ -10,6 +10,9 @@
  *     member_records.c   keeps them in the engine's store
  *     shutdown.c         tells a graceful shutdown who may still run
  *     lookup.c           answers other modules (lookup.h), the program and the engine
+ *
+ * In identifiers, the *roll* is the member table, and *cut off* means that we answer as the minority of a
+ * partition.
  */
 #ifndef BR_MODULE_PARTITION_CORE_H
 #define BR_MODULE_PARTITION_CORE_H
@@ -23,14 +26,14 @@ struct br_count {
     uint32_t reached; /* with ourselves */
     uint32_t total;
     uint32_t written_off; /* of `total` */
-    uint32_t answered; /* the others among the reached that have answered the present tally */
+    uint32_t answered; /* the other reached members that have answered the present sample */
 };
 
 enum br_standing br_reach_standing(const struct br_status *s, uint32_t entry);
 struct br_count br_reach_count(const struct br_status *s);
 /* The member has been out of reach for at least `age`. */
 void br_reach_note_loss(struct br_status *s, uint32_t entry, bruit_time age);
-/* For how long; 0 if it is not. */
+/* For how long the member has been out of reach; 0 if it is not. */
 bruit_time br_reach_loss_age(const struct br_status *s, uint32_t entry);
 bool br_reach_is_written_off(const struct br_status *s, uint32_t entry);
 
@@ -43,7 +46,7 @@ void br_tally_member_answered(struct br_status *s, uint32_t entry);
 
 /* ---- remembered.c ---- */
 
-/* Puts a member that the engine does not know onto the roll as failed. Returns as bruit_status_remember(). */
+/* Adds a member that the engine does not know to the member table, as failed. Returns as bruit_status_remember(). */
 int br_status_list_failed(struct br_status *s, const struct br_remembered *remembered);
 /* False if this entry is not worth remembering. */
 bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, struct br_remembered *out);
@@ -52,16 +55,17 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
 
 /* As br_remembered_add(), for a record of our own store, which never names ourselves. */
 int br_rejoin_add(struct br_status *s, const struct br_remembered *member);
-/* One of the remembered members, as long as they wait for their listing; false after the last. */
+/* The remembered member at `index`. False after the last, and once rejoin.c has added them to the member table. */
 bool br_rejoin_describe_unlisted(const struct br_status *s, size_t index, struct br_remembered *out);
-/* Takes a peer's word on how one of them has failed, unless we know a later join of it. */
+/* A peer reports how a remembered member has failed. We take that, unless we know of a later join of the member. */
 void br_rejoin_take_fate(struct br_status *s, const struct br_remembered *word);
-/* Iterates over those of them that count as out of reach unless they turn up. Start with 0. */
+/* Iterates over the remembered members that will count as out of reach if they do not turn up. Start with 0. */
 bool br_rejoin_next_presumed(const struct br_status *s, size_t *position, struct br_remembered *out);
 
 /* ---- shutdown.c ---- */
 
-/* During a stop: tells it what this entry means for it. */
+/* During a graceful shutdown: tells the engine if this member has failed or is out of reach, and whether it may
+ * still run. */
 void br_status_tell_stop(struct br_status *s, uint32_t entry);
 
 #endif

@@ -9,14 +9,15 @@
  * A newcomer in a minority would take the live members for the whole cluster, and deny the services of the others. So
  * it copies Unreached and Missing from its first sync (docs/internals/decisions/0101-newcomers-copy.md).
  *
- * A host that was down during a scale-in would count all the others as lost just now, and be cut off in a healthy
- * cluster. Fates corrects that. It only overrides the word of a disk or a peer, and nothing that this process has seen.
+ * A host that was down during a scale-in would count all removed members as just lost, and take itself for a
+ * minority in a healthy cluster. Fates corrects that. It overrides only what our disk or a peer has said, and
+ * nothing that this process has seen.
  */
 #include "base/check.h"
 #include "codec/serf.h"
 #include "module/partition/core.h"
 
-/* Release 0.4 reads no more. */
+/* Release 0.4 reads no more members from the list Missing. */
 #define MISSING_MAX 64
 
 /* Iterates over the members of one list. Start with *position 0. */
@@ -34,7 +35,7 @@ static bool next_failed(const struct br_status *s, size_t *position, struct br_r
     return false;
 }
 
-/* After the roll come the remembered members that wait for their listing. */
+/* After the member table come the remembered members that rejoin.c has yet to add to it. */
 static bool next_unreached(const struct br_status *s, size_t *position, struct br_remembered *out)
 {
     while (next_failed(s, position, out))
@@ -47,8 +48,11 @@ static bool next_unreached(const struct br_status *s, size_t *position, struct b
 }
 
 /*
- * A member whose end we saw is down if its address refuses, which only we can test. A failure from before our clock
- * began seems younger than it is. If newcomers on fresh hosts passed it on to each other, nobody would ever reap it.
+ * Leaves out members that have crashed or announced a restart. We saw their process end, so a refused connection
+ * tells us that they are down; a newcomer could not conclude that.
+ *
+ * It also leaves out settled failures from before the start of our clock, whose age we would report too low. If
+ * newcomers on fresh hosts passed such a failure on to each other, it would never get old enough to be reaped.
  */
 static bool next_missing(const struct br_status *s, size_t *position, struct br_remembered *out)
 {
@@ -138,7 +142,7 @@ static void copy_failed(struct br_status *s, struct br_mp_list records)
     if (!br_serf_next_name(&records, &sender))
         return;
     while (next_failed_record(&records, &member)) {
-        if (br_status_list_failed(s, &member) != 0) /* we know it, or count without it, as after a sync with Serf */
+        if (br_status_list_failed(s, &member) != 0) /* already known, or no room: we count without it */
             continue;
         uint32_t entry = br_roll_find(&s->roll, member.name);
         br_tally_member_failed(s, entry);
@@ -147,7 +151,8 @@ static void copy_failed(struct br_status *s, struct br_mp_list records)
     }
 }
 
-/* A peer that has not seen the last join that we know speaks of an earlier process. */
+/* We ignore the peer if it has not seen the member's last join: the failure that it reports is that of an earlier
+ * process. */
 static void take_fate(struct br_status *s, uint32_t entry, const struct br_remembered *word)
 {
     struct br_roll_entry *e = &s->roll.entries[entry];

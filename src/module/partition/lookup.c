@@ -81,7 +81,8 @@ bool bruit_status_is_out_of_reach(const struct bruit_engine *engine, struct brui
     return entry != BR_ROLL_NONE && br_reach_standing(s, entry) == BR_OUT_OF_REACH;
 }
 
-/* With probes alone, an isolated member fails the others one by one, and is not yet a minority at the first of them. */
+/* A member is also in doubt while its failure counts and no indirect prober has confirmed it. With probes alone,
+ * an isolated member fails the others one by one, and does not yet know at the first that it is a minority. */
 bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_bytes name)
 {
     const struct br_status *s = br_status_of(engine);
@@ -126,7 +127,8 @@ bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former
     const struct br_roll_copy *copy = s->roll.entries[entry].copy;
     struct bruit_status_member member;
     br_roll_describe(&s->roll, entry, &member);
-    /* In a large cluster a failure still counts when the view forgets it. But witnesses speak for a majority. */
+    /* In a large cluster a failure may still count when the view forgets the member. If indirect probers have
+     * confirmed it, a majority has declared it, so we do not assume that the member runs behind a partition. */
     bool may_run = br_reach_standing(s, entry) != BR_UNCOUNTED && !(member.evidence & BRUIT_EVIDENCE_WITNESSED);
     *out = (struct br_former){copy->incarnation, copy->life, may_run};
     return true;

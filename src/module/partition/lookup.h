@@ -8,7 +8,7 @@
 #include <bruit/module.h>
 #include <bruit/status.h>
 
-/* Has a goodbye named this life of a member that the view has forgotten since? */
+/* Has the process with this run ID sent a leave message? Only for members that the view has forgotten since. */
 bool br_status_has_said_goodbye(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life);
 
 /* Do we list this member as left, although a peer has told of a later join? We have then missed how it ended. */
@@ -20,12 +20,14 @@ bool br_status_is_pruned(const struct bruit_engine *engine, struct bruit_bytes n
 /* Is cut_off_timeout 0? A minority then answers as a majority would. */
 bool br_status_is_never_cut_off(const struct bruit_engine *engine);
 
-/* Has this member been out of reach for cut_off_timeout, in all our processes? Answers then take it for gone. */
+/* Has this member been out of reach for cut_off_timeout, counted across our restarts? We then answer as if it had
+ * ended. */
 bool br_status_is_written_off(const struct bruit_engine *engine, struct bruit_bytes name);
 
 /*
- * After a restart, modules hear of the listing of the remembered members as BRUIT_CHANGE_EVIDENCE of our own member.
- * During that call: has the listing failed a member that was alive when we stopped?
+ * After a restart, rejoin.c lists the remembered members that have not turned up as failed. Modules hear of that
+ * as BRUIT_CHANGE_EVIDENCE of our own member. Only during that hook: was one of those members alive when we
+ * stopped?
  */
 bool br_remembered_has_just_missed(const struct bruit_engine *engine);
 

@@ -13,11 +13,14 @@
 
 /* In a smaller cluster, the sample is everybody. */
 #define SAMPLE_SIZE 32
-/* So many pings may prove a majority by chance. Later ones go to those who have not answered, which is no fair draw. */
+/* Up to so many pings count as a random sample. Later ones go again to members that have not answered, so we then
+ * need answers from a real majority. */
 #define SAMPLED_MAX (4 * SAMPLE_SIZE)
-/* The verdicts of a lost zone arrive in many packets, which must not cause a sample each. */
+/* The least time between two tallies. The failures of a lost zone arrive in many packets, which must not cause a
+ * sample each. */
 #define TALLY_INTERVAL (100 * BRUIT_MILLISECOND)
-/* In a large cluster they arrive within this time. An earlier sample would ping the lost, and settle few of them. */
+/* In a mass failure we delay the sample by this time, in which the other failures arrive. An earlier one would
+ * ping dead members, and settle only the first failures. */
 #define MASS_FAILURE_TIME (2 * BRUIT_SECOND)
 
 static bool has_acks(const struct br_status *s)
@@ -54,8 +57,10 @@ void br_tally_member_failed(struct br_status *s, uint32_t entry)
 }
 
 /*
- * Settles the failures up to `until`. Returns true if later ones still count. The survivors of a minority have only a
- * majority of their own, which may write a member off, and must not forget it.
+ * Settles the failures up to `until`. Returns true if later ones still count.
+ *
+ * If we are a minority that has outlasted cut_off_timeout, the answers prove only a majority of our own side. We
+ * then write the member off, but keep counting it for all that could destroy its data.
  */
 static bool settle_failures(struct br_status *s, bruit_time until)
 {
@@ -100,7 +105,7 @@ static void count_tally(struct br_status *s)
     if (s->tally.answers_owed > 0)
         return;
     s->tally.sample_at = BRUIT_NEVER;
-    /* Answers from during a partition prove nothing: if it has moved, they come from both of its sides. */
+    /* While we are cut off, answers settle nothing: if the partition has moved, they come from both of its sides. */
     if (!s->reach.is_cut_off && settle_failures(s, s->tally.since))
         br_tally_begin(s, 0);
 }
@@ -116,7 +121,7 @@ void br_tally_member_answered(struct br_status *s, uint32_t entry)
         count_tally(s);
 }
 
-/* Draws at random among the `unheard` members, because neighbours on the roll may share a zone. */
+/* Draws at random among the `unheard` members, because neighbours in the member table may share a zone. */
 static void ping_sample(struct br_status *s, uint32_t unheard)
 {
     uint32_t wanted = s->tally.asked < SAMPLED_MAX ? SAMPLE_SIZE : SAMPLED_MAX;
@@ -152,7 +157,8 @@ void br_tally_tick(struct br_status *s)
     count_tally(s);
 }
 
-/* With heartbeats, all members behind a partition fail within seconds. So outlasting a failure settles it. */
+/* Heartbeats have no acks to count, but all members behind a partition fail within seconds. So with them, a
+ * failure is settled if we are not cut off a reap_interval later. */
 void br_tally_review(struct br_status *s)
 {
     if (s->roll.count[BRUIT_STATUS_FAILED] == 0)

@@ -10,7 +10,7 @@
  *             u64 time of the loss, if that came before the failure; these two are left out at the end if they are 0
  *
  * Readers ignore further bytes and flags; release 0.4 has used the flag 4. Timer: the next save, at once after a
- * change, so that a list of verdicts costs one pass over the roll.
+ * change, so that a list of failures costs one pass over the member table.
  */
 #include "base/check.h"
 #include "base/time.h"
@@ -22,7 +22,7 @@
 #define MEMBER_IS_DISCOUNTED 1u
 #define MEMBER_IS_PRESUMED 2u /* only in a sync, for release 0.4 */
 
-/* The queue of writes is full, or there is no memory. */
+/* The delay of the next save if the queue of writes is full, or there is no memory. */
 #define SAVE_RETRY BRUIT_SECOND
 
 /* ------------------------------------------------------------------ the format */
@@ -168,7 +168,7 @@ void br_stored_forget_all(struct br_status *s)
     struct br_remembered member;
     if (!s->stored.is_on)
         return;
-    br_stored_save(s); /* those that have just left are not among the remembered */
+    br_stored_save(s); /* deletes the records of members that have just left, which the loop skips */
     for (size_t position = 0; br_remembered_next(s->roll.engine, &position, &member);)
         br_stored_forget(s, member.name);
     s->stored = (struct br_stored){.save_at = BRUIT_NEVER};

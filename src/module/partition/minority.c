@@ -1,12 +1,14 @@
 /*
- * Whether we are in the minority of a partition: member/reach.h says who counts, and this file counts the roll.
+ * Whether we are in the minority of a partition: member/reach.h says who counts, and this file counts the member
+ * table. We are *cut off* while we answer as a minority.
  *
  * A failure counts until a tally settles it (majority_sample.c). A minority can settle nothing, so a member that is out
  * of reach for cut_off_timeout is *written off*: we answer as if it had ended, and the survivors are a cluster of their
  * own. It may still run, so for whatever could destroy its data we stay a minority
  * (docs/internals/decisions/0096-writing-off.md).
  *
- * Timer: the next review. A change of members asks for one at once, so a list of verdicts costs one pass over the roll.
+ * Timer: the next review. A change of members asks for one at once, so a list of failures costs one pass over the
+ * table.
  */
 #include "member/reach.h"
 
@@ -14,7 +16,8 @@
 #include "base/time.h"
 #include "module/partition/core.h"
 
-/* When a partition ends, about this many members call each one that is still away, and give it this time. */
+/* When a partition ends, about this many members reconnect to each one that is still away, and wait this long for
+ * it. */
 #define STRAGGLER_CALLS 8
 #define STRAGGLER_TIME (2 * BRUIT_SECOND)
 
@@ -31,7 +34,8 @@ enum br_standing br_reach_standing(const struct br_status *s, uint32_t entry)
                           ? !member.is_self && br_host_is_restarting(s->host, s->roll.entries[entry].node)
                           : s->roll.entries[entry].is_settled;
     enum br_standing standing = br_standing_of(state, br_cause_make(member.cause, member.evidence), is_settled);
-    /* Our own probes may still be answered, by TCP or at another address. But gossip goes to the one that is gone. */
+    /* If our host has lost the address that we advertise, all others are out of reach. They may still answer our
+     * probes, by TCP or at another address, but their gossip goes to the lost one. */
     return standing == BR_REACHED && !member.is_self && br_host_is_address_gone(s->host) ? BR_OUT_OF_REACH : standing;
 }
 
@@ -79,14 +83,16 @@ static void forget_loss(struct br_status *s, uint32_t entry)
     br_stored_note(s, entry);
 }
 
-/* A minority takes anybody's word that the lost are alive. Such word must not begin their time anew. */
+/* In a minority, stale gossip may list a lost member as alive again. That must not restart its cut_off_timeout, so
+ * only its own answer ends the loss. */
 void br_reach_member_listed(struct br_status *s, uint32_t entry)
 {
     if (!s->reach.is_minority)
         forget_loss(s, entry);
 }
 
-/* A member is lost from the roll call that it misses, long before it fails. Returns when the next is written off. */
+/* A member's cut_off_timeout starts at the quorum check that it misses, long before it fails. Returns when the
+ * next member is written off. */
 static bruit_time review_losses(struct br_status *s)
 {
     bruit_time next = BRUIT_NEVER;
@@ -150,8 +156,9 @@ static void set_cut_off(struct br_status *s, bool is_cut_off, const struct br_co
 }
 
 /*
- * Members return from a partition one by one, and those that were alone wait for a reconnect. Answers from before they
- * had their chance say nothing of them. Only the members of our former side share the calls, and none makes many.
+ * A partition has ended, but members that were isolated alone return only by a reconnect. We try them now, and
+ * delay the next tally, which would otherwise settle their failures before they could answer. The members of our
+ * former side share these reconnects at random, so none makes many.
  */
 static void call_stragglers(struct br_status *s, uint32_t stragglers)
 {
@@ -178,7 +185,7 @@ static void follow_count(struct br_status *s, const struct br_count *count, bool
         br_host_review_cut(s->host);
     reach->is_minority = is_minority;
     for (uint32_t entry = 0; entry < s->roll.used && !is_minority; entry++)
-        if (!br_host_awaits_answer(s->host, s->roll.entries[entry].node)) /* a peer's word on it may be stale */
+        if (!br_host_awaits_answer(s->host, s->roll.entries[entry].node)) /* else the gossip may be stale */
             forget_loss(s, entry);
     set_cut_off(s, is_cut_off, count);
 }
@@ -186,7 +193,7 @@ static void follow_count(struct br_status *s, const struct br_count *count, bool
 void br_reach_review(struct br_status *s)
 {
     struct br_reach *reach = &s->reach;
-    if (s->leaving) { /* we no longer count ourselves, and others cease to answer us: the last judgement stands */
+    if (s->leaving) { /* we keep the last result: a leaving member no longer counts itself, or gets answers */
         reach->review_at = BRUIT_NEVER;
         return;
     }
@@ -211,7 +218,7 @@ bool br_reach_must_remember(const struct br_status *s, uint32_t entry)
     return br_host_has_capabilities(s->host) && br_reach_standing(s, entry) == BR_OUT_OF_REACH;
 }
 
-/* A partition does not outlast its reason, and has a timer for its end. */
+/* We are a minority only while the count says so, and while we are cut off a timer will end that. */
 void br_reach_verify(const struct br_status *s)
 {
     const struct br_reach *reach = &s->reach;

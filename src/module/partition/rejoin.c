@@ -31,7 +31,7 @@
 #define REJOIN_PAUSE (100 * BRUIT_MILLISECOND)
 /* Each attempt holds a descriptor. */
 #define REJOIN_ATTEMPTS_MAX 32
-/* A silent host has had its whole stream_timeout by then. */
+/* The latest time for the listing. A silent host has had its whole stream_timeout by then. */
 #define LISTING_DELAY (10 * BRUIT_SECOND)
 
 struct br_previous {
@@ -106,7 +106,8 @@ static bool reserve_previous(struct br_alloc *alloc, struct br_rejoin *rejoin)
     return true;
 }
 
-/* A snapshot lists its own member too, so there another name at our address is our own former one. */
+/* The agent's snapshot lists its own member too. Another name at our address is therefore our former name, and we
+ * skip it. */
 int br_remembered_add(struct bruit_engine *engine, const struct br_remembered *member)
 {
     struct br_status *s = br_status_of(engine);
@@ -157,7 +158,7 @@ bool br_rejoin_describe_unlisted(const struct br_status *s, size_t index, struct
     return true;
 }
 
-/* The member as the listing shows it. */
+/* The member as the member table will have it if it does not turn up. */
 static struct br_remembered describe_as_failed(const struct br_status *s, size_t index)
 {
     struct br_remembered member = describe_previous(s, index);
@@ -167,7 +168,7 @@ static struct br_remembered describe_as_failed(const struct br_status *s, size_t
     return member;
 }
 
-/* May it still run, although the roll says nothing of it? */
+/* May this remembered member still run, although the member table does not have it? */
 static bool may_run_unseen(const struct br_status *s, const struct br_remembered *member)
 {
     uint8_t cause = br_cause_make((enum bruit_cause)member->fate.cause, member->fate.evidence);
@@ -250,7 +251,7 @@ void br_rejoin_list_early(struct br_status *s, struct bruit_bytes name)
     for (size_t i = 0; br_rejoin_describe_unlisted(s, i, &member); i++)
         if (br_bytes_equal(member.name, name)) {
             member = describe_as_failed(s, i);
-            (void)br_status_list_failed(s, &member); /* else it is known, or the kept intent keeps it off the roll */
+            (void)br_status_list_failed(s, &member); /* fails if it is listed already, or has left */
         }
 }
 
@@ -305,7 +306,7 @@ static bool is_worth_an_attempt(const struct br_status *s, const struct br_remem
         entry == BR_ROLL_NONE ? BRUIT_STATUS_NONE : (enum bruit_status)s->roll.entries[entry].status;
     if (entry == BR_ROLL_NONE && s->rejoin->listing_at == BRUIT_NEVER) /* it has left, or was removed */
         return false;
-    if (has_our_address(s, member)) /* it has moved or ended, and still counts */
+    if (has_our_address(s, member)) /* we would only reach ourselves */
         return false;
     if (!s->rejoin->has_joined)
         return status != BRUIT_STATUS_LEFT;

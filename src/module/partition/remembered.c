@@ -1,6 +1,6 @@
 /*
- * Moves members between the roll and what is remembered across a restart (remembered.h). The engine never hears
- * of members that died before it started, so they come onto the roll as failed.
+ * Moves members between the member table and what is remembered across a restart (remembered.h). The engine never
+ * hears of members that died before it started, so we add them to the table as failed.
  *
  * The disk must hold each member that counts for a majority, also one that only a peer has named. Such members have no
  * events of their own, so BRUIT_EVENT_STATUS_LISTED tells a program that keeps its own file.
@@ -10,7 +10,8 @@
 #include "base/time.h"
 #include "module/partition/core.h"
 
-/* A leave from before the member's last join is that of an earlier life, which a sleeper may still tell. */
+/* A leave from before the member's last join is that of an earlier process. A member that was paused may still
+ * gossip it. */
 static bool has_left_since(const struct br_intent *intent, const struct br_remembered *remembered)
 {
     return intent != NULL && intent->is_leave &&
@@ -50,7 +51,8 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
     return 0;
 }
 
-/* The event also says that the disk's members are listed, so it waits for them. */
+/* BRUIT_EVENT_STATUS_LISTED also tells the program that the members from its disk are listed, so it must wait for
+ * rejoin.c. */
 bruit_time br_status_listing_deadline(const struct br_status *s)
 {
     struct br_remembered unlisted;
@@ -88,7 +90,8 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
     *out = (struct br_remembered){.name = member.name, .addr = member.addr};
     /* A leaving member may still refute, so the next process tries to join it. But it no longer counts. */
     out->fate.is_discounted = e->has_announced || e->status == BRUIT_STATUS_LEAVING;
-    out->status_time = e->status == BRUIT_STATUS_LEAVING ? 0 : e->status_time; /* a leave must not return as a join */
+    /* The time of a leaving member is that of its leave. The next process would pass it on as the time of a join. */
+    out->status_time = e->status == BRUIT_STATUS_LEAVING ? 0 : e->status_time;
     out->loss_age = out->fate.is_discounted ? 0 : br_reach_loss_age(s, entry);
     if (e->status != BRUIT_STATUS_FAILED)
         return true;
@@ -99,7 +102,8 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
                                  .is_discounted = !bruit_status_is_out_of_reach(s->roll.engine, member.name)};
     if (out->fate.is_discounted || out->loss_age <= out->age)
         out->loss_age = 0;
-    /* A later process cannot date the partition, and would take a minority's witnesses for the majority's. */
+    /* If we were a minority when the member failed, the indirect probers were on our side. The next process cannot
+     * know that, and would take their confirmation for a majority's. So we do not store it. */
     if (s->reach.is_minority && member.leave_time >= s->reach.since && !out->fate.is_discounted)
         out->fate.evidence &= (uint8_t)~BRUIT_EVIDENCE_WITNESSED;
     return true;
@@ -114,7 +118,8 @@ bool br_remembered_find(const struct bruit_engine *engine, struct bruit_bytes na
     return entry != BR_ROLL_NONE && br_status_describe_remembered(s, entry, out);
 }
 
-/* After the roll come those that wait for their listing, which a second restart must not lose. */
+/* After the member table come the members that rejoin.c has yet to add to it. A quick second restart must not lose
+ * them. */
 bool br_remembered_next(const struct bruit_engine *engine, size_t *position, struct br_remembered *out)
 {
     const struct br_status *s = br_status_of(engine);

@@ -12,14 +12,15 @@
 
 #include <bruit/status.h>
 
-/* How a member has failed. Whether we are cut off depends on this, so a restart must not lose it. */
+/* How a member has failed. Whether we are in a minority depends on this, so a restart must not lose it. */
 struct br_fate {
     uint8_t cause;      /* enum bruit_cause; 0: it was not recorded */
     uint8_t evidence;   /* enum bruit_evidence */
     bool is_discounted; /* it did not count as out of reach */
 };
 
-/* Such a member is remembered however long ago it failed, because a partition may outlast reconnect_timeout. */
+/* Does the member count as out of reach? Then we remember it however long ago it failed, because a partition may
+ * outlast reconnect_timeout. */
 static inline bool br_fate_counts(struct br_fate fate)
 {
     return fate.cause != 0 && !fate.is_discounted;
@@ -28,10 +29,12 @@ static inline bool br_fate_counts(struct br_fate fate)
 struct br_remembered {
     struct bruit_bytes name;
     struct bruit_addr addr;
-    /* Else age and fate are zero, except that an announced restart or a leave intent sets fate.is_discounted. */
+    /* If false, `age` and `fate` are zero, except that an announced restart or a leave intent sets
+     * fate.is_discounted. */
     bool has_failed;
     bruit_time age;  /* of the failure */
-    /* A minority loses a member before it fails it. If so, how long ago, for cut_off_timeout; else 0. */
+    /* In a minority, a member is out of reach before we list it as failed. This is how long it has been, for
+     * cut_off_timeout; else 0. */
     bruit_time loss_age;
     struct br_fate fate;
     bool is_presumed; /* only in a sync: the sender has it from its disk, and has not yet found it silent */

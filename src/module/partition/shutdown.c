@@ -25,16 +25,18 @@ void br_status_tell_stop(struct br_status *s, uint32_t entry)
     BR_ASSERT(e->used);
     br_roll_describe(&s->roll, entry, &member);
     bool has_failed = member.status == BRUIT_STATUS_FAILED;
-    if (!has_failed && !bruit_status_is_out_of_reach(s->roll.engine, member.name)) /* or it has missed a roll call */
+    /* A member that has missed a quorum check is out of reach before it fails. */
+    if (!has_failed && !bruit_status_is_out_of_reach(s->roll.engine, member.name))
         return;
     bruit_time since = has_failed ? member.leave_time : bruit_host_now(s->host);
-    if (s->reach.is_minority) /* it fails the others long after it knows of the partition */
+    if (s->reach.is_minority) /* a minority lists the others as failed long after the partition has begun */
         since = br_time_min(since, s->reach.since);
     bool has_ended = e->has_announced || (has_failed && member.cause == BRUIT_CAUSE_CRASHED);
     br_host_note_failed(s->host, member.name, &member.addr, has_ended ? BRUIT_NEVER : since);
 }
 
-/* Remembered members count before their listing too, because the stop may end first. */
+/* We also report the remembered members that are not in the table yet, because the shutdown may end before they
+ * are. */
 void br_status_on_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_status *s = self;

@@ -120,7 +120,8 @@ static uint32_t find_known(const struct events *e, const struct br_serf_event *e
     return UNKNOWN;
 }
 
-/* Another member holds this event. One of ours is the first of its time, because no other had reached that time. */
+/* Another member holds this event. It can be ours only if it is the first that we remember for its Lamport time:
+ * we send at a time that no known event has. */
 static void note_seen(struct events *e, const struct br_serf_event *event)
 {
     if (e->unseen.count > 0 && find_known(e, event) == 0)
@@ -166,7 +167,7 @@ static int remember(struct events *e, const struct br_serf_event *event)
     br_writer_init(&w, item, size);
     br_serf_state_write_slot_event(&w, event->name, event->payload);
     BR_ASSERT(!w.failed);
-    if (e->heir.clock == 0) /* later events are those of others, who have heard that we stop */
+    if (e->heir.clock == 0) /* we need not flush events that come after the flush has begun */
         e->recall.mark = bruit_host_now(e->host);
     int status = br_recall_add(&e->recall, event->ltime, br_writer_bytes(&w));
     (void)bruit_host_resize(e->host, item, size, 0);
@@ -191,7 +192,7 @@ static void take_user_event(struct events *e, const struct br_serf_event *event,
         if (!is_replayed && br_told_take_unsent(&e->told, event->ltime, known))
             (void)broadcast_event(e, event->ltime, known, message); /* best effort */
         else if (!is_replayed)
-            (void)br_told_hear(&e->told, e->host, event->ltime, known); /* or it was too long ago */
+            (void)br_told_hear(&e->told, e->host, event->ltime, known); /* no effect if our broadcast is over */
         return;
     }
     int status = remember(e, event);
@@ -357,7 +358,7 @@ static void release_soon(struct events *e)
 static void event_on_broadcast_done(void *self, bruit_handle handle, int status)
 {
     struct events *e = self;
-    (void)status; /* given up is as far as it will go */
+    (void)status; /* a broadcast that was given up has ended too */
     br_outbox_done(&e->outbox, handle);
     release_soon(e);
 }
@@ -376,7 +377,8 @@ static void event_on_member(void *self, bruit_node node, uint32_t changes)
 
 /* ------------------------------------------------------------------ stopping */
 
-/* Events are handed over when gossip has sent ours as often as any, and a member that stays has listed all. */
+/* The flush is done when gossip has finished sending our events, and a member that stays has listed all that we
+ * hold. */
 static void event_hand_over(void *self, struct bruit_handover *out)
 {
     struct events *e = self;
@@ -476,7 +478,8 @@ static void note_listed(struct events *e, struct br_mp_list times)
     }
 }
 
-/* The events of a time that an heir must show, whoever has sent them: their sender may have relied on us. */
+/* How many events of this time the receiving peer must list. Those of other senders count too, because a sender
+ * may have flushed them to us and stopped. */
 static uint32_t count_owed_events(const struct events *e, uint64_t ltime)
 {
     const struct br_recall_time *time = br_recall_find(&e->recall, ltime);
@@ -510,7 +513,7 @@ static void event_merge_sections(void *self, const struct bruit_document *docume
     uint64_t theirs = br_lamport_merge(&e->clock, document, "EventLTime");
     if (join && active && (bruit_host_join_flags(e->host) & BRUIT_JOIN_IGNORE_OLD) && theirs > e->min_time)
         e->min_time = theirs;
-    note_listed(e, times); /* before their clock and their events push ours out */
+    note_listed(e, times); /* first, or our events might count as lost although the peer lists them */
     br_unseen_advance(&e->unseen, e->host, e->clock.time);
     br_unseen_on_sync(&e->unseen, e->host);
     br_heir_merge(&e->heir, e->host, document, theirs, e->unseen.count > 0 || lacks_owed_events(e, times));
@@ -523,7 +526,7 @@ static void event_merge_sections(void *self, const struct bruit_document *docume
     }
 }
 
-/* ------------------------------------------------------------------ life */
+/* ------------------------------------------------------------------ start and end */
 
 void bruit_event_options_default(struct bruit_event_options *options)
 {

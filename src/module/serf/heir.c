@@ -1,4 +1,4 @@
-/* The search for an heir of the user events; see heir.h. */
+/* The flush of user events in a graceful shutdown. The *heir* is the receiving peer; see heir.h. */
 #include "module/serf/heir.h"
 
 #include "base/bytes.h"
@@ -14,7 +14,8 @@
 /* How long a sync may be without an answer before the next one begins. The pause doubles up to the second value. */
 #define HEIR_PAUSE_MIN (100 * BRUIT_MILLISECOND)
 #define HEIR_PAUSE_MAX (1600 * BRUIT_MILLISECOND)
-/* An answer is written before our events are merged, and Serf may still be merging at the next. The third has them. */
+/* A member that lacks our events in so many answers refuses them. It writes the first answer before it merges
+ * them, and a Serf agent may still be merging at the second. */
 #define HEIR_LACKS_MAX 3
 /* An unseen event gets a sync at this age in Lamport times, and another after each step. */
 #define UNSEEN_SYNC_AGE (BR_RECALL_TIMES / 2)
@@ -49,7 +50,7 @@ static void pass_over(struct br_heir_search *search, bruit_node node)
     search->ask_at = search->pause = 0;
 }
 
-/* Only a later answer of the same member shows whether it has taken what this sync has brought it. */
+/* We ask the same member again, because only its next answer shows whether it has taken the events of this sync. */
 static void note_lack(struct br_heir_search *search, bruit_node node)
 {
     search->lack_count = node == search->lacker ? search->lack_count + 1 : 1;
@@ -115,7 +116,7 @@ bool br_heir_seek(struct br_heir_search *search, struct bruit_host *host, uint64
     bruit_node node = bruit_host_now(host) < search->ask_at ? 0 : pick_heir(search, host);
     if (node == 0)
         return true;
-    if (search->clock == 0) /* later events are those of others, who have heard that we stop */
+    if (search->clock == 0) /* later events come from members that have heard that we stop */
         search->clock = clock;
     search->is_lacker_next = false;
     (void)br_host_ask_heir(host, node); /* without memory: there is a next time */

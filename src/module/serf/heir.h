@@ -1,16 +1,19 @@
 /*
- * The search of a stopping member for an heir of its user events (docs/spec/wire/watch.md, "The key Stopping").
+ * Flushes the user events in a graceful shutdown (docs/spec/wire/watch.md, "The key Stopping"). We search for a
+ * member that stays and has all our events: the receiving peer, or *heir* in identifiers.
  *
- * Gossip has no receipts. But a sync carries all remembered events, and its answer has the event clock of the other
- * side, so we sync with one member after the other. A member that stops too says so in its syncs, under the key
- * "Stopping". All this works with both detectors, and Serf agents can be heirs.
+ * Gossip has no receipts. But a sync carries all remembered events, and its answer has the event clock of the
+ * other side, so we sync with one member after the other. A member that stops too says so in its syncs, under the
+ * key "Stopping". All this works with both detectors, and with Serf agents as receivers.
  *
- * The clock alone proves too little: a member refuses events from before its restart, and those far behind its clock.
- * So an heir must list all recent events that we hold. If every member refuses one, our stop takes it from nobody.
+ * The clock alone proves too little: a member refuses events from before its restart, and those far behind its
+ * clock. So the receiver must list all recent events that we hold. An event that every member refuses would not
+ * spread if we stayed either.
  *
- * The sender must hear of that, though. So each of our own events is *unseen* until another member shows that it holds
- * it, by gossip or in a sync. One that leaves the window of remembered times unseen is *lost*, because nobody takes it
- * any more. So that this needs a cut, a member syncs when one is halfway through the window.
+ * The program must learn if its event reaches nobody. So each of our own events is *unseen* until another member
+ * shows that it holds it, by gossip or in a sync. One that leaves the window of remembered times unseen is *lost*,
+ * because no member takes it any more. We sync when an unseen event is halfway through the window, so only a
+ * partition can cause that.
  */
 #ifndef BR_MODULE_SERF_HEIR_H
 #define BR_MODULE_SERF_HEIR_H
@@ -23,14 +26,14 @@
 #define BR_HEIR_PASSED_MAX 32
 
 struct br_heir_search {
-    uint64_t clock; /* that an heir must show; 0 until the first sync */
+    uint64_t clock; /* the event clock that the receiver must show; 0 until the first sync */
     bruit_time ask_at;
     bruit_time pause;
     bruit_node passed[BR_HEIR_PASSED_MAX]; /* members that stop too, or refuse events */
     uint32_t passed_count;
     uint32_t refuser_count; /* of those, the members that stay */
     bruit_node lacker;   /* the last member whose answer lacked events of ours */
-    uint32_t lack_count; /* its answers that did */
+    uint32_t lack_count; /* how many of its answers in a row lacked some */
     bool is_lacker_next;
     bool is_found;
 };
@@ -38,12 +41,12 @@ struct br_heir_search {
 /* Our own events that no other member has been seen to hold. No two of them have the same Lamport time. */
 struct br_unseen {
     bruit_time *sent_at;    /* by time modulo BR_RECALL_TIMES, 0: none. Owned; NULL before the first event */
-    uint32_t count;         /* of those */
+    uint32_t count;         /* of the unseen events */
     uint64_t clock;         /* they are from the BR_RECALL_TIMES times before it */
     uint64_t checked;       /* our clock when we last looked whether one needs a sync */
     uint64_t lost;          /* those that have become too old for anybody to take */
     uint64_t lost_unlogged; /* of these, since the last sync */
-    bruit_time lost_at;     /* the first sync after the last loss, before which we may have been cut off */
+    bruit_time lost_at;     /* the first sync after the last loss; until then we may have been in a partition */
 };
 
 /* Makes room for br_unseen_add(). Returns 0 or BRUIT_ENOMEM. */

@@ -16,7 +16,8 @@
 
 #include <bruit/module.h>
 
-/* An eighth of the times and a thirty-second of the bytes that members remember, because many may send at once. */
+/* The window is only an eighth of the times and a thirty-second of the bytes that members remember, because many
+ * members may send at once. */
 #define BR_OUTBOX_WINDOW 64
 #define BR_OUTBOX_WINDOW_BYTES 32768
 #define BR_OUTBOX_PATIENCE (5 * BRUIT_SECOND)
@@ -44,7 +45,7 @@ void br_outbox_pop(struct br_outbox *outbox);
 
 /* May an event with the time `ltime` enter gossip? */
 bool br_outbox_is_open(const struct br_outbox *outbox, uint64_t ltime);
-/* It has. Without memory it does not count towards the window. */
+/* An event has entered gossip. Without memory it does not count towards the window. */
 void br_outbox_sent(struct br_outbox *outbox, bruit_handle handle, uint64_t ltime, size_t size, bruit_time now);
 /* Gossip has finished a broadcast, which may be anybody's. */
 void br_outbox_done(struct br_outbox *outbox, bruit_handle handle);

@@ -9,6 +9,8 @@
  *     verify.c  the whole-structure check
  *
  * bruit's own rules for partitions and remembered members are in module/partition/; partition.h declares their hooks.
+ *
+ * In identifiers, the *roll* is the member table, and `goodbye` is the broadcast of our leave intent.
  */
 #ifndef BR_MODULE_SERF_STATUS_CORE_H
 #define BR_MODULE_SERF_STATUS_CORE_H
@@ -31,7 +33,7 @@
 /* Type byte, a map of four keys and the longest name: 1+1 + 6+9 + 5+5 + 5+3+255 + 6+1, rounded up. */
 #define BR_STATUS_INTENT_SIZE_MAX 320
 
-/* A force-leave that is being told. */
+/* A force-leave whose intent is being gossiped. */
 struct br_status_removal {
     bruit_handle handle;
     bruit_time deadline;
@@ -61,10 +63,10 @@ struct br_status {
     bruit_time reconnect_at;
     bruit_time remind_at; /* unrefuted.c */
     bool leaving;    /* the instance's state, not our member status (section 5.10) */
-    bool is_behind;  /* somebody whom the engine knows found no room on the roll */
-    bool has_untold; /* some entry may have untold changes */
+    bool is_behind;  /* there was no memory to add some member of the engine to the table */
+    bool has_untold; /* some entry may have changes that the program has not got as events */
     bool has_unannounced; /* what is remembered has changed since the last BRUIT_EVENT_STATUS_LISTED */
-    bool is_newcomer; /* it remembers nobody, and has had no sync with another member yet */
+    bool is_newcomer; /* we remember no member, and have had no sync with one yet */
 };
 
 /* The state of an engine's status module; NULL: it has none. */
@@ -73,14 +75,14 @@ static inline struct br_status *br_status_of(const struct bruit_engine *engine)
     return bruit_engine_module(engine, &bruit_status_module);
 }
 
-/* Is this entry of the roll about ourselves? */
+/* Is this entry of the member table our own? */
 static inline bool br_status_is_self(const struct br_status *s, uint32_t entry)
 {
     bruit_node node = s->roll.entries[entry].node;
     return node != 0 && node == bruit_member_self(s->roll.engine);
 }
 
-/* The longest that a leave takes: one broadcast for the intent, and one for the goodbye. */
+/* The longest that a leave takes: one broadcast for Serf's intent, and one for memberlist's leave message. */
 static inline bruit_time br_status_leave_duration(const struct br_status *s)
 {
     return br_time_mul(s->options.broadcast_timeout, 2);
@@ -90,7 +92,8 @@ static inline bruit_time br_status_leave_duration(const struct br_status *s)
 
 /* Starts the timers that have something to do now. */
 void br_status_arm_timers(struct br_status *s);
-/* Erases a member from the roll; one that is still leaving gets the time to be seen to leave (section 5.8). */
+/* Erases a member from the table. If it is still leaving, that waits until its leave has had time to spread
+ * (section 5.8). */
 void br_status_prune(struct br_status *s, uint32_t entry);
 void br_status_cancel_prune(struct br_status *s, uint32_t entry);
 /* Adds a live member of the engine to the table, or makes its entry alive, and reports the join. */
@@ -105,20 +108,20 @@ bool br_status_knows_nobody(const struct br_status *s);
 /* ---- removals.c ---- */
 
 void br_removals_broadcast_done(struct br_status *s, bruit_handle handle);
-/* Ends them all at the next tick. */
+/* Ends the waits of all force-leaves at the next tick. */
 void br_removals_expire(struct br_status *s);
 bruit_time br_removals_deadline(const struct br_status *s);
 void br_removals_tick(struct br_status *s);
 
 /* ---- unrefuted.c ---- */
 
-/* A member has joined after a leave intent of its name, which may be that of an earlier life. */
+/* A member has joined after a leave intent with its name, which may be that of an earlier process. */
 void br_unrefuted_member_joined(struct br_status *s, uint32_t entry);
 /* A member has begun to leave. */
 void br_unrefuted_review_later(struct br_status *s);
 /* At `remind_at`. */
 void br_unrefuted_review(struct br_status *s);
-/* A member that is not on the roll has acked a probe. */
+/* A member that is not in the table, for example after a prune, has acked a probe. */
 void br_unrefuted_member_answered(struct br_status *s, bruit_node node);
 
 /* ---- verify.c ---- */
@@ -138,8 +141,8 @@ void br_status_apply_leave(struct br_status *s, uint32_t entry, bool prune);
 /* For br_host_set_on_revocation(): failed members whose names are revoked have left. The engine ends the live ones. */
 void br_status_dismiss_revoked(void *self);
 /*
- * Makes a leave intent about the member called `name`, and is the first to hear it. Returns the message to broadcast,
- * in `buffer` of BR_STATUS_INTENT_SIZE_MAX bytes.
+ * Makes a leave intent about the member called `name`, and applies it to our own table. Returns the message to
+ * broadcast, in `buffer` of BR_STATUS_INTENT_SIZE_MAX bytes.
  */
 struct bruit_bytes br_status_make_leave(struct br_status *s, uint8_t *buffer, struct bruit_bytes name,
                                         bool prune);

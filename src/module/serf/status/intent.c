@@ -8,8 +8,9 @@
  * prune. If it overtakes the message, it must not make the message look old. So we accept a leave whose time we know
  * only from a sync (is_new_leave), and we keep the time of a fresh leave out of our own syncs (exported_time).
  *
- * Nor may a sync make a leave look newer than it is, or it would end a later life of its member. Serf adds one to the
- * time at each sync, and gives it that of any later join. We keep the peer's time, and tell no superseded leave.
+ * Nor may a sync make a leave look newer than it is, or it would end a later process of its member. Serf adds one
+ * to the time at each sync, and gives it that of any later join. We keep the peer's time, and do not list a member
+ * as left if we know of a later join.
  */
 #include "base/bytes.h"
 #include "base/check.h"
@@ -76,7 +77,8 @@ static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes n
         return is_news;
     }
     struct br_roll_entry *e = &s->roll.entries[entry];
-    /* A member that was frozen may repeat a join from before the leave, which proves nothing. */
+    /* A member that was paused may repeat a join intent from before the leave. That does not show that its member
+     * is back. */
     if (route == BY_MESSAGE && time >= e->status_time)
         e->is_unconfirmed = false;
     if (time == e->status_time && route == BY_MESSAGE)
@@ -84,7 +86,8 @@ static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes n
     if (time <= e->status_time)
         return false;
     if (br_status_is_self(s, entry) && (route == BY_SYNC || s->leaving)) {
-        /* The time is from our former life. Peers that know it take our own intent for an old one. */
+        /* The time is that of our previous process. Peers that know it would ignore our intent as old, so we send
+         * a newer one. */
         br_status_announce(s);
         return false;
     }
@@ -159,10 +162,12 @@ static bool is_new_leave(const struct br_roll_entry *e, uint64_t time, bool prun
 {
     if (time > e->status_time)
         return true;
-    /* A peer that has heard only the goodbye lists the member with the time of its join. */
+    /* An equal time counts: a peer that has missed the leave intent lists the member as left with the time of its
+     * join. */
     if (route == BY_SYNC)
         return time == e->status_time && (e->status != BRUIT_STATUS_LEFT || e->is_superseded);
-    /* Each sync with Serf adds one to the time of a left member, which can so overtake any prune. */
+    /* We accept a prune of a left member at any time. Each sync with Serf adds one to that member's time, which
+     * would make the prune look old. */
     return (prune_too && e->status == BRUIT_STATUS_LEFT) || (e->is_time_synced && time == e->status_time);
 }
 
@@ -179,22 +184,23 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
         return keep_intent(s, name, true, time);
     struct br_roll_entry *e = &s->roll.entries[entry];
     bool is_self = br_status_is_self(s, entry);
-    /* Also with an equal time: peers that saw the leave first take our join for old. */
+    /* We also refute a leave with the time of our join, because peers that saw the leave first ignore that join. */
     if (is_self && !s->leaving && time >= e->status_time) {
         BR_TRACE(s->tracer, refuting_leave, .ltime = time);
         br_status_announce(s);
         return false;
     }
     if (route == BY_SYNC)
-        time--; /* to the peer's own */
+        time--; /* undoes the + 1 of merge_intents() */
     if (!is_new_leave(e, time, prune_too, route)) {
-        /* The leave is still its last intent, so an alive of a former life may have revived it. */
+        /* If we list the member as alive although this leave is its last intent, a stale alive may have revived
+         * it. */
         e->is_unconfirmed |=
             route == BY_MESSAGE && time == e->status_time && e->status == BRUIT_STATUS_ALIVE && !is_self;
         return false;
     }
     if (is_self && route == BY_SYNC && e->status == BRUIT_STATUS_LEAVING) {
-        br_status_announce(s); /* the leave of our former life has a later time than this one */
+        br_status_announce(s); /* the leave of our previous process has a later time than ours */
         return false;
     }
     if (route == BY_SYNC && e->status == BRUIT_STATUS_LEAVING)
@@ -206,7 +212,8 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
     return true;
 }
 
-/* Then a join intent revokes no leave, and little is lost if it misses somebody until the next sync. */
+/* Do we know no intent of this member? Then its join intent revokes no leave, and may be gossiped less: a member
+ * that misses it can wait for the next sync. */
 static bool has_no_intent(const struct br_status *s, struct bruit_bytes name)
 {
     uint32_t entry = br_roll_find(&s->roll, name);
@@ -214,7 +221,8 @@ static bool has_no_intent(const struct br_status *s, struct bruit_bytes name)
                                  : s->roll.entries[entry].status_time == 0;
 }
 
-/* Its sender has missed the join that we have announced since. Syncs bring the time of that, but prove nothing. */
+/* If a member gossips an old leave of ours, it has missed our later join, so we send it that intent. A sync would
+ * bring only the time, which it does not accept as proof that we are back. */
 static void answer_old_leave(struct br_status *s, const struct br_serf_leave *leave, const struct bruit_addr *from)
 {
     uint8_t buffer[BR_STATUS_INTENT_SIZE_MAX];
@@ -222,7 +230,7 @@ static void answer_old_leave(struct br_status *s, const struct br_serf_leave *le
     if (entry == BR_ROLL_NONE || !br_status_is_self(s, entry) || s->leaving)
         return;
     uint64_t joined = s->roll.entries[entry].status_time;
-    if (leave->ltime < joined) /* lost: our answer to its next probe does as well */
+    if (leave->ltime < joined) /* if this is lost, our next ack proves the same */
         (void)bruit_host_send(s->host, from, encode_join(buffer, joined, leave->node));
 }
 
@@ -257,7 +265,7 @@ struct bruit_bytes br_status_make_leave(struct br_status *s, uint8_t *buffer, st
     uint64_t time = s->clock.time;
     br_lamport_increment(&s->clock);
     struct br_serf_leave leave = {.ltime = time, .node = name, .prune = prune_too};
-    if (s->leaving && br_bytes_equal(name, br_host_self(s->host).name)) /* a force-leave is about any process */
+    if (s->leaving && br_bytes_equal(name, br_host_self(s->host).name)) /* a force-leave names no run ID */
         leave.life = br_host_self(s->host).life;
     struct bruit_bytes message = br_status_encode_leave(buffer, leave);
     handle_leave(s, time, name, prune_too, BY_MESSAGE);
@@ -331,8 +339,9 @@ static int write_left_members(const struct br_status *s, struct bruit_document *
 }
 
 /*
- * Serf takes each time in a sync for a join, and then drops the leave intent with this time. So we report no
- * time for as long as a leave can take. A member that is still leaving after that needs the true time to refute.
+ * Serf takes each time in a sync for a join, and then drops the leave intent with this time. So for a leaving
+ * member we report the time 0, for as long as a leave can take. A member that is still leaving after that needs
+ * the true time to refute.
  */
 static uint64_t exported_time(const struct br_status *s, const struct br_roll_entry *e)
 {
@@ -425,8 +434,9 @@ static int load_left(struct br_status *s, struct br_mp_list left)
 }
 
 /*
- * Serf announces only the joins that it begins. A member that others have found would then have no time, and any old
- * leave or prune of its name would be news. An engine that carries only Serf's modules does as Serf does.
+ * Announces our join when another member has joined us. Serf announces only the joins that it begins. We would
+ * then have no status time, and members would accept any old leave or prune of our name. An engine that carries
+ * only Serf's modules does as Serf does.
  */
 static void announce_first_company(struct br_status *s)
 {

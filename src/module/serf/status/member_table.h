@@ -1,5 +1,5 @@
 /*
- * The roll: Serf's table of members, with their Serf status.
+ * Serf's table of members, with their Serf status. Identifiers call it the *roll*.
  *
  * The engine forgets a member half a minute after its death, but the roll keeps it for a day as failed or left
  * (docs/spec/wire/serf.md, 5.1 and 13). Name, metadata and address are read from the engine as long as it knows
@@ -23,7 +23,7 @@ struct br_roll_copy {
     uint8_t versions[6];
     uint8_t cause; /* enum bruit_cause */
     uint8_t evidence;
-    bool is_life_over; /* a goodbye has named `life` */
+    bool is_life_over; /* a leave message has named the run ID `life` */
     uint8_t bytes[]; /* name, then metadata */
 };
 
@@ -37,15 +37,15 @@ struct br_roll_entry {
     bruit_node node;           /* 0 when the engine has forgotten it */
     uint8_t status;            /* enum bruit_status */
     bool is_time_synced : 1;   /* a sync set status_time, and the intent with this time may still arrive */
-    bool is_unconfirmed : 1;   /* no answer and no join intent since its leave; syncs do not count */
-    bool is_settled : 1;       /* its failure no longer counts towards a cut (partition/majority_sample.c) */
-    bool has_announced : 1;    /* a restart, from which it is not back */
+    bool is_unconfirmed : 1;   /* it has left, and neither an ack nor a join intent has shown it back */
+    bool is_settled : 1;       /* its failure no longer counts (partition/majority_sample.c) */
+    bool has_announced : 1;    /* it has announced a restart, and is not back yet */
     bool has_answered : 1;     /* it has acked a ping in the present tally (partition/majority_sample.c) */
     bool is_unsaved : 1;       /* these two are for partition/member_records.c */
     bool is_saved_discounted : 1;
     uint8_t untold;            /* enum bruit_status_change bits that found no room in the queue of events */
     uint8_t last_cause : 3;    /* enum bruit_cause of its last failure, which may be told after its return */
-    bool is_superseded : 1;    /* status_time is that of a join, and no leave or goodbye has come since */
+    bool is_superseded : 1;    /* status_time is that of a join, and no leave has come since */
     bool used : 1;
 };
 
@@ -95,7 +95,7 @@ static inline bool br_roll_is_kept(const struct br_roll *roll, uint32_t entry)
     return roll->entries[entry].copy != NULL;
 }
 
-/* Is it listed as failed on the word of a disk or a peer? Such a member has no incarnation. */
+/* Is the member listed as failed only because our disk or a peer says so? Such a member has no incarnation. */
 static inline bool br_roll_is_only_heard_of(const struct br_roll_entry *entry)
 {
     return entry->used && entry->status == BRUIT_STATUS_FAILED && entry->copy != NULL && entry->copy->incarnation == 0;

@@ -2,9 +2,10 @@
  * Serf's member status: a module based on the engine's membership (docs/spec/wire/serf.md, sections 4 to 6 and
  * 13).
  *
- * The roll (member_table.h) is Serf's list of members. It follows what the engine finds out (joined, failed, left,
- * updated) and what members announce of themselves (join and leave intents: intent.c). A member that stops answering
- * after it has announced that it leaves has *left*; one that just stops has *failed*.
+ * The member table (member_table.h), the *roll* in identifiers, is Serf's list of members. It follows what the
+ * engine finds out (joined, failed, left, updated) and what members announce of themselves (join and leave
+ * intents: intent.c). A member that stops answering after it has announced that it leaves has *left*; one that
+ * just stops has *failed*.
  *
  * Timers, which run only while they have something to do:
  *   reap        every reap_interval: erases members that failed or left long ago, and old intents; and adds members for
@@ -85,7 +86,7 @@ static void emit_status(struct br_status *s, uint32_t entry, uint8_t change)
 {
     struct br_roll_entry *e = &s->roll.entries[entry];
     if (change == BRUIT_MEMBER_FAILED)
-        e->untold &= (uint8_t)~BRUIT_MEMBER_LEAVE; /* of an earlier life; it would be told last */
+        e->untold &= (uint8_t)~BRUIT_MEMBER_LEAVE; /* an earlier leave would be reported after this failure */
     e->untold |= change;
     br_stored_note(s, entry);
     br_reach_review_soon(s);
@@ -224,7 +225,8 @@ static void apply_recent_intent(struct br_status *s, uint32_t entry)
     }
 }
 
-/* Stale gossip revives the life that has left. Another life is a new process, which has not left. */
+/* A member that has left is listed as alive again. With the same run ID that may be stale gossip. Another run ID
+ * proves a new process. */
 static void confirm_other_life(struct br_status *s, uint32_t entry, bruit_node node)
 {
     struct br_roll_entry *e = &s->roll.entries[entry];
@@ -274,7 +276,8 @@ static void catch_up(struct br_status *s)
             br_status_add_member(s, node);
 }
 
-/* A crash proves that a process ran after the leave. Report failed, not left. */
+/* A member that has left, and that only gossip has revived, is reported as left again when it fails. But a crash
+ * proves that a process ran after the leave, so that is reported as failed. */
 static bool is_still_left(const struct br_status *s, const struct br_roll_entry *e)
 {
     struct bruit_member member;
@@ -282,7 +285,8 @@ static bool is_still_left(const struct br_status *s, const struct br_roll_entry 
            (bruit_member_get(s->roll.engine, e->node, &member) != 0 || member.cause != BRUIT_CAUSE_CRASHED);
 }
 
-/* The leave was that of the process that has been replaced, so it says nothing about how its successor ends. */
+/* If a new process has replaced the one that left, the leave must not make a later failure of the new one count as
+ * left. */
 static bool has_been_replaced(const struct br_status *s, const struct br_roll_entry *e)
 {
     struct bruit_member member;
@@ -290,9 +294,9 @@ static bool has_been_replaced(const struct br_status *s, const struct br_roll_en
 }
 
 /*
- * Section 5.4: what was announced decides between left and failed. Unlike Serf we also count the member's own goodbye
- * in membership, because it can overtake the leave intent. And a member that left stays left if only the sync of a
- * stale peer has revived it.
+ * Section 5.4: what was announced decides between left and failed. Unlike Serf we also count memberlist's leave
+ * message, because it can overtake the leave intent. And a member that left stays left if only the sync of a stale
+ * peer has revived it.
  */
 static void member_gone(struct br_status *s, uint32_t entry, bool said_goodbye)
 {
@@ -314,9 +318,9 @@ static void member_gone(struct br_status *s, uint32_t entry, bool said_goodbye)
 }
 
 /*
- * The engine forgets a member, but it stays on the roll for a day. There may be as many such members as the engine may
- * know in all; otherwise somebody who lets made-up names come and go would fill our memory and every state exchange.
- * When there are too many, a random one is erased, which is most likely a made-up one as well.
+ * The engine forgets a member, but it stays in the table for a day. There may be as many such members as the
+ * engine may know in all; otherwise somebody who lets made-up names come and go would fill our memory and every
+ * state exchange. When there are too many, a random one is erased, which is most likely a made-up one as well.
  */
 static void keep_on_roll(struct br_status *s, uint32_t entry)
 {
@@ -341,7 +345,8 @@ bool br_status_knows_nobody(const struct br_status *s)
     return bruit_member_alive_count(s->roll.engine) == self;
 }
 
-/* No broadcast ends while nobody can receive it. Timers end the waits, because a hook must not change members. */
+/* The last other member is gone, so our broadcasts would never end. We let the timers end the waits for them,
+ * because a hook must not change members. */
 static void expire_waits(struct br_status *s)
 {
     if (s->goodbye != 0)
@@ -408,7 +413,8 @@ static bool is_anybody_else_alive(const struct br_status *s)
     return s->roll.count[BRUIT_STATUS_ALIVE] > (is_alive ? 1u : 0u);
 }
 
-/* Section 5.10, steps 2 to 4. True: wait until the leave intent has been told, before we leave as a member. */
+/* Section 5.10, steps 2 to 4. True: the engine must wait with memberlist's leave message until our intent is
+ * gossiped. */
 static bool status_on_leave(void *self)
 {
     struct br_status *s = self;
@@ -432,15 +438,15 @@ static void end_goodbye(struct br_status *s)
 }
 
 /*
- * The goodbye follows the last transmission of our leave intent after this time. Serf handles waiting messages newest
- * first, and reports a failure if the goodbye is among them.
+ * memberlist's leave message follows the last transmission of our leave intent after this time. Serf handles
+ * waiting messages newest first. If it had both at once, it would report us as failed.
  */
 #define INTENT_LEAD (100 * BRUIT_MILLISECOND)
 
 static void on_broadcast_done(void *self, bruit_handle handle, int status)
 {
     struct br_status *s = self;
-    (void)status; /* given up is as far as it will go */
+    (void)status; /* a broadcast that was given up has ended too */
     if (handle == s->goodbye)
         s->goodbye_deadline =
             br_time_min(s->goodbye_deadline, br_time_add(bruit_host_now(s->host), INTENT_LEAD));
@@ -529,7 +535,7 @@ static uint32_t failed_at(const struct br_status *s, uint64_t n)
  */
 static void reconnect(struct br_status *s)
 {
-    br_status_dismiss_revoked(s); /* those that failed after their revocation, for whose leave there was no memory */
+    br_status_dismiss_revoked(s); /* without memory, a revoked member may have failed instead of leaving */
     uint64_t failed = s->roll.count[BRUIT_STATUS_FAILED];
     uint64_t rest = br_roll_count(&s->roll) - failed - s->roll.count[BRUIT_STATUS_LEFT];
     if (failed == 0 || (rest > 0 && bruit_host_random_below(s->host, rest) >= failed))
@@ -572,7 +578,7 @@ static void status_on_time(void *self)
     br_status_arm_timers(s);
 }
 
-/* ------------------------------------------------------------------ life */
+/* ------------------------------------------------------------------ start and end */
 
 void bruit_status_options_default(struct bruit_status_options *options)
 {

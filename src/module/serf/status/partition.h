@@ -14,17 +14,17 @@ struct br_reach {
     bruit_time review_at;
     bruit_time since; /* when we last became a minority, or cut off */
     uint32_t minority_size; /* how many we reached when we last were a minority */
-    bool is_minority; /* it also counts the members that are written off, and `is_cut_off` does not */
+    bool is_minority; /* counts the members that are written off too; `is_cut_off` does not */
     bool is_cut_off;
     bool has_just_missed; /* see br_remembered_has_just_missed() */
-    bool may_miss_live; /* some live member may not be reached: it is absent from a roll call, or restarts */
+    bool may_miss_live; /* some live member may be out of reach: it missed a quorum check, or restarts */
 };
 
 struct br_tally {
-    bruit_time since;      /* it settles the failures up to this time, by the answers from then on */
+    bruit_time since;      /* answers from this time on settle the failures up to it */
     bruit_time sample_at;
     uint32_t asked;        /* pings so far */
-    uint32_t answers_owed; /* before it is counted again; 0: there is no tally */
+    uint32_t answers_owed; /* further answers before we count again; 0: there is no tally */
 };
 
 struct br_stored {
@@ -43,14 +43,15 @@ void br_reach_member_failed(struct br_status *s, uint32_t entry);
 void br_reach_member_listed(struct br_status *s, uint32_t entry);
 /* For br_host_set_on_reached(). */
 void br_reach_member_answered(void *self, bruit_node node);
-/* Does this member stay on the roll beyond reconnect_timeout? */
+/* Does this member stay in the table beyond reconnect_timeout? */
 bool br_reach_must_remember(const struct br_status *s, uint32_t entry);
-/* Asserts that what we say of a partition agrees with the roll. */
+/* Asserts that what we say of a partition agrees with the member table. */
 void br_reach_verify(const struct br_status *s);
 
 /* ---- lookup.c ---- */
 
-/* This entry is about to be erased by a prune. Old news must not bring its member back. */
+/* A prune is about to erase this entry. We keep its incarnation, so that stale gossip cannot bring the member
+ * back. */
 void br_reach_note_pruned(struct br_status *s, uint32_t entry);
 extern const struct br_count_keeper br_reach_keeper;
 /* For br_host_set_recall(). */
@@ -68,7 +69,8 @@ void br_tally_tick(struct br_status *s);
 
 /* ---- remembered.c ---- */
 
-/* When br_status_announce_listing() is due for copied members. One BRUIT_EVENT_STATUS_LISTED serves a whole sync. */
+/* When br_status_announce_listing() is due for the failed members that we have copied from a peer. One
+ * BRUIT_EVENT_STATUS_LISTED serves a whole sync. */
 bruit_time br_status_listing_deadline(const struct br_status *s);
 void br_status_announce_listing(struct br_status *s);
 
@@ -82,7 +84,8 @@ void br_failed_lists_merge(struct br_status *s, const struct bruit_document *doc
 
 /* The state of another member has been merged. */
 void br_rejoin_note_sync(struct br_status *s);
-/* Lists the one with this name now, if there is one. Modules and the disk see a leave only on the roll. */
+/* Adds the remembered member with this name to the table now, if there is one. Otherwise a force-leave of it would
+ * reach neither the modules nor the disk. */
 void br_rejoin_list_early(struct br_status *s, struct bruit_bytes name);
 bruit_time br_rejoin_deadline(const struct br_status *s);
 void br_rejoin_tick(struct br_status *s);
@@ -94,7 +97,7 @@ void br_rejoin_fini(struct br_status *s);
 void br_stored_note(struct br_status *s, uint32_t entry);
 /* Some failure may have stopped counting. */
 void br_stored_review_soon(struct br_status *s);
-/* For a member that is not on the roll. */
+/* Deletes the record of a member that is no longer in the table. */
 void br_stored_forget(struct br_status *s, struct bruit_bytes name);
 /* We leave, so the next start must join nobody. Nothing is stored afterwards. */
 void br_stored_forget_all(struct br_status *s);

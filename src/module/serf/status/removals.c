@@ -1,5 +1,6 @@
 /*
- * Force-leaves: a leave intent about another member, and the wait until gossip has told it.
+ * Force-leaves, *removals* in identifiers: a leave intent about another member, and the wait until gossip has sent
+ * it.
  *
  * Timer: each removal's deadline, broadcast_timeout after the request.
  */
@@ -44,13 +45,14 @@ int bruit_force_leave(struct bruit_engine *engine, struct bruit_bytes name, bool
     if (removal == NULL)
         return BRUIT_EBUSY;
     uint8_t buffer[BR_STATUS_INTENT_SIZE_MAX];
-    uint8_t copy[BRUIT_NAME_MAX]; /* the program may have the name from an owned value, which is deleted now */
+    uint8_t copy[BRUIT_NAME_MAX]; /* `name` may point into an ephemeral key that the next call deletes */
     name.data = memcpy(copy, name.data, name.size);
     br_host_tell_force_leave(s->host, name);
     br_rejoin_list_early(s, name);
     struct bruit_bytes message = br_status_make_leave(s, buffer, name, prune_too);
     *request = ++s->request_last == 0 ? ++s->request_last : s->request_last;
-    /* The view decides, not the roll: the member that is leaving now may be the only one to tell. */
+    /* We ask the view whether anybody can hear us. The table now lists the target as leaving, but it may be the
+     * only other member, and must get the intent. */
     bruit_handle handle = br_status_knows_nobody(s) ? 0 : bruit_host_broadcast(s->host, message, 0);
     if (handle == 0) {
         emit_removal(s, *request, br_status_knows_nobody(s) ? 0 : BRUIT_ENOMEM);

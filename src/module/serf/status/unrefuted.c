@@ -11,7 +11,8 @@
 #include "base/time.h"
 #include "module/serf/status/core.h"
 
-/* Only a time above that of its last join is refuted. This is no new intent, so the clock stays. */
+/* Sends a member the leave intent about itself, so that it refutes. It does so only if `time` is not before its
+ * last join. This is no new intent, so our clock stays. */
 static void tell_of_its_leave(struct br_status *s, const struct bruit_member *member, uint64_t time)
 {
     uint8_t buffer[BR_STATUS_INTENT_SIZE_MAX];
@@ -21,7 +22,7 @@ static void tell_of_its_leave(struct br_status *s, const struct bruit_member *me
     (void)bruit_host_send(s->host, &member->addr, message); /* there is a next time */
 }
 
-/* It may really be leaving, so the intent keeps its time. */
+/* We repeat the intent with its original time, because the member may really be leaving. */
 void br_unrefuted_member_joined(struct br_status *s, uint32_t entry)
 {
     const struct br_roll_entry *e = &s->roll.entries[entry];
@@ -43,7 +44,7 @@ void br_unrefuted_review(struct br_status *s)
     for (bruit_node node = 0; (node = br_host_next_live(s->host, node, &member)) != 0;) {
         uint32_t entry = br_roll_of_node(&s->roll, node);
         const struct br_roll_entry *e = entry == BR_ROLL_NONE ? NULL : &s->roll.entries[entry];
-        /* While we are behind, the missing wait for memory, and the reap timer adds them all. */
+        /* With `is_behind`, a member without an entry may only have lacked memory, and the reap timer adds it. */
         if (member.is_self || (e == NULL ? s->is_behind : e->status != BRUIT_STATUS_LEAVING))
             continue;
         if (e == NULL || br_time_since(e->leave_time, bruit_host_now(s->host)) >= br_status_leave_duration(s))
@@ -52,7 +53,8 @@ void br_unrefuted_review(struct br_status *s)
     }
 }
 
-/* The answer must be enough, since a member without the status module refutes nothing. */
+/* We list the member again without waiting for its refutation, because a member without the status module sends
+ * none. */
 void br_unrefuted_member_answered(struct br_status *s, bruit_node node)
 {
     struct bruit_member member;

@@ -1,6 +1,6 @@
 /*
- * The whole-structure check of the status module: the member table agrees with itself, with the engine and with what we
- * say of a cut, and each duty has a timer. It holds between any two calls of the engine.
+ * The whole-structure check of the status module: the member table agrees with itself, with the engine and with
+ * what we say of a partition, and each duty has a timer. It holds between any two calls of the engine.
  */
 #include "base/check.h"
 #include "module/serf/status/core.h"
@@ -47,7 +47,7 @@ size_t br_status_verify(const struct br_status *s)
             continue;
         verify_entry(&s->roll, i);
         BR_ASSERT(!e->is_unsaved || !s->stored.is_on || s->stored.save_at != BRUIT_NEVER);
-        BR_ASSERT(!e->has_announced || !br_status_is_self(s, i)); /* a stop would count us among the absent */
+        BR_ASSERT(!e->has_announced || !br_status_is_self(s, i)); /* or a stop would report us as away */
         BR_ASSERT(e->untold == 0 || s->has_untold);
         counts[e->status]++;
         copies += e->copy != NULL;
