@@ -14,6 +14,9 @@
  *     tied.c     services that end with the process of their member
  *     module.c   hooks, and the removal of records whose member is gone
  *     verify.c   the whole-structure check
+ *
+ * In identifiers, a *cut* is a partition, a *life* is a run ID, and a *tied* service is bound to its member's
+ * process.
  */
 #ifndef BR_MODULE_SERVICE_CORE_H
 #define BR_MODULE_SERVICE_CORE_H
@@ -65,7 +68,7 @@ struct br_absence {
     struct br_buf *name;    /* owned */
     bruit_time grace_until; /* 0: its services have turned critical; BRUIT_NEVER: it is back in time */
     bruit_time sweep_from;  /* a sweep may delete its records from then on; BRUIT_NEVER: no sweep has seen it yet */
-    uint32_t life;          /* in which it has ended; 0: unknown */
+    uint32_t life;          /* the run ID of the process that has ended; 0: unknown */
 };
 
 struct br_services {
@@ -78,8 +81,8 @@ struct br_services {
     struct br_absence *absences;      /* owned; sorted by name */
     uint32_t absence_count, absence_capacity;
     bruit_time grace;       /* of bruit_service_set_grace() */
-    bruit_time cut_since;   /* BRUIT_NEVER: we are not cut off */
-    bruit_time cut_until;   /* BRUIT_NEVER while the status module says that we are */
+    bruit_time cut_since;   /* the beginning of the partition; BRUIT_NEVER: there is none */
+    bruit_time cut_until;   /* its end; BRUIT_NEVER while bruit_is_cut_off() */
     bruit_time repair_at, repair_allowed_at, sweep_at, review_at;
     bruit_time hold_until; /* of bruit_service_hold(), or 0 */
     uint32_t write_count;  /* may wrap */
@@ -87,7 +90,7 @@ struct br_services {
     bool is_ending;        /* our process stops, so it takes no tied services */
     bool is_unannounced;   /* we wrote while no peer could hear it */
     bool is_unhealthy;     /* a check in the member's own record does not pass */
-    bool is_withdrawn;     /* that record does not fit either, so our services stay unpublished */
+    bool is_withdrawn;     /* the store has no room for that record, so we publish no service */
     bool is_writing;       /* the change that the store reports is our own */
     bool is_tracking;      /* `changed` is complete; otherwise any member may have changed */
     bool must_notify;      /* the next change emits an event */
@@ -113,18 +116,20 @@ struct bruit_bytes br_service_key_split(struct bruit_bytes key, struct bruit_byt
 bool br_service_key_next(const struct br_services *services, struct bruit_bytes member,
                          struct br_service_key *key);
 
-/* The encoded service in the newest sealed value of a key, preferably of the member's life; empty if there is none. */
+/* The encoded service in the newest value of a key whose seal is valid; empty if there is none. A value with the
+ * member's present run ID is preferred. */
 struct bruit_bytes br_service_record(const struct br_services *services, struct bruit_bytes key);
-/* Whether a key of the member has several values, so that its life may decide which one is read. */
+/* Does a record of the member have several values? Then a new run ID may change which one is read. */
 bool br_service_has_concurrent(const struct br_services *services, struct bruit_bytes name);
 
-/* False while our name is another's, or may be. Writes then fail, and the repair that they ask for waits. */
+/* False while another process holds our name, or may hold it. Writes then fail, and the repair of our records
+ * waits. */
 bool br_service_may_write(const struct br_services *services);
 
 /* Deletes a record, if it exists. Returns whether it is gone. */
 bool br_service_delete(struct br_services *services, struct bruit_bytes key);
 
-/* We have taken over the life of our predecessor, which our records must name. */
+/* We have taken over the run ID of our predecessor. Our records must be written again with it. */
 void br_service_follow_own_life(struct br_services *services);
 
 /* Makes the records under our name equal to `own`: now, or soon. */
@@ -146,7 +151,7 @@ struct br_absence *br_service_find_absence(const struct br_services *services, s
 /* Finds one, or adds one without a grace. NULL without memory: the member's status alone then decides. */
 struct br_absence *br_service_note_absence(struct br_services *services, struct bruit_bytes name);
 
-/* The member has not left. */
+/* Whether the services of a member count. Do not call it for a member that has left. */
 enum bruit_presence br_service_presence(const struct br_services *services,
                                         const struct bruit_status_member *member);
 

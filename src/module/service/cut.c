@@ -1,10 +1,13 @@
-/* When a partition begins and ends for the readers of services, and which members it hides. */
+/*
+ * When a partition, a *cut* in identifiers, begins and ends for the readers of services, and which members it
+ * hides.
+ */
 #include "module/partition/lookup.h"
 #include "module/service/core.h"
 
 /*
- * Members return one by one, so a partition still counts for this time after half of them are back. It may also have
- * caused the failures of this time before it was known.
+ * Members return one by one, so a partition still counts for this time after half of them are back. We also blame
+ * it for the failures within this time before we noticed it.
  */
 #define HEALING_TIME (5 * BRUIT_SECOND)
 
@@ -20,8 +23,9 @@ static void begin_cut(struct br_services *services, bruit_time until)
 }
 
 /*
- * A restart that finds some of the remembered members missing is like the end of a partition: they may be on their way.
- * Above all those that have announced a restart, although they do not count as out of reach.
+ * If remembered members are missing after our restart, we give them the healing time too, because they may be
+ * starting as well. That includes members that have announced a restart, although they do not count as out of
+ * reach.
  */
 void br_service_follow_cut(struct br_services *services)
 {
@@ -58,8 +62,9 @@ void br_service_review_cut(struct br_services *services)
 }
 
 /*
- * A member that witnesses had found dead before the partition is not merely out of reach. One that restarts or refuses
- * around its beginning or later does not count for a majority, but may well run on the other side.
+ * The partition hides each member that failed around its beginning or later, unless it crashed. That includes one
+ * that restarts or refuses connections, which may well run on the other side. An earlier failure is hidden only if
+ * it still counts, and no indirect prober has confirmed it.
  */
 bool br_service_is_hidden_by_cut(const struct br_services *services, const struct bruit_status_member *member)
 {

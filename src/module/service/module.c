@@ -8,17 +8,19 @@
  *     is not listed                     hidden             by a sweep, once it has been away for reconnect_timeout
  *     came back without this module     shown              by the first member that it answers
  *
- * A wrong deletion heals, because a live member restores its records (own.c). But all deny its services until then, so
- * what only a minority or a sleeper believes deletes nothing. In a settled cluster the module has no timer.
+ * A wrong deletion heals, because a live member restores its records (own.c). But no member finds its services
+ * until then. So we delete nothing while we are in a minority, or just after a pause of this process. In a settled
+ * cluster the module has no timer.
  */
 #include "module/partition/lookup.h"
 #include "module/service/core.h"
 
-/* A sweep waits this long, and up to SWEEP_SPREAD more for each member. So the first one usually does all the work. */
+/* A sweep waits this long, and at random up to SWEEP_SPREAD more for each member. So one member usually deletes
+ * the records before the others begin. */
 #define SWEEP_DELAY (60 * BRUIT_SECOND)
 #define SWEEP_SPREAD (10 * BRUIT_SECOND)
 
-/* Gossip repeats a refutation for about this long, so a shorter stall does not hide it. */
+/* Gossip repeats a refutation for about this long, so we cannot miss it in a shorter pause of this process. */
 #define SWEEP_STALL_MIN BRUIT_SECOND
 
 /* Far from the low bits, which the modules of programs are likely to use. */
@@ -47,7 +49,8 @@ static bool beats_without_module(const struct br_services *services, struct brui
            br_host_lacks_module(services->host, bruit_member_find(bruit_host_engine(services->host), name));
 }
 
-/* Members may have come back unheard. The delay begins anew, so that a sync can tell us. */
+/* We may have missed the return of a member. The delay of the sweep begins anew, so that a sync can tell us before
+ * we delete its records. */
 static void postpone_service_sweep(struct br_services *services)
 {
     if (services->sweep_at == BRUIT_NEVER)
@@ -56,7 +59,7 @@ static void postpone_service_sweep(struct br_services *services)
     schedule_service_sweep(services);
 }
 
-/* Even a leave may have been refuted beyond a cut. */
+/* In a minority we do not even sweep members that have left: they may have refuted that on the other side. */
 static bool may_be_in_a_minority(const struct br_services *services)
 {
     return services->cut_since != BRUIT_NEVER || br_kv_is_in_minority(services->kv);
@@ -119,7 +122,8 @@ static void on_service_record(void *self, struct bruit_bytes key)
         br_service_repair_soon(services);
         return;
     }
-    /* Either another member has swept, or this one has been back. Its time begins anew, so that a sync can tell us. */
+    /* A record of an absent member has changed: another member has swept it, or the member itself has been back.
+     * We restart its time until the sweep, so that a sync can tell us which. */
     if (absence != NULL)
         absence->sweep_from = BRUIT_NEVER;
     if (status_of_name(services, name) != BRUIT_STATUS_ALIVE)
@@ -131,7 +135,7 @@ static void on_service_member(void *self, bruit_node node, uint32_t changes)
     struct br_services *services = self;
     if (services->is_unannounced && (changes & BRUIT_CHANGE_PEER))
         services->repair_at = 0;
-    /* This may end a cut, or our time alone. */
+    /* This member may end a partition, or our time alone, and bring news of members that we take for gone. */
     if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_CLEARED) &&
         (may_be_in_a_minority(services) || bruit_member_alive_count(bruit_host_engine(services->host)) == 2))
         postpone_service_sweep(services);
@@ -146,7 +150,8 @@ static void on_service_process(void *self, bruit_node node)
     struct bruit_bytes name = bruit_member_name(bruit_host_engine(services->host), node);
     if (br_service_has_tied(services, name) || br_service_has_concurrent(services, name))
         br_service_note_change(services, name);
-    /* A Serf agent may have taken the name. Its ack tells on_serviceless(), and its probe may be a round away. */
+    /* The new process may be a Serf agent, which never deletes the old records. Its ack would show that to
+     * on_serviceless(), so we ping it now; our next probe of it may be a whole round away. */
     struct br_service_key key;
     key.size = 0;
     if (!bruit_host_is_peer(services->host, node) && name.size > 0 && br_service_key_next(services, name, &key))
@@ -201,7 +206,7 @@ static void on_service_time(void *self)
         br_service_review_presence(services);
 }
 
-/* A member that leaves takes its services away at once, however long its hand-over lasts. */
+/* A member that leaves removes its services at once, however long the flush of its writes lasts. */
 static void remove_services_at_leave(struct br_services *services)
 {
     services->is_leaving = true;
@@ -223,7 +228,8 @@ static void on_service_stop(void *self, enum bruit_stop_kind kind)
         br_kv_reserved_owe_removal(services->kv);
 }
 
-/* Others take an announced restart for the same life, so they would never see the end of a tied service. */
+/* The run ID survives an announced restart, so other members would not see that this process has ended. We must
+ * remove the services that are bound to it ourselves. */
 static void on_service_restart(void *self)
 {
     on_service_stop(self, BRUIT_STOP_RESTART);

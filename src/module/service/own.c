@@ -1,13 +1,15 @@
 /*
  * Our services. The list in memory is the truth, and the records under our name follow it. One rule thus covers
- * records of an earlier life, records that others removed while we were away, foreign writes, and refused writes.
+ * records of an earlier process, records that others removed while we were away, foreign writes, and refused
+ * writes.
  */
 #include "module/service/core.h"
 
 /* The least time between two repairs. Two members with one name would otherwise overwrite each other without pause. */
 #define REPAIR_PAUSE BRUIT_SECOND
 
-/* A value ends with room for our life. The very largest services lack it on the wire, like those of older releases. */
+/* A value ends with our run ID. If that would exceed the size limit, the record omits it, like those of older
+ * releases. */
 static struct bruit_bytes own_record(const struct br_buf *value)
 {
     return br_bytes(value->data,
@@ -44,12 +46,14 @@ static bool find_own_service(const struct br_services *services, struct bruit_by
 }
 
 /*
- * Others would take our records for those of the name's holder. After a restart at a new address, the last answer
- * still shows the old process, and the next is a second or more away. But peers reply to the address that they list,
- * so a complete comparison of stores proves sooner that we have the name. Without peers no answer may ever come.
+ * If another process holds our name, members would take our records for its services. After a restart at a new
+ * address, the last answer to our join still shows the old process, and the next is a second or more away. But
+ * peers reply to the address that they list, so a complete comparison of stores proves sooner that the name is
+ * ours.
  *
- * A write without peers goes nowhere, unless it waits for a disk: it is sent when it is durable, to the peers that the
- * first answer has brought meanwhile. So it waits for that answer, as long as reads do.
+ * Without peers and without a disk we may always write, because the write is sent to nobody. With a disk it is
+ * sent when it is durable, and a join may have brought peers by then. So it waits for the initial sync, as reads
+ * do.
  */
 bool br_service_may_write(const struct br_services *services)
 {
@@ -80,7 +84,8 @@ bool br_service_delete(struct br_services *services, struct bruit_bytes key)
            write_service_record(services, key, br_bytes(NULL, 0)) == 0;
 }
 
-/* Without the record of an unhealthy member its services would pass, so they must go before that record does. */
+/* The store has no room for the record that says that our member is unhealthy. Without it our services would pass,
+ * so we delete them first. */
 static void withdraw_own_services(struct br_services *services)
 {
     struct br_service_key key;
@@ -134,8 +139,9 @@ void br_service_follow_own_life(struct br_services *services)
 }
 
 /*
- * Deletes the records under our name that are not in `own`, and returns whether all are gone. Many deletes arrive in
- * parts, and without the member's own record the services that are left would pass. So that waits for the next repair.
+ * Deletes the records under our name that are not in `own`, and returns whether all are gone. The member's own
+ * record, which has its checks, waits for the next repair. Peers may get many deletes in parts, and without that
+ * record the remaining services would pass.
  */
 static bool delete_dropped_records(struct br_services *services)
 {
@@ -187,14 +193,15 @@ static int validate_own_service(const struct bruit_service *service)
     for (size_t i = 0; i < service->check_count; i++)
         if ((unsigned)service->checks[i].health > BRUIT_HEALTH_CRITICAL)
             return BRUIT_EINVAL;
-    /* Only the life in its record shows that the process of a tied service has been replaced. */
+    /* A service that is bound to the process needs room for the run ID: only that shows when the process is
+     * replaced. */
     size_t life_size = service->flags & BRUIT_SERVICE_TIED ? BR_SERVICE_LIFE_SIZE : 0;
     if (BR_SERVICE_HEAD_SIZE + br_service_encode(service, NULL) + life_size > BRUIT_SERVICE_SIZE_MAX)
         return BRUIT_ETOOBIG;
     return (id_size == 0) == (name_size == 0) ? 0 : BRUIT_EINVAL;
 }
 
-/* A full store refuses neither the member's own record, nor one that replaces the record of an earlier life. */
+/* Even in a full store we accept the member's own record, and one that replaces the record of an earlier process. */
 static bool has_room_for_own(const struct br_services *services, const struct br_buf *value)
 {
     struct br_service_key key;
@@ -252,7 +259,8 @@ int bruit_service_put(struct bruit_engine *engine, const struct bruit_service *s
     if (own_id(value)[0] == 0)
         services->is_unhealthy = br_checks_health(service->checks, service->check_count,
                                                   BRUIT_HEALTH_PASSING) != BRUIT_HEALTH_PASSING;
-    /* An equal record of an earlier life is written too: members that saw us fail wait for that (presence.c). */
+    /* We write a new service even if an earlier process has left an equal record. Members that saw us fail wait
+     * for that write (presence.c). */
     if (!publish_own_service(services, value, is_new)) {
         services->is_unannounced |= is_new;
         br_service_repair_soon(services);

@@ -5,21 +5,22 @@
  *     is out of reach in a partition (cut.c), and has not crashed  are unknown
  *     has crashed or announced a restart, less than the grace ago  keep their state; tied ones are critical (tied.c)
  *     has failed or left                                           are critical, or gone
- *     is live, was critical, and a record of another life is left  are critical
+ *     is live, was critical, and an earlier run's record is left   are critical
  *     is live                                                      have their own state
  *
- * The member list does not tell the second and the fourth row: a quick restart leaves the same old records as a long
- * outage, and those pass. So we keep an *absence* for a member, from its failure until neither row can apply.
+ * The member list alone cannot tell the second and the fourth row. A member that is back has the same old, passing
+ * records after a quick restart as after a long outage. So we keep an *absence* for a member, from its failure
+ * until neither row can apply.
  *
- * Timer: `review_at`, for the end of a grace, of the wait for a member's life, and of a partition.
+ * Timer: `review_at`, for the end of a grace, of the wait for a member's run ID (its *life*), and of a partition.
  */
 #include "base/array.h"
 #include "base/num.h"
 #include "module/service/core.h"
 
 /*
- * Serf agents relay a return without the life. If only they reach the member, its life may never come, and nor may new
- * records. After this time we go by the records that we have.
+ * How long we wait for the run ID of a member that has returned, before we trust its old records. Serf agents
+ * relay a return without the ID. If only they reach the member, neither the ID nor new records may ever come.
  */
 #define LIFE_WAIT_MAX (3 * BRUIT_SECOND)
 
@@ -96,7 +97,7 @@ static bool may_have_records(const struct br_services *services, struct bruit_by
     return !bruit_kv_is_synced(bruit_host_engine(services->host)) || br_service_key_next(services, name, &key);
 }
 
-/* Has an earlier life of this live member written one of its records, or is it too early to tell? */
+/* Has an earlier process of this live member written one of its records, or is it too early to tell? */
 static bool has_old_records(struct br_services *services, const struct bruit_member *member)
 {
     bruit_time wait_end = br_time_add(member->since, LIFE_WAIT_MAX);
@@ -110,14 +111,17 @@ static bool has_old_records(struct br_services *services, const struct bruit_mem
             review_by(services, wait_end);
             return true;
         }
-        /* A tied service promises to end with its process, so it waits for as long as that is unknown. */
+        /* A service that is bound to its process must not outlive it, so it waits for the run ID without a time
+         * limit. */
         if (succession == BRUIT_PROCESS_REPLACED || (succession == BRUIT_PROCESS_UNKNOWN && br_service_is_tied(record)))
             return true;
     }
     return false;
 }
 
-/* The grace of a member that is back does not end, but its tied services wait until we know which process it is. */
+/* Does the absence of a live member go on? If its services had turned critical, it does until the old records are
+ * replaced. If it is back within its grace, it does until we know its run ID, for the sake of the services that
+ * are bound to its process. */
 static bool lasts_after_return(struct br_services *services, struct br_absence *absence,
                                const struct bruit_member *member)
 {
@@ -161,7 +165,8 @@ void br_service_review_presence(struct br_services *services)
 
 /* ------------------------------------------------------------------ members go and return */
 
-/* The default outlasts the time in which a partition goes unnoticed, and that grows with the window. */
+/* The default grace lasts longer than a partition can go unnoticed, which depends on the suspicion timeout and on
+ * watch_window. */
 static bruit_time service_grace(const struct br_services *services)
 {
     const struct bruit_config *config = bruit_host_config(services->host);
@@ -171,17 +176,18 @@ static bruit_time service_grace(const struct br_services *services)
                                                           : br_time_max(suspicion, 2 * config->watch_window);
 }
 
-/* A grace keeps a state, and must not bring one back. So services that are critical get none. */
+/* A member whose services are critical already gets no new grace, because that would make them pass again. */
 static void on_member_gone(struct br_services *services, const struct bruit_member *member)
 {
     struct br_absence *absence = br_service_find_absence(services, member->name);
     bool is_host_up = member->cause == BRUIT_CAUSE_CRASHED || member->cause == BRUIT_CAUSE_RESTARTED ||
                       (member->state == BRUIT_DEAD && br_host_is_restarting(services->host, member->node));
     bruit_time grace = is_host_up && (absence == NULL || absence->grace_until != 0) ? service_grace(services) : 0;
-    /* A successor that joins in this same input was never missed, however short the grace is. */
+    /* The new process joins in this same input. Even with a grace of 0, its services must not turn critical in
+     * between. */
     if (member->cause == BRUIT_CAUSE_RESTARTED && absence == NULL)
         grace = br_time_max(grace, 1);
-    /* The check of any service may be an alias of this member, so it needs no records of its own for a grace. */
+    /* A member without records gets a grace too, because another member's service may have an alias check on it. */
     if (!may_have_records(services, grace > 0 ? br_bytes(NULL, 0) : member->name) && absence == NULL)
         return;
     if ((absence = br_service_note_absence(services, member->name)) == NULL)
@@ -193,8 +199,9 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
 }
 
 /*
- * A member whose records we have has been away, even if we have not seen it go. They have not passed until now, so
- * nothing drops out. A store that is not synced meets all members in this way, and its first sync brings their records.
+ * If a member joins and we already have its records, it has been away, even if we have not seen it go. Its records
+ * must not pass before we know that they are current; they have not passed until now either. A store that is not
+ * synced skips this: it meets all members in this way, and its initial sync brings their current records.
  */
 static void on_member_back(struct br_services *services, const struct bruit_member *member)
 {
@@ -205,7 +212,7 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
         return;
     absence->sweep_from = BRUIT_NEVER;
     review_absence(services, absence);
-    if (br_service_find_absence(services, member->name) != NULL) /* the answer tells its life */
+    if (br_service_find_absence(services, member->name) != NULL) /* its ack tells its run ID */
         br_host_ask_for_answer(services->host, member->node);
 }
 
@@ -235,7 +242,8 @@ void br_service_follow_process(struct br_services *services, struct bruit_bytes 
         review_absence(services, absence);
 }
 
-/* Its old records must not pass when it returns. And a partition no longer hides its services. */
+/* A failed member was forced out, or no longer counts for a majority. Its grace ends, so that its old records do
+ * not pass when it returns. A partition no longer hides its services either. */
 void br_service_follow_dismissal(void *self, struct bruit_bytes name)
 {
     struct br_services *services = self;

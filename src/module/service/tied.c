@@ -1,9 +1,9 @@
 /*
- * Services that end with the process of their member (BRUIT_SERVICE_TIED).
+ * Services that are bound to the process of their member, and end with it: *tied* services (BRUIT_SERVICE_TIED).
  *
- * The other services of a crashed member may still run, so the member stays present during its grace. A tied one is
- * critical meanwhile, and also afterwards, while its record names an earlier life. Consul's clients derive the health
- * of an instance from its checks, so the reader adds a check that says what has happened.
+ * The other services of a crashed member may still run, so the member stays present during its grace. A tied one
+ * is critical meanwhile, and also afterwards, while its record names an earlier run ID. Consul's clients derive
+ * the health of an instance from its checks, so the reader adds a check that says what has happened.
  */
 #include "module/service/core.h"
 
@@ -23,7 +23,8 @@ bool br_service_has_tied(const struct br_services *services, struct bruit_bytes 
     return false;
 }
 
-/* The member is present, so an absence says that it is in its grace. */
+/* Called only for a member whose services count. If it has an absence all the same, its process has ended and it
+ * is in its grace. */
 static bool has_tied_process_ended(const struct br_services *services, struct bruit_bytes name)
 {
     const struct bruit_engine *engine = bruit_host_engine(services->host);
