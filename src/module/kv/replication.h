@@ -479,7 +479,6 @@ struct br_kv_catchup {
     bool is_unanswered;   /* the engine has asked each of those members once, without an answer */
     bool has_members;     /* the engine has had members to ask at some time */
     bool was_incomplete;  /* the disk was marked as incomplete, and we have not been complete since */
-    bool has_heard_doubt; /* a peer could not ask its seeds, and no complete store has synced ours since */
     bool has_lost_store;  /* a member of release 0.4 or later has failed that may have had keys for us */
     bool is_ignorant;     /* the store was empty at the beginning, and config.start_empty is not set */
     bool has_any_answer;  /* a peer has answered a ping of this store */

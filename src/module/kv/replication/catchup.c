@@ -80,7 +80,6 @@ void br_kv_catchup_begin(struct br_kv *kv)
         (struct br_kv_catchup){.has_met_current = c->has_met_current,
                                .was_incomplete = c->was_incomplete,
                                .has_waited = c->has_waited,
-                               .has_heard_doubt = c->has_heard_doubt,
                                .is_active = true,
                                .is_ignorant =
                                    !bruit_host_config(kv->host)->start_empty && br_kv_catchup_is_store_empty(kv),
@@ -172,7 +171,6 @@ static void end_as_only_store(struct br_kv *kv)
 static void complete_catchup(struct br_kv *kv)
 {
     kv->catchup.is_done = true;
-    kv->catchup.has_heard_doubt = false;
     end_catchup(kv);
 }
 
@@ -254,7 +252,6 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
         c->has_met_current = true;
     if (!c->is_active) {
         c->is_done |= is_complete && is_source;
-        c->has_heard_doubt &= !c->is_done;
         br_kv_unmark_if_complete(kv);
         return;
     }

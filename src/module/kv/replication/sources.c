@@ -99,8 +99,6 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
     kv->catchup.has_met_newcomer |= !contact->is_synced;
     contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);
     contact->doubt = flags & (BR_KV_IN_DOUBT | BR_KV_LOST_SOURCE);
-    if (flags & (BR_KV_HELD_BACK | BR_KV_IN_DOUBT) && !contact->is_synced)
-        kv->catchup.has_heard_doubt = true;
     br_kv_obstacle_note_peer(kv, from, !contact->is_synced && (flags & BR_KV_HELD_BACK));
     if (kv->catchup.is_awaited)
         br_kv_obstacle_note_acceptance(kv, from, contact->is_compared && (flags & BR_KV_ACCEPTS));
