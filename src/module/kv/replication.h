@@ -496,12 +496,12 @@ struct br_kv_catchup {
     uint32_t doublings;             /* of a source's time for its first answer; one for each that missed it */
     bruit_node cursor;              /* the next round begins with this peer; 0: with the first */
     struct br_kv_contact *contacts; /* owned; by node */
-    size_t contact_count;
+    uint32_t contact_count;
     bruit_time round_at;
     bruit_time give_up_at;
     bruit_time begun_at;
     struct br_buf **lost;   /* owned; the names of members that failed before we had their keys */
-    size_t lost_count;
+    uint32_t lost_count, lost_capacity;
     bool has_lost_unnamed;  /* there was no memory for one of those names */
     bruit_node held_peer;   /* the last peer that said BR_KV_HELD_BACK */
     bruit_time held_until;  /* until when that peer holds our store back too */

@@ -16,6 +16,7 @@
  *   attempt   the next attempt, or the next round
  *   listing   lists the unknown members if no answer has come
  */
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/time.h"
@@ -94,15 +95,11 @@ static bool has_our_address(const struct br_status *s, const struct br_remembere
 
 static bool reserve_previous(struct br_alloc *alloc, struct br_rejoin *rejoin)
 {
-    const size_t item = sizeof *rejoin->members;
-    uint32_t capacity = 2 * rejoin->capacity + 8;
-    if (rejoin->count < rejoin->capacity)
-        return true;
-    struct br_previous *more = br_alloc_resize(alloc, rejoin->members, rejoin->capacity * item, capacity * item);
+    struct br_previous *more =
+        br_array_reserve(alloc, rejoin->members, &rejoin->capacity, rejoin->count + 1, sizeof *more);
     if (more == NULL)
         return false;
     rejoin->members = more;
-    rejoin->capacity = capacity;
     return true;
 }
 

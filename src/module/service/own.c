@@ -3,6 +3,7 @@
  * records of an earlier process, records that others removed while we were away, foreign writes, and refused
  * writes.
  */
+#include "base/array.h"
 #include "module/service/core.h"
 
 /* The least time between two repairs. Two members with one name would otherwise overwrite each other without pause. */
@@ -217,15 +218,11 @@ static int insert_own_place(struct br_services *services, uint32_t index, const 
     BR_ASSERT(index <= services->own_count);
     if (!has_room_for_own(services, value))
         return BRUIT_EFULL;
-    if (services->own_count == services->own_capacity) {
-        uint32_t capacity = 2 * services->own_capacity + 4;
-        void *more =
-            bruit_host_resize(services->host, services->own, services->own_capacity * item, capacity * item);
-        if (more == NULL)
-            return BRUIT_ENOMEM;
-        services->own = more;
-        services->own_capacity = capacity;
-    }
+    void *own =
+        br_array_reserve(services->alloc, services->own, &services->own_capacity, services->own_count + 1, item);
+    if (own == NULL)
+        return BRUIT_ENOMEM;
+    services->own = own;
     memmove(services->own + index + 1, services->own + index, (services->own_count++ - index) * item);
     services->own[index] = NULL;
     return 0;

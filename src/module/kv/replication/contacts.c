@@ -9,6 +9,7 @@
  */
 #include "module/kv/replication/contacts.h"
 
+#include "base/array.h"
 #include "base/check.h"
 
 #define PINGS_A_ROUND 64
@@ -19,16 +20,11 @@ struct br_kv_contact *br_kv_contact_of(struct br_kv *kv, bruit_node node)
 {
     BR_ASSERT(kv->catchup.is_active);
     struct br_kv_catchup *c = &kv->catchup;
-    if (node >= c->contact_count) {
-        size_t count = 2 * (size_t)node, size = sizeof *c->contacts;
-        struct br_kv_contact *more =
-            br_alloc_resize(kv->alloc, c->contacts, c->contact_count * size, count * size);
-        if (more == NULL)
-            return NULL;
-        memset(more + c->contact_count, 0, (count - c->contact_count) * size);
-        c->contacts = more;
-        c->contact_count = count;
-    }
+    struct br_kv_contact *contacts =
+        br_array_reserve(kv->alloc, c->contacts, &c->contact_count, node + 1, sizeof *contacts);
+    if (contacts == NULL)
+        return NULL;
+    c->contacts = contacts;
     return &c->contacts[node];
 }
 

@@ -11,6 +11,7 @@
  * A store tells its peers only its own doubts, or two of them would keep each other waiting for ever. No doubt lasts
  * longer than reconnect_timeout, or beyond the force-leave of its member.
  */
+#include "base/array.h"
 #include "base/check.h"
 #include "codec/addr.h"
 #include "module/kv/core.h"
@@ -55,7 +56,7 @@ void br_kv_doubt_note_lost(struct br_kv *kv, bruit_node node)
             return;
     struct br_buf *copy = br_buf_new(kv->alloc, name);
     struct br_buf **more =
-        copy == NULL ? NULL : br_alloc_resize(kv->alloc, c->lost, c->lost_count * size, (c->lost_count + 1) * size);
+        copy == NULL ? NULL : br_array_reserve(kv->alloc, c->lost, &c->lost_capacity, c->lost_count + 1, size);
     if (more == NULL) {
         br_buf_drop(kv->alloc, copy);
         c->has_lost_unnamed = true;
@@ -70,9 +71,9 @@ void br_kv_doubt_fini(struct br_kv *kv)
     struct br_kv_catchup *c = &kv->catchup;
     for (size_t i = 0; i < c->lost_count; i++)
         br_buf_drop(kv->alloc, c->lost[i]);
-    br_alloc_free(kv->alloc, c->lost, c->lost_count * sizeof(struct br_buf *));
+    br_alloc_free(kv->alloc, c->lost, c->lost_capacity * sizeof(struct br_buf *));
     c->lost = NULL;
-    c->lost_count = 0;
+    c->lost_count = c->lost_capacity = 0;
 }
 
 /* The mark on a disk does not say whose keys were missing, so each failed member counts then. */
