@@ -2,7 +2,7 @@
 #include "module/direct/state.h"
 #include "module/kv/core.h"
 #include "module/partition/remembered.h"
-#include "module/serf/heir.h"
+#include "module/serf/unseen_events.h"
 #include "support/planted.h"
 #include "support/world.h"
 

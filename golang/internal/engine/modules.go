@@ -57,6 +57,7 @@ package engine
 // #include "module/serf/status/removals.c"
 // #include "module/serf/status/unrefuted.c"
 // #include "module/serf/status/verify.c"
+// #include "module/serf/unseen_events.c"
 // #include "module/serf/vivaldi.c"
 // #include "module/service/cut.c"
 // #include "module/service/module.c"

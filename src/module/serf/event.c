@@ -20,6 +20,7 @@
 #include "module/serf/outbox.h"
 #include "module/serf/parts.h"
 #include "module/serf/recent.h"
+#include "module/serf/unseen_events.h"
 #include "module/broadcast_log.h"
 
 #include <bruit/event.h>

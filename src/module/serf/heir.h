@@ -9,16 +9,9 @@
  * The clock alone proves too little: a member refuses events from before its restart, and those far behind its
  * clock. So the receiver must list all recent events that we hold. An event that every member refuses would not
  * spread if we stayed either.
- *
- * The program must learn if its event reaches nobody. So each of our own events is *unseen* until another member
- * shows that it holds it, by gossip or in a sync. One that leaves the window of remembered times unseen is *lost*,
- * because no member takes it any more. We sync when an unseen event is halfway through the window, so only a
- * partition can cause that.
  */
 #ifndef BR_MODULE_SERF_HEIR_H
 #define BR_MODULE_SERF_HEIR_H
-
-#include "base/alloc.h"
 
 #include <bruit/module.h>
 
@@ -38,36 +31,6 @@ struct br_heir_search {
     bool is_found;
 };
 
-/* Our own events that no other member has been seen to hold. No two of them have the same Lamport time. */
-struct br_unseen {
-    bruit_time *sent_at;    /* by time modulo BR_RECALL_TIMES, 0: none. Owned; NULL before the first event */
-    uint32_t count;         /* of the unseen events */
-    uint64_t clock;         /* they are from the BR_RECALL_TIMES times before it */
-    uint64_t checked;       /* our clock when we last looked whether one needs a sync */
-    uint64_t lost;          /* those that have become too old for anybody to take */
-    uint64_t lost_unlogged; /* of these, since the last sync */
-    bruit_time lost_at;     /* the first sync after the last loss; until then we may have been in a partition */
-};
-
-/* Makes room for br_unseen_add(). Returns 0 or BRUIT_ENOMEM. */
-int br_unseen_reserve(struct br_unseen *unseen, struct br_alloc *alloc);
-void br_unseen_fini(struct br_unseen *unseen, struct br_alloc *alloc);
-
-/* We have sent an event, and our clock is now `ltime` + 1. */
-void br_unseen_add(struct br_unseen *unseen, struct bruit_host *host, uint64_t ltime);
-
-/* Another member holds our event of this time, if we have one. */
-void br_unseen_remove(struct br_unseen *unseen, uint64_t ltime);
-
-/* Follows our event clock. Call it whenever that may have moved. */
-void br_unseen_advance(struct br_unseen *unseen, struct bruit_host *host, uint64_t clock);
-
-/* A sync has reached us. Logs the events that were lost since the last one. */
-void br_unseen_on_sync(struct br_unseen *unseen, struct bruit_host *host);
-
-/* Forgets the events that were sent or logged as lost until `spread_until`, and those with a time below `oldest`. */
-void br_unseen_excuse(struct br_unseen *unseen, bruit_time spread_until, uint64_t oldest);
-
 /* The value of the key "Stopping": our name, or nothing unless we stop. Returns 0 or BRUIT_ENOMEM. */
 int br_heir_export(struct bruit_host *host, struct bruit_document *document);
 
@@ -77,6 +40,9 @@ void br_heir_merge(struct br_heir_search *search, struct bruit_host *host, const
 
 /* Is there a member that may stay, as far as we know? */
 bool br_heir_is_possible(const struct br_heir_search *search, const struct bruit_host *host);
+
+/* The member for the next sync; 0 if none may stay. */
+bruit_node br_heir_pick(const struct br_heir_search *search, struct bruit_host *host);
 
 /* Begins the next sync when it is due. `clock` is our event clock. Returns false once the search is given up. */
 bool br_heir_seek(struct br_heir_search *search, struct bruit_host *host, uint64_t clock);
