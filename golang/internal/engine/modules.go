@@ -79,6 +79,7 @@ package engine
 // #include "module/topic/send.c"
 // #include "module/topic/session.c"
 // #include "module/topic/stop.c"
+// #include "module/topic/stopped_peers.c"
 // #include "module/topic/tree.c"
 // #include "module/topic/verdict.c"
 // #include "module/topic/verify.c"

@@ -8,21 +8,22 @@
  * others announce how far they are. Nothing is queued for a neighbour: an *edge* holds its position in the kept
  * messages, and frames are written when its link has room.
  *
- *     module.c      hooks, timers, publishing
- *     rings.c       chooses neighbours
- *     session.c     hellos, and losses that have no feed
- *     feed.c        admits and forgets feeds
- *     forgotten.c   what remains of forgotten feeds
- *     receive.c     takes announcements (*haves*) and pieces
- *     verdict.c     messages that wait for the program's validation
- *     log.c         kept messages and back-pressure
- *     read.c        readers
- *     tree.c        chooses parents; gaps
- *     send.c        what each neighbour is owed
- *     stop.c        graceful shutdown: flushes our messages
- *     counts.c      graceful shutdown: our final counts, in datagrams
- *     report.c      lists and counters
- *     verify.c      the whole-structure check
+ *     module.c         hooks, timers, publishing
+ *     rings.c          chooses neighbours
+ *     session.c        hellos, and losses that have no feed
+ *     feed.c           admits and forgets feeds
+ *     forgotten.c      what remains of forgotten feeds
+ *     receive.c        takes announcements (*haves*) and pieces
+ *     verdict.c        messages that wait for the program's validation
+ *     log.c            kept messages and back-pressure
+ *     read.c           readers
+ *     tree.c           chooses parents; gaps
+ *     send.c           what each neighbour is owed
+ *     stop.c           graceful shutdown: flushes our messages
+ *     counts.c         graceful shutdown: our final counts, in datagrams
+ *     stopped_peers.c  gaps for what is lost with a neighbour that shuts down
+ *     report.c         lists and counters
+ *     verify.c         the whole-structure check
  *
  * Times are signed, and count from the start of this engine: a message may be older than that.
  *
@@ -595,9 +596,13 @@ bool br_topic_is_last_holder(const struct br_topic *t, const struct br_topic_fee
 bool br_topic_may_lack_heir(const struct br_topic *t, const struct br_topic_feed *feed);
 /* Have we heard of messages that neither we nor a neighbour that may stay are known to have? */
 bool br_topic_has_only_heard(const struct br_topic *t, const struct br_topic_feed *feed);
-/* These take what a hello or a have says about a stop. */
+/* Takes what a hello says about a stop. */
 void br_topic_take_stop_flags(struct br_topic *t, struct br_topic_peer *peer,
                               const struct br_topic_hello *hello);
+
+/* ---- stopped_peers.c ---- */
+
+/* Takes a have of a neighbour that stops. */
 void br_topic_note_last(struct br_topic *t, struct br_topic_feed *feed, bruit_node sender,
                         const struct br_topic_have *have);
 /* `sender` says that its counts may not all arrive, or takes that back. */
