@@ -10,6 +10,7 @@ package engine
 // #include "abi/br_native.h"
 // #include "module/kv/actors.c"
 // #include "module/kv/api.c"
+// #include "module/kv/clock_skew.c"
 // #include "module/kv/commit.c"
 // #include "module/kv/disk/outage.c"
 // #include "module/kv/disk/records.c"

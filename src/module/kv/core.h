@@ -15,7 +15,8 @@
  *     upgrade.c       the one check of an old disk of release 0.1 or 0.2
  *     expiry.c        deletes expired values and tombstones
  *     owned.c         ephemeral keys: hides the values of owners that are gone, and deletes them later
- *     health.c        whether we are behind or full, and which peer is full or has a wrong clock
+ *     health.c        whether we are behind or full, and which peer is full
+ *     clock_skew.c    which peer has a wrong clock
  *     module.c        options and hooks
  *     reserved.c      the keys of module/service, which includes only reserved.h
  *     verify.c        the whole-structure check

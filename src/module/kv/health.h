@@ -55,11 +55,9 @@ void br_kv_health_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 /* Have we refused keys that only a failed member may hold? */
 bool br_kv_health_has_lost_keys(const struct br_kv *kv);
 
-/* What peers announce: a write, their number of keys, their wall time (0: unknown), BR_KV_CLOCK and BR_KV_FULL. */
+/* What peers announce: a write, their number of keys, and BR_KV_FULL. */
 void br_kv_health_on_dot(struct br_kv *kv, struct br_kv_dot dot);
 void br_kv_health_on_keys(struct br_kv *kv, bruit_node from, uint64_t count);
-void br_kv_health_on_clock(struct br_kv *kv, bruit_node from, uint64_t wall_ms);
-void br_kv_health_on_clock_message(struct br_kv *kv, bruit_node from, struct br_reader *r);
 void br_kv_health_on_full(struct br_kv *kv, bruit_node from, struct br_reader *r);
 
 bruit_time br_kv_health_deadline(const struct br_kv *kv);
@@ -69,5 +67,15 @@ void br_kv_health_tick(struct br_kv *kv);
 bruit_node br_kv_health_full_peer(const struct br_kv *kv);
 /* Fills the fields of `out` about sync, limits and clocks. */
 void br_kv_health_report(const struct br_kv *kv, struct bruit_kv_stat *out);
+
+/* ---- clock_skew.c ---- */
+
+/* A peer has sent its wall time (0: unknown), or the message BR_KV_CLOCK. */
+void br_kv_health_on_clock(struct br_kv *kv, bruit_node from, uint64_t wall_ms);
+void br_kv_health_on_clock_message(struct br_kv *kv, bruit_node from, struct br_reader *r);
+/* Seconds by which the clock of `clock_node` is ahead of ours; 0 if it is near enough, or that peer is gone. */
+int64_t br_kv_peer_clock_error(const struct br_kv *kv);
+/* Call this at `clock_check_at`. */
+void br_kv_check_clock_again(struct br_kv *kv);
 
 #endif
