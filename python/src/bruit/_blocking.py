@@ -168,7 +168,11 @@ class BlockingDirect:
 
 
 class BlockingMember(LocalMember):
-    """Member without `async` and `await`. Any number of threads may use it at once."""
+    """Member without `async` and `await`. Any number of threads may use it at once.
+
+    The calls that return an iterator also take a `timeout`. A step then raises Timeout after that many seconds, and
+    the iterator remains usable. The `check` of a topic runs on a thread of its own.
+    """
 
     def __init__(self, name: str | None = None, *, bind: str = "0.0.0.0", advertise: str | None = None,
                  join: str | Iterable[str] | None = (), join_timeout: float | None = 10,

@@ -17,14 +17,14 @@ class Invalid(Error, ValueError):
 
 
 class Timeout(Error, TimeoutError):
-    """The time ran out."""
+    """The time ran out. A write that was waiting for its `ack` still spreads."""
 
     __module__ = "bruit"
     code = "BRUIT_ETIMEOUT"
 
 
 class Closed(Error):
-    """The member is not running."""
+    """The member has not started, has stopped, or has lost its name to another member."""
 
     __module__ = "bruit"
     code = "BRUIT_ECLOSED"
@@ -62,7 +62,7 @@ class ShutOut(Unsynced):
 
 
 class Unreachable(Error):
-    """The other member has failed, has left or is unknown, or we are cut off from it."""
+    """The other member has failed, has left or is unknown, or a partition hides it or all instances of a service."""
 
     __module__ = "bruit"
     code = "BRUIT_EUNREACHABLE"
@@ -83,7 +83,7 @@ class RemoteError(Error):
 
 
 class Unsent(Error):
-    """The member has stopped, but its hand-over to the others has failed. The message says what stays behind."""
+    """The member has stopped, but its flush to a peer has failed. The message says what stays behind."""
 
     __module__ = "bruit"
     code = "BRUIT_EUNSENT"

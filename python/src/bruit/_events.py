@@ -11,9 +11,10 @@ from ._ffi import lib
 class Peer:
     """A member of the cluster as we saw it at one moment. `addr` is "ip:port".
 
-    cause     why it has failed; otherwise ""
-    evidence  what that verdict rests on, as phrases such as "connection refused"
-    life      a number for the process of a live member, which a restart changes; 0 unless both sides watch
+    state     "alive", "leaving", "left", "failed" or "none"
+    cause     why it has failed: "silent", "crashed", "unreachable", "stalled" or "restarted"; otherwise ""
+    evidence  why it was declared failed, as phrases such as "connection refused"
+    life      the run ID of a live member, which a restart changes; 0 unless both sides monitor links
     meta      the metadata as bytes, which holds the tags
     """
 
@@ -61,7 +62,7 @@ class Reaped(MemberEvent):
 
 @dataclass(frozen=True, slots=True)
 class CutOff:
-    """We reach at most half of the members. Those that count as failed here may be well."""
+    """We are in the minority: we reach at most half of the members. Those that count as failed here may be well."""
 
     reached: int
     total: int
@@ -69,7 +70,7 @@ class CutOff:
 
 @dataclass(frozen=True, slots=True)
 class Reconnected:
-    """We are no longer cut off."""
+    """We are no longer in the minority."""
 
     reached: int
     total: int

@@ -68,7 +68,7 @@ class LocalMember:
 
     @property
     def reach(self) -> Reach:
-        """How much of the cluster we reach. With at most half we are cut off."""
+        """How much of the cluster we reach. With at most half we are in the minority."""
         return Reach(*self._engine.call("reach"))
 
     @property
@@ -137,7 +137,10 @@ class LocalMember:
                 raise
 
     def aggregate(self, name: str, function: Function = "mean", q: float = 0.5) -> Aggregate | None:
-        """A function of all members' values of `name`, or None without values. "tag:role" means the tag `role`."""
+        """A function of all members' values of `name`, or None without values. "tag:role" means the tag `role`.
+
+        The functions are "count", "sum", "mean", "min", "max", "variance", "distinct", and "quantile" with `q`.
+        """
         if not 0 <= q <= 1:
             raise Invalid(f"the quantile q must be 0 to 1, not {q}")
         fields = self._engine.call("aggregate", name, number=choose("function", function, FUNCTIONS), real=q)

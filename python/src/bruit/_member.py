@@ -38,25 +38,31 @@ SEND_PAUSE = 0.005
 class Member(LocalMember):
     """One member of a cluster of bruit or Serf. `async with` starts it, joins, and leaves at the end.
 
+    Its attributes `kv`, `services`, `direct`, `keyring` and `tls` have further calls.
+
     name        unique in the cluster; by default the host's name
     bind        "host" or "host:port" for UDP and TCP; the default port is 7946, and 0 takes a free one
     advertise   the address that others use, if it differs
     join        trusted seeds, as for join(); one must answer within `join_timeout` seconds (None: no limit)
     join_in_background  the start does not wait for a seed, and the member tries them until one answers
-    key         encrypts the gossip: bytes, or base64 from `bruit keygen`; in a list, all decrypt and the first encrypts
+    tags        a dict of texts that all members see, 512 bytes in all
+    key         encrypts the gossip: 16, 24 or 32 bytes, or base64 from `bruit keygen`; in a list, all decrypt and the
+                first encrypts
     tls         our own certificate, which `bruit revoke` can revoke, instead of a key that all share
     label       keeps clusters apart that share a network
     datacenter  members that were given different ones refuse each other; without one, a member joins any
-    profile     the timing of the cluster
+    profile     the timing of the cluster: "lan", "wan" or "local"
     config      single fields of <bruit/config.h>, limits such as `kv_memory`, and `cut_off_timeout`,
                 `reconnect_timeout` and `owner_grace`; durations are in seconds
     backlog     the number of events kept for events()
-    watch       keeps idle connections, which show a crash in milliseconds; "fast" also finds dead hosts sooner
-    data_dir    keeps replicated state and the members in this directory; unless we have left, we join them again
+    watch       link monitoring, which finds a crash in milliseconds; "fast" also finds dead hosts sooner, and
+                `watch_window` in `config` sets its window
+    data_dir    keeps the keys and the members in this directory, in the agent's format; unless we have left, we join
+                those members again
     service_grace  how long the services of a crashed member keep their health here; by default a suspicion
     memberlist  joins plain memberlist programs, which have no events, queries, state or services
     meta        our metadata as bytes instead of `tags`, for such a cluster
-    start_empty for the first start of a cluster: an empty store becomes synced even if a seed refuses us
+    start_empty  for the first start of a cluster: an empty store becomes synced even if a seed refuses us
     """
 
     _engine: EngineThread
@@ -173,10 +179,10 @@ class Member(LocalMember):
             await self.close()
 
     async def leave(self, timeout: float | None = None) -> None:
-        """Hands our last writes, messages and answers to a member that stays, tells the cluster, and stops.
+        """Flushes our last writes, messages and answers to a peer, tells the cluster, and stops.
 
-        The hand-over lasts while it makes progress, for at most 30 seconds. With `timeout` it has that long, and the
-        whole leave twice as long. Raises Unsent if the hand-over fails; the member has stopped all the same. The
+        The flush lasts while it makes progress, for at most 30 seconds. With `timeout` it has that long, and the
+        whole leave twice as long. Raises Unsent if the flush fails; the member has stopped all the same. The
         leave of the last member succeeds, and logs a warning with what ends with it.
         """
         if timeout is None:
@@ -187,7 +193,7 @@ class Member(LocalMember):
     async def close(self, *, restart: bool = False, timeout: float | None = None) -> None:
         """Stops at once. The others then detect a failure.
 
-        With `restart`, the member first hands over as `leave` does, for at most `timeout`, and may raise Unsent. The
+        With `restart`, the member first flushes as `leave` does, for at most `timeout`, and may raise Unsent. The
         others then hear that a successor will come. If it comes within a suspicion, they get no event.
         """
         if restart:
@@ -337,6 +343,7 @@ class Member(LocalMember):
     async def send(self, name: str, payload: Data = b"", *, coalesce: bool = False) -> None:
         """Sends a UserEvent to all members, including us. With `coalesce`, agents may skip it for a newer one.
 
+        By default, name and payload may have 472 bytes together.
         Callers that are faster than gossip wait for their turn, in the order of their calls.
         """
         async with self._sending:

@@ -49,7 +49,7 @@ class LocalServices:
                  health: Health = "passing", tied: bool = False) -> None:
         """Offers a service until we stop, or replaces ours with this `id`, which is by default the name.
 
-        A `tied` service runs in this process. So a crash makes it critical without a grace, and so does `close()`.
+        A `tied` service is bound to this process. A crash makes it critical without a grace, and so does `close()`.
         A leave or an announced restart removes it.
         """
         id = name if id is None else id
@@ -89,8 +89,9 @@ class LocalServices:
     def find(self, name: str, *, tag: str | None = None, health: Health = "passing") -> list[Instance]:
         """The instances whose health is `health` or better, by member and ID. An empty list means that there is none.
 
-        In doubt it raises: Unsynced before the first sync, Incomplete while the cluster's state does not fit into
-        `kv_memory`, Unreachable if we are cut off from all that were healthy, ShutOut if we know none and are shut out.
+        In doubt it raises: Unsynced before the initial sync, Incomplete while the cluster's state does not fit into
+        `kv_memory`, Unreachable if a partition hides all that were healthy, ShutOut if we know none and our certificate
+        is expired or revoked.
         """
         if not name:
             raise Invalid("the name of the service is empty: names() lists them")

@@ -110,7 +110,10 @@ def write_options(ack: int, timeout: float, version: int | None) -> Any:
 
 
 class Store(LocalStore):
-    """`Member.kv`. Every member holds all keys in memory, and may write."""
+    """`Member.kv`. Every member holds all keys in memory, and may write.
+
+    `kv[key]`, `key in kv` and `for key in kv` read our copy as if it were a dict.
+    """
 
     def __init__(self, inbox: Inbox, has_disk: bool = False) -> None:
         super().__init__(inbox.engine)
@@ -127,7 +130,7 @@ class Store(LocalStore):
         `version` (0: no value) it raises Changed if our copy has another one. With `seen` of an Entry it replaces only
         the values read then.
 
-        A value that ends first waits up to 3 s for the first sync, so that it replaces the cluster's value.
+        An expiring or ephemeral write waits up to 3 s for the initial sync, so that it replaces the cluster's value.
         """
         if version is not None and seen is not None:
             raise Invalid("pass version or seen, not both")

@@ -18,7 +18,7 @@ STANDINGS: dict[int, Literal["expired", "revoked"]] = {lib.BRUIT_EEXPIRED: "expi
 class TLS:
     """The files of a member in PEM, as `bruit tls` makes them. Renewed files take effect within seconds.
 
-    ca_file    the authorities that we trust
+    ca_file    the CAs that we trust
     cert_file  our certificate, and then any intermediates
     key_file   its key, without a password
     name       the DNS name or URI that each member's certificate must have, such as "{name}.prod.example"
@@ -37,7 +37,7 @@ class TLSStatus:
     """`notes` counts the revocations in force, and `expires_in` the seconds for which our certificate lasts.
 
     `refusal` is the cause of the latest refusal by either side, and `files_error` says why renewed files are not taken.
-    `shut_out` says why this member no longer hears the others.
+    `shut_out` says why this member no longer hears the others: "expired", "revoked" or None.
     """
 
     mode: Mode | Literal["off"]
@@ -81,6 +81,7 @@ class Trust:
 
     @property
     def status(self) -> TLSStatus:
+        """The present mode, the expiry of our certificate, and the latest problems."""
         raw = ffi.new("struct bruit_thread_tls_status *")
         check(lib.br_py_tls_status(self._engine.require_running(), raw))
         refusal, files_error = (os.fsdecode(ffi.string(text)) or None for text in (raw.refusal, raw.files_error))

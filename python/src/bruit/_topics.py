@@ -27,7 +27,7 @@ CHECKS_MAX = 64  # that run at once; further messages wait in the engine, which 
 
 @dataclass(frozen=True, slots=True)
 class Message:
-    """A message of a topic. `feed` names one life of its publisher on this topic, in which `number` counts from 1.
+    """A message of a topic. `feed` names the stream of one publishing process, in which `number` counts from 1.
 
     `age` is the seconds from its publication until we read it, without the time on the wire.
     """

@@ -38,6 +38,7 @@ class Report:
         return table
 
     def frame(self, name: str | None = None) -> "pandas.DataFrame":
+        """The result of table() as a pandas frame, with the configuration in `attrs`."""
         frame = self.table(name).frame()
         frame.attrs.update(self.configuration)
         return frame

@@ -47,6 +47,7 @@ class Protocol:
 
     @property
     def now(self) -> float:
+        """Simulated seconds since the start of the network."""
         return self._network.now
 
     def pick(self, count: int = 1) -> list[int]:
@@ -55,7 +56,10 @@ class Protocol:
         return [node + (node >= self.id) for node in picked]
 
     def send(self, to: Nodes, message: object) -> None:
-        """Sends one datagram to each of the nodes. It may be lost, late or doubled."""
+        """Sends one datagram to each of the nodes. It may be lost, late or doubled.
+
+        A message consists of numbers, texts, bytes, lists and dicts, and may take 1,300 bytes in MessagePack.
+        """
         self._network._send(self.id, to, message)
 
     def deliver(self, rumour: Hashable) -> None:
@@ -70,6 +74,7 @@ class Network(CheckedSimulation, Generic[P]):
     """`nodes` instances of a Protocol. A round takes `interval` seconds, at all nodes at once if `in_step`.
 
     A datagram takes `latency` seconds and up to `jitter` more, and the fraction `loss` is lost.
+    An exception in the protocol ends run() in the middle of a round, so make a new network after it.
     """
 
     def __init__(self, protocol: Callable[[], P], nodes: int, *, seed: int = 1, latency: float = 0.0005,

@@ -75,6 +75,7 @@ class Simulation:
         return float(lib.bruit_sim_now(self._sim) / 1e9)
 
     def run(self, seconds: float) -> None:
+        """Advances the simulated time."""
         self._advance(lib.bruit_sim_now(self._sim) + to_nanoseconds("seconds", seconds))
         if self._read_stats().short_of_memory:
             raise MemoryError("the simulation has lost data, so its results are invalid: use fewer nodes")
@@ -104,6 +105,7 @@ class Simulation:
             lib.bruit_sim_pause(self._sim, node)
 
     def resume(self, nodes: Nodes) -> None:
+        """Lets paused processes go on, as SIGCONT does."""
         for node in self._numbers(nodes):
             lib.bruit_sim_resume(self._sim, node)
 
@@ -113,7 +115,7 @@ class Simulation:
             lib.bruit_sim_starve(self._sim, node, to_nanoseconds("run", run), to_nanoseconds("stall", stall))
 
     def partition(self, nodes: Nodes, others: Nodes | None = None, *, one_way: bool = False) -> int:
-        """Cuts `nodes` off from `others`, by default from all the rest. Returns a number for heal()."""
+        """Partitions `nodes` from `others`, by default from all the rest. Returns a number for heal()."""
         return self._add_rule(nodes, others, both_ways=not one_way, block=True)
 
     def disturb(self, nodes: Nodes | None = None, others: Nodes | None = None, *, loss: float = 0, duplicate: float = 0,

@@ -14,6 +14,7 @@ class Table(list[dict[str, Any]]):
         self._columns = columns
 
     def frame(self) -> "pandas.DataFrame":
+        """The rows as a pandas frame."""
         try:
             import pandas
         except ImportError as error:

@@ -26,6 +26,9 @@ class World(Simulation):
 
     A datagram takes `latency` seconds and up to `jitter` more, and the fraction `loss` is lost. `profile` and `config`
     are those of bruit.Member. With `in_step`, all members probe at the same moments.
+
+    Nodes are numbered from 0. Wherever a method takes nodes, it takes one number or several.
+    Use a world on the thread that made it. It keeps all events, and a `with` block frees its memory at once.
     """
 
     def __init__(self, nodes: int, *, seed: int = 1, latency: float = 0.0005, jitter: float = 0.0005, loss: float = 0,
@@ -119,7 +122,10 @@ class SimulatedStore(LocalStore):
 
 
 class Node(LocalMember):
-    """`world[3]`: one member, with the methods of bruit.Member that do not wait."""
+    """`world[3]`: one member, with the methods of bruit.Member that do not wait.
+
+    Its `kv` has the reads of bruit.Store, and put(key, value) and delete(key) without `await`.
+    """
 
     def __init__(self, world: World, node: int) -> None:
         self._engine = SimulatedEngine(world, node)
