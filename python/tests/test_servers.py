@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from support import HOST, PATIENCE, blocking_member, wait_until
 
-PAGE = (Path(__file__).parents[2] / "docs/library/python.md").read_text()
+PAGE = (Path(__file__).parents[2] / "docs/reference/recipes.md").read_text()
 FILES = {name: text for text, name in re.findall(r"```py\n(# ([\w.]+\.py).*?)```", PAGE, re.DOTALL)}
 SEED = "127.61.0.9"
 SECOND_SEED = "127.61.0.10"  # is down

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs the programs of docs/library/go.md as a user would: in new modules outside the checkout.
+# Runs the Go programs of the manual as a user would: in new modules outside the checkout.
 #
 #   tests/go/run.sh BUILD [clone|git|released|worker|memberlist]...
 set -eu
@@ -33,7 +33,7 @@ new_module() {
 
 # extract FILE: the program of the page whose first line names this file.
 extract() {
-    sed -n "/^\/\/ $1:/,/^\`\`\`/p" "$top/docs/library/go.md" | sed '$d' >"$1"
+    sed -n "/^\/\/ $1:/,/^\`\`\`/p" "$top/docs/library/go.md" "$top/docs/reference/recipes.md" | sed '$d' >"$1"
     if [ ! -s "$1" ] || [ -n "$(gofmt -l "$1")" ]; then fail "the page lacks $1, or it needs gofmt"; fi
 }
 
