@@ -62,10 +62,10 @@ def test_a_story_has_the_hash_of_bruit_sim(page, url):
     expect(page.locator("#evidence")).to_contain_text(re.compile(f"suspects n{victim}.*declare[sd] n{victim} dead"))
     expect(page.locator("#beliefs .dead")).to_have_count(11)
 
-    choose_tool(page, "Cut off")
+    choose_tool(page, "Partition")
     click_n0(page)
     go_to(page, 21)
-    expect(page.locator("#truth")).to_contain_text("n0 is running and cut off")
+    expect(page.locator("#truth")).to_contain_text("n0 is running and partitioned")
     expect(page.locator("#beliefs .suspect").first).to_be_visible()
     click_n0(page)
     go_to(page, 30)
@@ -81,7 +81,7 @@ def test_a_story_has_the_hash_of_bruit_sim(page, url):
     page.click("#share")
     expect(page).to_have_url(re.compile("#v1"))
     page.click("#undo")
-    expect(page.locator("#truth")).to_contain_text("cut off")
+    expect(page.locator("#truth")).to_contain_text("partitioned")
     go_to(page, 0)
     expect(page.locator("#up")).to_have_text("12 of 12")
     page.goto(FILE_URL + "#" + page.url.split("#")[1])
@@ -119,7 +119,7 @@ def test_lessons_on_a_dark_phone_by_keyboard_without_motion(page):
         page.locator("#lessons a").nth(number).press("Enter")
         expect(page.locator("#lesson-number")).to_have_text(f"Lesson {number} of {count}")
         page.locator("#steps button").last.press("Enter")
-        expect(page.locator("#steps b").last).to_have_text(re.compile(r"^\d|^no verdict$"))
+        expect(page.locator("#steps b").last).to_have_text(re.compile(r"^\d|^no result$"))
         assert page.evaluate("document.documentElement.scrollWidth") <= 400, f"lesson {number} is too wide"
     page.locator("#steps button").nth(1).press("Enter")  # the last lesson asks about its second step
     result = page.locator("#steps b").nth(1)

@@ -124,7 +124,7 @@ export class App {
     if (tool === "kill" && condition === "down") return this.#act(`restart ${name}`, `${name} starts again.`);
     if (tool === "kill") return this.#act(`kill ${name}`, `${name} has crashed. Click it again to restart it.`);
     if (tool === "cut" && this.cluster.engine.side(member)) return this.#heal(name);
-    if (tool === "cut") return this.#act(`partition ${name}`, `${name} is cut off. Click it again to heal that.`);
+    if (tool === "cut") return this.#act(`partition ${name}`, `${name} is partitioned. Click it again to heal that.`);
     if (tool === "pause" && condition === "paused") return this.#act(`resume ${name}`, `${name} runs again.`);
     if (condition !== "running") return setText("note", `${name} is ${condition}. Choose a member that runs.`);
     if (tool === "pause") return this.#act(`pause ${name}`, `${name} is paused. Click it again to wake it.`);

@@ -58,7 +58,7 @@ async function shareLink(app) {
   history.replaceState(null, "", app.link());
   try {
     await navigator.clipboard.writeText(location.href);
-    setText("note", "The link is copied. It opens this story at this moment.");
+    setText("note", "The link is copied. It opens this run at this moment.");
   } catch {
     setText("note", "The link to this moment is in the address bar. Copy it from there.");
   }

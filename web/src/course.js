@@ -55,7 +55,7 @@ export class Course {
     const { scenario, until } = steps[this.#step];
     if (cluster.scenario !== scenario || cluster.now !== until * SECOND) return;
     const result = gauge.read(cluster);
-    setText(`result-${this.#step}`, result === null ? "no verdict" : `${count(result)} ${gauge.unit}`);
+    setText(`result-${this.#step}`, result === null ? "no result" : `${count(result)} ${gauge.unit}`);
   }
 
   /** The end of the step that is under way. @param {import("./cluster.js").Cluster} cluster */

@@ -75,11 +75,11 @@ export function describeClue(clue) {
   if (source === member && clue.kind === "declared") return `${member} has enough evidence. It declares ${about} dead.`;
   switch (clue.kind) {
     case "examining":
-      return `${member} misses ${about}, and examines it with pings and new connections.`;
+      return `${member} misses ${about}, and probes it with pings and new connections.`;
     case "evidence":
       return `${member} finds that the kernel of ${about} ${SIGNS[clue.number]}.`;
     case "examined":
-      return `${member} ends its examination of ${about} without a verdict.`;
+      return `${member} could not confirm that ${about} has failed.`;
     case "ping_timeout":
       return `${member} has pinged ${about} and got no ack in time.`;
     case "probe_failed":

@@ -126,7 +126,7 @@ export function describeMember(cluster, member) {
   const opinions = [...cluster.opinions(member)]
     .flatMap((holders, belief) => (holders > 0 ? [`${BELIEF_NAMES[belief]} to ${count(holders)}`] : []));
   const truth = `In truth, n${member} is ${cluster.condition(member)}`;
-  const cut = cluster.engine.side(member) !== 0 ? " and cut off" : "";
+  const cut = cluster.engine.side(member) !== 0 ? " and partitioned" : "";
   return `${truth}${cut}.${opinions.length > 0 ? ` It is ${opinions.join(", ")} of the others.` : ""}`;
 }
 

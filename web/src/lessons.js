@@ -209,7 +209,7 @@ export const LESSONS = [
     } },
     question: { text: "After how many seconds of silence does n7 give up on n3? Round it.", step: 1, answer: 8,
       reason: "Nobody set this timeout. n7 derives it from the gaps between heartbeats that it has seen." },
-    task: "Cut off n5 and play for ten seconds. Whom does n5 believe dead?",
+    task: "Partition n5 from the others, and play for ten seconds. Whom does n5 believe dead?",
     command: "bruit sim detect --only heartbeat --trials 10 --phi 4000",
     focus: [7, 3],
   },
@@ -222,7 +222,7 @@ export const LESSONS = [
         "*incarnation* number. Only a suspect that stays silent is declared dead.",
     ],
     steps: [
-      { label: "Cut only the link n7 – n3", scenario: cluster(8) + lines("at 0s cut between n7 and n3"), until: 2,
+      { label: "Break only the link n7 – n3", scenario: cluster(8) + lines("at 0s cut between n7 and n3"), until: 2,
         speed: 0.2, note: "The ping of n7 is lost, but the helpers reach n3. Nobody is suspected." },
       { label: "Pause n3 for 4 seconds", scenario: cluster(8) + lines("at 0s pause n3 for 4s"), until: 6, speed: 0.5,
         note: "All suspect n3. It wakes up, hears of it and refutes." },
@@ -233,8 +233,8 @@ export const LESSONS = [
       const [suspicion, verdict] = [firstClue(cluster, "probe_failed"), firstClue(cluster, "suspicion_expired")];
       return suspicion && verdict ? Math.round((verdict.time - suspicion.time) / SECOND) : null;
     } },
-    question: { text: "How many seconds pass from the first suspicion to the first verdict?", step: 2, answer: 4,
-      reason: "That is the time to refute. It would be 24 seconds if no other member confirmed the suspicion." },
+    question: { text: "How many seconds pass from the first suspicion until n3 is declared dead?", step: 2,
+      answer: 4, reason: "That is the time to refute. It would be 24 seconds if nobody confirmed the suspicion." },
     task: "Ask why n0 thinks that n3 is dead. Did n0 ever ping n3 itself?",
     command: "bruit sim detect",
     focus: [7, 3],
@@ -266,14 +266,14 @@ export const LESSONS = [
       "Each member has a copy of the key “colour” and may write it, even while a *partition* splits the network.",
       "Which write is newer? Clocks cannot be trusted. A *version vector* counts the writes that a member has seen " +
         "from each writer. A write replaces only what its writer had seen. Writes that did not see each other are " +
-        "all kept, as *siblings*.",
+        "all kept, as *siblings*. Such a store is a *CRDT*: its copies merge in any order.",
     ],
     steps: [
       { label: "n0 writes red", scenario: COLOURS, until: 2, speed: 0.5, note: "All have the vector {n0: 1}." },
-      { label: "Split; both sides write", scenario: COLOURS, from: 2, until: 6,
+      { label: "Partition; both sides write", scenario: COLOURS, from: 2, until: 6,
         note: "n0 has {n0: 2}, and n3 has {n0: 1, n3: 1}. Neither vector covers the other." },
       { label: "Heal the network", scenario: COLOURS, from: 6, until: 30, speed: 2,
-        note: "Members compare their copies now and then, until all agree: eventual consistency." },
+        note: "Anti-entropy compares the copies now and then, until all agree: eventual consistency." },
       { label: "n1 writes teal", scenario: COLOURS, from: 30, until: 33,
         note: "n1 has seen both siblings, so its write replaces both." },
     ],
@@ -301,7 +301,7 @@ export const LESSONS = [
     gauge: { unit: "sold", read: (cluster) => cluster.values(0).values.length },
     question: { text: "How many times is the one seat sold in step 2?", step: 1, answer: 7,
       reason: "Faster gossip makes the window smaller, but never closes it." },
-    task: "Run step 1, drag the time back to 0, cut off one office and play. Does waiting still help?",
+    task: "Run step 1, drag the time back to 0, partition one office and play. Does waiting still help?",
     command: "bruit sim state --reach",
   },
   {
@@ -309,29 +309,30 @@ export const LESSONS = [
     text: [
       "Silence can mean anything, so SWIM must wait. But when a process crashes, its machine still runs, and the " +
         "kernel answers at once: it closes old connections, and refuses new ones.",
-      "So each member keeps idle connections with four *watchers*. When one ends, the watcher examines the member " +
-        "and asks *witnesses* to do the same. One sign alone can lie, so a verdict needs several.",
+      "So each member keeps idle connections with four others: this is *link monitoring*. When a connection ends, " +
+        "the member probes its peer, and asks *indirect probers* to confirm the failure. One sign alone can lie.",
     ],
     steps: [
       { label: "Kill n3, with probes alone", scenario: watched("off", "kill n3"), from: 0.9, until: 9,
         note: "A probe fails, and then the suspicion must run out." },
-      { label: "Kill n3, with watchers", scenario: watched("on", "kill n3"), from: 0.99, until: 1.1, speed: 0.02,
-        note: "Closed, refused, and a witness is refused too. Nobody has to wait for silence." },
+      { label: "Kill n3, with link monitoring", scenario: watched("on", "kill n3"), from: 0.99, until: 1.1,
+        speed: 0.02,
+        note: "Closed, refused, and an indirect prober is refused too. Nobody has to wait for silence." },
       { label: "Freeze the whole machine", scenario: watched("on", "freeze n3"), from: 0.9, until: 5, speed: 0.5,
-        note: "Now the kernel is silent too. Watchers and witnesses wait for two seconds of it." },
+        note: "Now the kernel is silent too. The probers wait for two seconds of it." },
       { label: "Kill only a proxy in front of n3", scenario: watched("on", "proxy n3 dies"), from: 0.99, until: 1.3,
         speed: 0.1, note: "Closed and refused, as in a crash. But n3 answers a ping, and nobody accuses it." },
     ],
     gauge: { unit: "ms until all know", read: (cluster) => cluster.opinions(3)[Belief.DEAD] < cluster.size - 1 ? null
       : Math.round((cluster.seen.changed[3] - SECOND) / MILLISECOND) },
     question: { text: "A message takes 5 ms. After how many milliseconds do all know in step 2?", step: 1, answer: 31,
-      reason: "One trip for the close, two for the refusal, two for a witness, and one for the verdict." },
+      reason: "One trip for the close, two for the refusal, two for the confirmation, and one to tell all." },
     task: "After step 2, ask why n0 thinks that n3 is dead. Then pause n4: what does its kernel say?",
     command: "bruit sim detect --only bruit,watch --dead-host",
     focus: [0, 3],
   },
   {
-    title: "Grow a tree, and cut it",
+    title: "Grow a tree, and break it",
     text: [
       "Gossip sends each rumour many times, which is too dear for a stream of messages. On a *topic*, each member " +
         "keeps connections to at most eight neighbours. The one that brings the first message becomes its *parent*, " +
@@ -346,7 +347,7 @@ export const LESSONS = [
         note: "One copy for each member. The squares that follow are announcements of some 20 bytes." },
       { label: "Stop a parent", scenario: feed("at 1.9s pause n13"), from: 1.88, until: 2.9, speed: 0.1,
         note: "Its children hear of #3 from others, wait a quarter of a second, and change their parent." },
-      { label: "Cut off five members, and heal", scenario: feed("at 1.5s partition n15..n19 for 2s"), from: 1.4,
+      { label: "Partition five members, and heal", scenario: feed("at 1.5s partition n15..n19 for 2s"), from: 1.4,
         until: 4.95, speed: 0.5, note: "They stay at #2, and then catch up in order. Nothing is lost." },
     ],
     gauge: { unit: "ms until all have it", read: (cluster) => {
@@ -357,7 +358,7 @@ export const LESSONS = [
     } },
     question: { text: "A link takes 20 ms. After how many milliseconds do all 20 have the second message?", step: 1,
       answer: 60, reason: "The tree has three levels. With 10,000 members it has about six." },
-    task: "After step 2, choose Cut off, click members that have children, and play. Can you make a member miss a number?",
+    task: "After step 2, choose Partition, click members that have children, and play. Can you make one miss a number?",
     command: "bruit sim topic --nodes 1000 --stop",
   },
 ];
