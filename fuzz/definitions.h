@@ -4,7 +4,7 @@
 
 #include "fuzz.h"
 
-#include "agent/config/definition.h"
+#include "agent/definition/set.h"
 #include "base/check.h"
 
 /* An accepted definition must be accepted again when it is printed, or an agent could not read its saved file. */

@@ -4,7 +4,7 @@
  */
 #include "fuzz.h"
 
-#include "agent/config/definition.h"
+#include "agent/definition/set.h"
 #include "agent/dropin/registrations.h"
 
 #include <stdlib.h>

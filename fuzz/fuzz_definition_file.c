@@ -1,7 +1,7 @@
 /* A definition file: JSON if it begins with a brace, and otherwise HCL. */
 #include "definitions.h"
 
-#include "agent/config/hcl.h"
+#include "agent/syntax/hcl.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

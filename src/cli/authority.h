@@ -9,8 +9,8 @@
 #ifndef BR_CLI_AUTHORITY_H
 #define BR_CLI_AUTHORITY_H
 
-#include "agent/config/json.h"
 #include "agent/invitation/line.h"
+#include "agent/syntax/json.h"
 
 #include <limits.h>
 #include <sys/types.h>

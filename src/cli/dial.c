@@ -2,12 +2,12 @@
 #include "cli/dial.h"
 
 #include "agent/check/lookup.h"
-#include "agent/config/why.h"
 #include "agent/rpc/child.h"
 #include "base/check.h"
 #include "cli/clock.h"
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
+#include "text/why.h"
 
 #include <errno.h>
 #include <fcntl.h>

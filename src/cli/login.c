@@ -3,9 +3,9 @@
 
 #include "agent/access/rights.h"
 #include "agent/config/network.h"
-#include "agent/config/why.h"
 #include "driver/uv/sock.h"
 #include "text/pack.h"
+#include "text/why.h"
 
 #include <stdlib.h>
 

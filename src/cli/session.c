@@ -1,11 +1,11 @@
 /* A connection to an agent; see session.h. */
 #include "cli/session.h"
 
-#include "agent/config/why.h"
 #include "base/check.h"
 #include "cli/clock.h"
 #include "cli/dial.h"
 #include "text/pack.h"
+#include "text/why.h"
 
 #include <errno.h>
 #include <poll.h>

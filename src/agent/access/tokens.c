@@ -1,9 +1,9 @@
 /* Reads the token file; see tokens.h. A mistake refuses the whole file, because a guess could grant too much. */
 #include "agent/access/tokens.h"
 
-#include "agent/config/json.h"
-#include "agent/config/why.h"
+#include "agent/syntax/json.h"
 #include "base/check.h"
+#include "text/why.h"
 
 #include <ctype.h>
 #include <stdlib.h>

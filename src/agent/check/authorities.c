@@ -8,7 +8,7 @@
 
 #ifdef BR_HAS_CURL
 
-#include "agent/config/json.h"
+#include "agent/syntax/json.h"
 #include "text/libc.h"
 
 #include <dirent.h>

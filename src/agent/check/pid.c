@@ -1,9 +1,9 @@
 /* Handles for processes: a pidfd on Linux, a kqueue on macOS and FreeBSD; see pid.h. */
 #include "agent/check/pid.h"
 
-#include "agent/config/why.h"
 #include "base/check.h"
 #include "base/time.h"
+#include "text/why.h"
 
 #include <errno.h>
 #include <fcntl.h>

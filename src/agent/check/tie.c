@@ -3,8 +3,8 @@
 
 #include "agent/check/kind.h"
 #include "agent/check/pid.h"
-#include "agent/config/why.h"
 #include "base/time.h"
+#include "text/why.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,7 +2,7 @@
 #include "agent/config/cautions.h"
 
 #include "agent/config/network.h"
-#include "agent/config/why.h"
+#include "text/why.h"
 
 #include <jansson.h>
 

@@ -7,15 +7,15 @@
 #include "agent/config/options.h"
 
 #include "agent/config/cautions.h"
-#include "agent/config/definition.h"
 #include "agent/config/heartbeat.h"
 #include "agent/config/network.h"
 #include "agent/config/repeats.h"
-#include "agent/config/why.h"
+#include "agent/definition/set.h"
 #include "agent/log/syslog.h"
 #include "base/check.h"
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
+#include "text/why.h"
 
 #include <bruit/event.h>
 #include <bruit/uv.h>

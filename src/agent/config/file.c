@@ -2,8 +2,8 @@
 #include "agent/config/file.h"
 
 #include "agent/config/consul_keys.h"
-#include "agent/config/definition.h"
-#include "agent/config/hcl.h"
+#include "agent/definition/set.h"
+#include "agent/syntax/hcl.h"
 #include "base/check.h"
 #include "text/libc.h"
 

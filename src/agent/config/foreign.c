@@ -2,8 +2,8 @@
 #include "agent/config/options.h"
 
 #include "agent/config/consul_keys.h"
-#include "agent/config/definition.h"
-#include "agent/config/hcl.h"
+#include "agent/definition/set.h"
+#include "agent/syntax/hcl.h"
 #include "text/libc.h"
 
 #include <strings.h>

@@ -1,8 +1,8 @@
 /* The flag -heartbeat: see heartbeat.h. */
 #include "agent/config/heartbeat.h"
 
-#include "agent/config/why.h"
 #include "base/check.h"
+#include "text/why.h"
 
 #include <stdio.h>
 #include <stdlib.h>

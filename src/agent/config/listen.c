@@ -1,8 +1,8 @@
 /* Addresses to listen on; see listen.h. */
 #include "agent/config/listen.h"
 
-#include "agent/config/why.h"
 #include "codec/addr.h"
+#include "text/why.h"
 
 #include <stdio.h>
 

@@ -3,8 +3,8 @@
 
 #include "agent/config/cautions.h"
 #include "agent/config/consul_keys.h"
-#include "agent/config/hcl.h"
 #include "agent/config/repeats.h"
+#include "agent/syntax/hcl.h"
 #include "base/check.h"
 #include "text/blob.h"
 #include "text/libc.h"

@@ -1,8 +1,8 @@
 /* Parsing event handlers; see script.h. */
 #include "agent/config/script.h"
 
-#include "agent/config/why.h"
 #include "base/check.h"
+#include "text/why.h"
 
 #include <stdio.h>
 #include <stdlib.h>

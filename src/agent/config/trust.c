@@ -1,9 +1,9 @@
 /* Checks the options of TLS between members; see options.h. */
 #include "agent/config/options.h"
 
-#include "agent/config/why.h"
 #include "base/check.h"
 #include "codec/tls/pattern.h"
+#include "text/why.h"
 
 static const char mode_words[][8] = {"off", "accept", "send", "require"};
 

@@ -1,10 +1,10 @@
 /* Parses and evaluates filter expressions; filter.h has the grammar. */
 #include "agent/consul/filter.h"
 
-#include "agent/config/why.h"
 #include "agent/consul/value.h"
 #include "base/check.h"
 #include "base/pattern.h"
+#include "text/why.h"
 
 #include <ctype.h>
 #include <jansson.h>

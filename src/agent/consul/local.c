@@ -1,9 +1,9 @@
 /* The endpoints for the services and checks of this agent, below /v1/agent. */
 #include "agent/consul/consul.h"
 
-#include "agent/config/why.h"
 #include "agent/service/scopes.h"
 #include "base/siphash.h"
+#include "text/why.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

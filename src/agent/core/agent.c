@@ -9,7 +9,7 @@
  */
 #include "agent/core/agent.h"
 
-#include "agent/config/why.h"
+#include "text/why.h"
 
 #include <signal.h>
 #include <stdlib.h>

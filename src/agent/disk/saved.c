@@ -1,8 +1,8 @@
 /* Tags and keyring files; see saved.h. */
 #include "agent/disk/saved.h"
 
-#include "agent/config/json.h"
 #include "agent/disk/file.h"
+#include "agent/syntax/json.h"
 #include "base/check.h"
 #include "text/json.h"
 #include "text/libc.h"

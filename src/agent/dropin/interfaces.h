@@ -2,8 +2,8 @@
 #ifndef BR_AGENT_DROPIN_INTERFACES_H
 #define BR_AGENT_DROPIN_INTERFACES_H
 
-#include "agent/config/why.h"
 #include "codec/addr.h"
+#include "text/why.h"
 
 #include <net/if.h>
 

@@ -1,8 +1,8 @@
 /* See pipeline.h. Each step narrows or sorts a list, and the last may make a text. */
 #include "agent/dropin/pipeline.h"
 
-#include "agent/config/hcl_text.h"
 #include "agent/dropin/arithmetic.h"
+#include "agent/syntax/hcl_text.h"
 #include "base/check.h"
 #include "base/pattern.h"
 

@@ -3,7 +3,7 @@
 
 #include "agent/catalog/catalog.h"
 #include "agent/config/consul_keys.h"
-#include "agent/config/schema.h"
+#include "agent/definition/schema.h"
 #include "base/check.h"
 
 #include <dirent.h>

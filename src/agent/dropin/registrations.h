@@ -13,8 +13,8 @@
 #ifndef BR_AGENT_DROPIN_REGISTRATIONS_H
 #define BR_AGENT_DROPIN_REGISTRATIONS_H
 
-#include "agent/config/json.h"
 #include "agent/config/options.h"
+#include "agent/syntax/json.h"
 
 enum br_registration_kind { BR_REGISTERED_SERVICE, BR_REGISTERED_CHECK, BR_REGISTERED_REPORT };
 

@@ -2,7 +2,7 @@
 #include "agent/dropin/settings.h"
 
 #include "agent/config/cautions.h"
-#include "agent/config/definition.h"
+#include "agent/definition/set.h"
 #include "agent/dropin/watch_config.h"
 #include "base/check.h"
 

@@ -8,8 +8,8 @@
 #define BR_AGENT_DROPIN_SETTINGS_H
 
 #include "agent/config/consul_keys.h"
-#include "agent/config/json.h"
 #include "agent/config/options.h"
+#include "agent/syntax/json.h"
 
 /* The mistakes and refused settings of a configuration. All are told at once, so that one round of edits is enough. */
 struct br_refusals {

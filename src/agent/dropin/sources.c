@@ -1,7 +1,7 @@
 /* Finds Consul's settings in the command line, the environment and files, in their order; see settings.h. */
 #include "agent/dropin/settings.h"
 
-#include "agent/config/hcl.h"
+#include "agent/syntax/hcl.h"
 #include "base/check.h"
 
 #include <dirent.h>

@@ -1,7 +1,7 @@
 /* The first start in Consul's data_dir; see takeover.h. */
 #include "agent/dropin/takeover.h"
 
-#include "agent/config/definition.h"
+#include "agent/definition/set.h"
 #include "agent/disk/file.h"
 #include "agent/dropin/feature.h"
 #include "agent/dropin/registrations.h"

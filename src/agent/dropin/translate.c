@@ -1,7 +1,7 @@
 /* Turns Consul's settings into the options of the agent; see settings.h. The settings own all texts of the options. */
 #include "agent/dropin/settings.h"
 
-#include "agent/config/definition.h"
+#include "agent/definition/set.h"
 #include "agent/disk/file.h"
 #include "agent/dropin/template.h"
 #include "base/check.h"

@@ -8,7 +8,7 @@
 #ifndef BR_AGENT_DROPIN_WATCH_CONFIG_H
 #define BR_AGENT_DROPIN_WATCH_CONFIG_H
 
-#include "agent/config/schema.h"
+#include "agent/definition/schema.h"
 
 #define BR_WATCHES_MAX 256
 

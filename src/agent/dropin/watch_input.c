@@ -1,7 +1,7 @@
 /* The input of a watch's handler; see watch_input.h. */
 #include "agent/dropin/watch_input.h"
 
-#include "agent/config/definition.h"
+#include "agent/definition/set.h"
 #include "base/siphash.h"
 
 /* Writes the events behind the last one that the handler got. Returns whether there is any. */

@@ -2,7 +2,7 @@
 #ifndef BR_AGENT_DROPIN_WATCH_INPUT_H
 #define BR_AGENT_DROPIN_WATCH_INPUT_H
 
-#include "agent/config/schema.h"
+#include "agent/definition/schema.h"
 
 /* All zero at first. */
 struct br_watch_memory {

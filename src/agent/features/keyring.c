@@ -5,13 +5,13 @@
  */
 #include "agent/features/list.h"
 
-#include "agent/config/why.h"
 #include "agent/disk/saved.h"
 #include "agent/dropin/feature.h"
 #include "agent/features/reload.h"
 #include "base/siphash.h"
 #include "module/search.h"
 #include "text/libc.h"
+#include "text/why.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,11 +4,11 @@
  */
 #include "agent/features/list.h"
 
-#include "agent/config/why.h"
 #include "agent/disk/snapshot.h"
 #include "agent/dropin/takeover.h"
 #include "agent/metrics/feature.h"
 #include "module/partition/remembered.h"
+#include "text/why.h"
 
 #include <errno.h>
 #include <unistd.h>

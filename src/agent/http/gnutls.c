@@ -1,9 +1,9 @@
 /* Loads GnuTLS; see gnutls.h. */
 #include "agent/http/gnutls.h"
 
-#include "agent/config/why.h"
 #include "agent/http/library.h"
 #include "driver/disk/library.h"
+#include "text/why.h"
 
 /* clang-format off */
 #define FUNCTION(name) {"gnutls_" #name, offsetof(struct br_gnutls, name)}

@@ -2,7 +2,7 @@
 #include "agent/http/library.h"
 
 #include "driver/disk/library.h"
-#include "agent/config/why.h"
+#include "text/why.h"
 
 #define FUNCTION(name)                              \
     {                                               \

@@ -1,10 +1,10 @@
 /* The listener of the HTTP server, and the library's turns on the loop; see server.h. */
 #include "agent/http/connection.h"
 
-#include "agent/config/why.h"
 #include "agent/files/shares.h"
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
+#include "text/why.h"
 
 #include <limits.h>
 #include <netinet/tcp.h>

@@ -1,10 +1,10 @@
 /* Credentials for HTTPS; see tls.h. */
 #include "agent/http/tls.h"
 
-#include "agent/config/json.h"
 #include "agent/disk/file.h"
 #include "agent/http/crls.h"
 #include "agent/http/gnutls.h"
+#include "agent/syntax/json.h"
 #include "base/check.h"
 #include "base/siphash.h"
 

@@ -11,8 +11,8 @@
 #ifndef BR_AGENT_INVITATION_LINE_H
 #define BR_AGENT_INVITATION_LINE_H
 
-#include "agent/config/why.h"
 #include "text/blob.h"
+#include "text/why.h"
 
 #define BR_INVITATION_START "bruit1-invite-"
 /* A full table of notes fits, also in UTF-16. */

@@ -1,9 +1,9 @@
 /* Writes the files of an invitation; see unpack.h. */
 #include "agent/invitation/unpack.h"
 
-#include "agent/config/json.h"
 #include "agent/disk/file.h"
 #include "agent/invitation/pem.h"
+#include "agent/syntax/json.h"
 #include "base/check.h"
 #include "codec/tls/pattern.h"
 #include "text/json.h"

@@ -6,10 +6,10 @@
  */
 #include "agent/metrics/feature.h"
 
-#include "agent/config/why.h"
 #include "agent/metrics/readings.h"
 #include "agent/metrics/sink.h"
 #include "base/siphash.h"
+#include "text/why.h"
 
 #include <poll.h>
 #include <signal.h>

@@ -19,8 +19,8 @@
 #include "agent/check/pid.h"
 #include "agent/check/runner.h"
 #include "agent/check/tie.h"
-#include "agent/config/definition.h"
 #include "agent/core/agent.h"
+#include "agent/definition/set.h"
 #include "agent/service/local.h"
 #include "base/time.h"
 

@@ -2,8 +2,8 @@
 #ifndef BR_AGENT_TRUST_FILES_H
 #define BR_AGENT_TRUST_FILES_H
 
-#include "agent/config/json.h"
 #include "agent/config/options.h"
+#include "agent/syntax/json.h"
 
 #include <limits.h>
 

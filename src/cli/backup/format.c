@@ -1,10 +1,10 @@
 /* The file of a backup; see format.h. */
 #include "cli/backup/format.h"
 
-#include "agent/config/why.h"
 #include "agent/consul/flags.h"
 #include "codec/crc32.h"
 #include "codec/tls/note.h"
+#include "text/why.h"
 
 #include <errno.h>
 

@@ -10,10 +10,10 @@
  */
 #include "cli/backup/writer.h"
 
-#include "agent/config/why.h"
 #include "agent/consul/flags.h"
 #include "cli/backup/revocations.h"
 #include "cli/member.h"
+#include "text/why.h"
 
 #include <errno.h>
 #include <stdlib.h>

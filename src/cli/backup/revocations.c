@@ -1,9 +1,9 @@
 /* The revocations of a backup; see revocations.h. */
 #include "cli/backup/revocations.h"
 
-#include "agent/config/why.h"
 #include "codec/tls/note.h"
 #include "codec/tls/pattern.h"
+#include "text/why.h"
 
 static int ask(struct br_backup_source *source, struct br_session *session, const char *command, struct br_blob *body,
                struct br_reply *reply)

@@ -1,8 +1,8 @@
 /* bruit backup: writes all keys of a running agent to a file. A file that exists is replaced only by a whole one. */
 #include "cli/backup/revocations.h"
 
-#include "agent/config/why.h"
 #include "cli/backup/output.h"
+#include "text/why.h"
 
 #include <errno.h>
 #include <unistd.h>

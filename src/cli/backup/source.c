@@ -1,10 +1,10 @@
 /* The store of an agent as records; see source.h. */
 #include "cli/backup/source.h"
 
-#include "agent/config/why.h"
 #include "agent/consul/flags.h"
 #include "agent/core/gate.h"
 #include "agent/doctor/diagnosis.h"
+#include "text/why.h"
 
 uint64_t br_backup_wall_ms(void)
 {

@@ -1,10 +1,10 @@
 /* Writes of a restore, in batches; see writer.h. */
 #include "cli/backup/writer.h"
 
-#include "agent/config/why.h"
 #include "agent/consul/flags.h"
 #include "agent/core/gate.h"
 #include "codec/crc32.h"
+#include "text/why.h"
 
 /* Far below what an agent queues for its disk. The answers to a batch are no larger, so they never block the agent. */
 #define BATCH_SIZE_MAX (512u << 10)

@@ -1,10 +1,10 @@
 /* bruit reload: makes an agent read its configuration again, and says whether that worked. */
 #include "cli/command.h"
 
-#include "agent/config/json.h"
 #include "agent/config/options.h"
-#include "agent/config/why.h"
+#include "agent/syntax/json.h"
 #include "cli/clock.h"
+#include "text/why.h"
 
 #include <errno.h>
 #include <signal.h>

@@ -1,7 +1,7 @@
 /* bruit validate: makes the checks of an agent's start on configuration files, without opening a port or a store. */
 #include "cli/command.h"
 
-#include "agent/config/json.h"
+#include "agent/syntax/json.h"
 #include "cli/validation.h"
 
 struct options {

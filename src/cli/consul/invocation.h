@@ -8,7 +8,7 @@
 #define BR_CLI_CONSUL_INVOCATION_H
 
 #include "agent/config/options.h"
-#include "agent/config/schema.h"
+#include "agent/definition/schema.h"
 #include "text/flags.h"
 #include "text/table.h"
 

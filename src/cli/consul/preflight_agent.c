@@ -6,7 +6,7 @@
 #include "cli/consul/preflight.h"
 
 #include "agent/catalog/catalog.h"
-#include "agent/config/definition.h"
+#include "agent/definition/set.h"
 #include "agent/disk/file.h"
 #include "agent/dropin/settings.h"
 #include "agent/dropin/takeover.h"

@@ -2,7 +2,7 @@
 #include "cli/consul/invocation.h"
 
 #include "agent/catalog/catalog.h"
-#include "agent/config/definition.h"
+#include "agent/definition/set.h"
 #include "agent/dropin/settings.h"
 
 #include <stdlib.h>

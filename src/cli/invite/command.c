@@ -1,8 +1,8 @@
 /* bruit invite: the files of one new member, as a line or in a folder. */
 #include "cli/invite/job.h"
 
-#include "agent/config/json.h"
 #include "agent/disk/file.h"
+#include "agent/syntax/json.h"
 #include "cli/tls/issue.h"
 #include "codec/tls/note.h"
 #include "codec/tls/pattern.h"

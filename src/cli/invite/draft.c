@@ -1,8 +1,8 @@
 /* Makes an invitation from the files of a CA; see job.h. */
 #include "cli/invite/job.h"
 
-#include "agent/config/json.h"
 #include "agent/invitation/pem.h"
+#include "agent/syntax/json.h"
 #include "cli/tls/issue.h"
 
 int br_draft_add_seed(struct br_draft *draft, const char *seed, char why[BR_WHY_MAX])

@@ -4,10 +4,10 @@
  */
 #include "cli/kv/recurse.h"
 
-#include "agent/config/why.h"
 #include "agent/consul/flags.h"
 #include "agent/core/gate.h"
 #include "cli/kv/entry.h"
+#include "text/why.h"
 
 /* The deletes of a page share a commit of the disk. An agent lets a client have twice as many under way. */
 #define PAGE_KEYS 256

@@ -1,8 +1,8 @@
 /* bruit revoke: reads the signer's files, signs the note, and gives it to the agent; see job.h. */
 #include "cli/revoke/job.h"
 
-#include "agent/config/json.h"
 #include "agent/disk/file.h"
+#include "agent/syntax/json.h"
 #include "cipher/crl.h"
 #include "cli/authority.h"
 

@@ -6,7 +6,7 @@
  */
 #include "cli/revoke/job.h"
 
-#include "agent/config/json.h"
+#include "agent/syntax/json.h"
 #include "codec/tls/pattern.h"
 
 #include <stdlib.h>

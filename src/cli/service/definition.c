@@ -2,7 +2,7 @@
 #include "cli/service/definition.h"
 
 #include "agent/check/pid.h"
-#include "agent/config/hcl.h"
+#include "agent/syntax/hcl.h"
 
 #include <unistd.h>
 

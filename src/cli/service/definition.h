@@ -2,7 +2,7 @@
 #ifndef BR_CLI_SERVICE_DEFINITION_H
 #define BR_CLI_SERVICE_DEFINITION_H
 
-#include "agent/config/definition.h"
+#include "agent/definition/set.h"
 #include "cli/command.h"
 
 struct br_service_flags {
@@ -40,7 +40,7 @@ struct br_service_flags {
 
 bool br_cli_has_service_flags(const struct br_service_flags *flags);
 
-/* These add to a set (agent/config/definition.h). They return 0, or an error with a sentence in `why`. */
+/* These add to a set (agent/definition/set.h). They return 0, or an error with a sentence in `why`. */
 int br_cli_read_service_flags(json_t **set, const struct br_service_flags *options, char why[BR_WHY_MAX]);
 int br_cli_read_service_file(json_t **set, const char *path, char why[BR_WHY_MAX]);
 

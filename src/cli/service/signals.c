@@ -2,7 +2,7 @@
 #include "cli/service/signals.h"
 
 #include "agent/check/pid.h"
-#include "agent/config/why.h"
+#include "text/why.h"
 
 #include <string.h>
 #include <strings.h>

@@ -10,8 +10,8 @@
 #include <cmocka.h>
 
 #include "agent/config/changes.h"
-#include "agent/config/json.h"
 #include "agent/config/options.h"
+#include "agent/syntax/json.h"
 
 #include <stdlib.h>
 #include <unistd.h>

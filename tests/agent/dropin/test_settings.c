@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "agent/config/definition.h"
+#include "agent/definition/set.h"
 #include "agent/dropin/settings.h"
 #include "agent/dropin/template.h"
 

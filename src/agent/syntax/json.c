@@ -1,5 +1,5 @@
 /* JSON files; see json.h. */
-#include "agent/config/json.h"
+#include "agent/syntax/json.h"
 
 #include "base/check.h"
 #include "text/json.h"

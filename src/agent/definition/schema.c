@@ -1,5 +1,5 @@
 /* The keys of services and checks, and the types of their values; see schema.h. */
-#include "agent/config/schema.h"
+#include "agent/definition/schema.h"
 
 #include "base/check.h"
 

@@ -1,5 +1,5 @@
 /* Quoted texts of HCL; see hcl_text.h. */
-#include "agent/config/hcl_text.h"
+#include "agent/syntax/hcl_text.h"
 
 #include "base/check.h"
 

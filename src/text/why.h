@@ -1,6 +1,6 @@
 /* Error messages for the user. A function that fails returns an error and writes one sentence into `why`. */
-#ifndef BR_AGENT_CONFIG_WHY_H
-#define BR_AGENT_CONFIG_WHY_H
+#ifndef BR_TEXT_WHY_H
+#define BR_TEXT_WHY_H
 
 #include "text/value.h"
 

@@ -1,5 +1,5 @@
-/* Gives definitions their defaults and checks that their keys fit together; see definition.h. */
-#include "agent/config/definition.h"
+/* Gives definitions their defaults and checks that their keys fit together; see set.h. */
+#include "agent/definition/set.h"
 
 #include "base/check.h"
 

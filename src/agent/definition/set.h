@@ -7,10 +7,10 @@
  * Services and checks are canonical (schema.h), valid, and have "id" and "name". The checks of a service are not inside
  * it, but have a "service_id"; its "pid" or "pid_file" has become one of them. NULL is the empty set.
  */
-#ifndef BR_AGENT_CONFIG_DEFINITION_H
-#define BR_AGENT_CONFIG_DEFINITION_H
+#ifndef BR_AGENT_DEFINITION_SET_H
+#define BR_AGENT_DEFINITION_SET_H
 
-#include "agent/config/schema.h"
+#include "agent/definition/schema.h"
 
 #include <bruit/service.h>
 

@@ -7,10 +7,10 @@
  *
  * Comments are those of C and of the shell. There are no expressions or variables.
  */
-#ifndef BR_AGENT_CONFIG_HCL_H
-#define BR_AGENT_CONFIG_HCL_H
+#ifndef BR_AGENT_SYNTAX_HCL_H
+#define BR_AGENT_SYNTAX_HCL_H
 
-#include "agent/config/json.h"
+#include "agent/syntax/json.h"
 
 /* Whether the name of a file ends with .hcl. */
 bool br_hcl_has_suffix(const char *path);

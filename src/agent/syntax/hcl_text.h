@@ -4,8 +4,8 @@
  * Its escapes are those of Go: \n, \t and their kin, \033, \x1b, \u001b and \U0000001b. Between ${ and its }, all
  * stays as it is written, also quotes, backslashes and line breaks. JSON's \/ and pairs of surrogates are read too.
  */
-#ifndef BR_AGENT_CONFIG_HCL_TEXT_H
-#define BR_AGENT_CONFIG_HCL_TEXT_H
+#ifndef BR_AGENT_SYNTAX_HCL_TEXT_H
+#define BR_AGENT_SYNTAX_HCL_TEXT_H
 
 #include "text/blob.h"
 

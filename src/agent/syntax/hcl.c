@@ -1,7 +1,7 @@
 /* A recursive descent parser for HCL; see hcl.h. */
-#include "agent/config/hcl.h"
+#include "agent/syntax/hcl.h"
 
-#include "agent/config/hcl_text.h"
+#include "agent/syntax/hcl_text.h"
 #include "base/check.h"
 #include "text/libc.h"
 

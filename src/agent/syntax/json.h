@@ -4,11 +4,11 @@
  * As in Go, bytes that are not UTF-8 and unpaired surrogates become U+FFFD, and every number is a double. A byte order
  * mark is skipped.
  */
-#ifndef BR_AGENT_CONFIG_JSON_H
-#define BR_AGENT_CONFIG_JSON_H
+#ifndef BR_AGENT_SYNTAX_JSON_H
+#define BR_AGENT_SYNTAX_JSON_H
 
-#include "agent/config/why.h"
 #include "text/blob.h"
+#include "text/why.h"
 
 #include <jansson.h>
 

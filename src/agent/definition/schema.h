@@ -4,10 +4,10 @@
  * Keys ignore case and underscores. Reading yields the *canonical* form: a JSON object with the keys as files spell
  * them, values of the right type, durations as texts, and no empty values. So its readers need no further checks.
  */
-#ifndef BR_AGENT_CONFIG_SCHEMA_H
-#define BR_AGENT_CONFIG_SCHEMA_H
+#ifndef BR_AGENT_DEFINITION_SCHEMA_H
+#define BR_AGENT_DEFINITION_SCHEMA_H
 
-#include "agent/config/json.h"
+#include "agent/syntax/json.h"
 
 enum br_schema {
     BR_SCHEMA_SERVICE,

@@ -1,5 +1,5 @@
 /* Error messages for the user; see why.h. */
-#include "agent/config/why.h"
+#include "text/why.h"
 
 #include "base/check.h"
 
