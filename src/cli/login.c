@@ -1,7 +1,6 @@
 /* The token of a command; see login.h. */
 #include "cli/login.h"
 
-#include "agent/access/rights.h"
 #include "agent/config/network.h"
 #include "driver/uv/sock.h"
 #include "text/pack.h"
@@ -11,8 +10,6 @@
 
 #define FILE_FLAG "-token-file"
 #define DEFAULT_RPC_PORT 7373
-#define NO_TOKEN "Authentication required"
-#define WRONG_TOKEN "Invalid authentication token"
 
 static const char *unless_empty(const char *text)
 {
@@ -62,13 +59,13 @@ static int offer_tokens(struct br_session *session, const struct br_tokens *toke
 {
     for (const struct br_token *token = NULL; (token = br_login_next_token(tokens, token)) != NULL;) {
         int error = offer_secret(session, token->secret);
-        if (error != BRUIT_EREMOTE || strcmp(session->why, WRONG_TOKEN) != 0)
+        if (br_session_refusal(session, error) != BR_RPC_WRONG_TOKEN)
             return error;
     }
     return br_why(session->why, BRUIT_EREMOTE,
-                  WRONG_TOKEN ": the agent knows none of those in %.300s. If they are new, it needs a reload: "
-                              "\"systemctl reload bruit\", or SIGHUP",
-                  path);
+                  "%s: the agent knows none of those in %.300s. If they are new, it needs a reload: "
+                  "\"systemctl reload bruit\", or SIGHUP",
+                  br_rpc_error_text(BR_RPC_WRONG_TOKEN), path);
 }
 
 static int offer_file(struct br_session *session, const struct br_login *login)
@@ -100,7 +97,8 @@ static int offer_local_file(struct br_session *session)
         return 0;
     int error = offer_secret(session, br_bytes_text("")); /* only an agent that wants no token takes this one */
     if (error == BRUIT_EREMOTE)
-        error = fault != 0 ? br_why(session->why, error, NO_TOKEN ", but this command %s", why)
+        error = fault != 0 ? br_why(session->why, error, "%s, but this command %s",
+                                    br_rpc_error_text(BR_RPC_NO_TOKEN), why)
                            : offer_tokens(session, &tokens, BR_LOCAL_TOKEN_FILE);
     br_tokens_release(&tokens);
     return error;
@@ -122,11 +120,11 @@ int br_login_open(const struct br_login *login, struct br_session *session, cons
 
 bool br_login_is_refused(const struct br_session *session, int error)
 {
-    return error == BRUIT_EREMOTE && (strncmp(session->why, NO_TOKEN, strlen(NO_TOKEN)) == 0 ||
-                                      strncmp(session->why, WRONG_TOKEN, strlen(WRONG_TOKEN)) == 0);
+    enum br_rpc_error refusal = br_session_refusal(session, error);
+    return refusal == BR_RPC_NO_TOKEN || refusal == BR_RPC_WRONG_TOKEN;
 }
 
 bool br_login_lacks_scope(const struct br_session *session, int error)
 {
-    return error == BRUIT_EREMOTE && strncmp(session->why, BR_DENIED, strlen(BR_DENIED)) == 0;
+    return br_session_refusal(session, error) == BR_RPC_DENIED;
 }

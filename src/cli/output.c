@@ -86,7 +86,7 @@ int br_cli_session_error(struct br_cli *cli)
 {
     BR_ASSERT(cli->failure != NULL);
     /* The agent answers in Consul's words, which omit the usual cause. */
-    bool is_elsewhere = strstr(cli->session.why, " ID is passed, not the ") != NULL;
+    bool is_elsewhere = cli->session.refusal == BR_RPC_UNKNOWN_SERVICE || cli->session.refusal == BR_RPC_UNKNOWN_CHECK;
     return br_cli_error(cli, "%s: %s%s", cli->failure, cli->session.why,
                         is_elsewhere ? " Run this on the host where it is registered." : "");
 }

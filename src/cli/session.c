@@ -26,7 +26,20 @@ int br_session_fail(struct br_session *session, int error, const char *why)
     if (session->state == BR_SESSION_BROKEN)
         return error;
     session->state = BR_SESSION_BROKEN;
+    session->refusal = BR_RPC_OK;
     return br_why(session->why, error, "%s", why);
+}
+
+/* The words are those of Serf's client. */
+static int lose_connection(struct br_session *session)
+{
+    session->is_lost |= session->state == BR_SESSION_OPEN;
+    return br_session_fail(session, BRUIT_ERESET, "client closed");
+}
+
+enum br_rpc_error br_session_refusal(const struct br_session *session, int error)
+{
+    return error == BRUIT_EREMOTE ? session->refusal : BR_RPC_OK;
 }
 
 int br_session_check_replies(struct br_session *session)
@@ -90,9 +103,10 @@ int br_session_send(struct br_session *session, struct bruit_bytes bytes)
         ssize_t size = send(session->fd, bytes.data, bytes.size, MSG_NOSIGNAL);
         if (size < 0 && errno == EINTR)
             continue;
+        if (size < 0 && errno == EAGAIN)
+            return br_session_fail(session, BRUIT_ERESET, "i/o timeout");
         if (size <= 0)
-            return br_session_fail(session, BRUIT_ERESET,
-                                   size < 0 && errno == EAGAIN ? "i/o timeout" : BR_SESSION_LOST);
+            return lose_connection(session);
         bytes = br_bytes(bytes.data + size, bytes.size - (size_t)size);
     }
     return 0;
@@ -132,7 +146,7 @@ int br_session_call(struct br_session *session, const char *command, struct brui
         error = await_reply_header(session, &refusal);
     if (error != 0 || refusal.size == 0)
         return error;
-    if (br_bytes_equal(refusal, br_bytes_text("Unsupported command")))
+    if (session->refusal == BR_RPC_UNSUPPORTED)
         return br_why(
             session->why, BRUIT_EREMOTE,
             "this is a Serf agent or an older bruit, which has no \"%s\": ask another agent with -rpc-addr",
@@ -191,7 +205,7 @@ static int receive_input(struct br_session *session)
         return error;
     ssize_t size = recv(session->fd, place, READ_SIZE, 0);
     if (size <= 0)
-        return size < 0 && errno == EINTR ? 0 : br_session_fail(session, BRUIT_ERESET, BR_SESSION_LOST);
+        return size < 0 && errno == EINTR ? 0 : lose_connection(session);
     session->input.size += (size_t)size;
     return 0;
 }
@@ -232,6 +246,7 @@ int br_session_read_header(struct br_session *session, uint64_t *seq, struct bru
     int result = br_session_read_reply(session, &header);
     *seq = br_reply_uint(header, "Seq");
     *error = br_reply_text(header, "Error");
+    session->refusal = br_rpc_error_parse(*error);
     return result != 0 ? result : br_session_check_replies(session);
 }
 

@@ -12,11 +12,9 @@
 #ifndef BR_CLI_SESSION_H
 #define BR_CLI_SESSION_H
 
+#include "agent/rpc/error.h"
 #include "text/reply.h"
 #include "text/value.h"
-
-/* The `why` after the end of the connection, in the words of Serf's client. */
-#define BR_SESSION_LOST "client closed"
 
 enum br_session_state { BR_SESSION_CLOSED, BR_SESSION_OPEN, BR_SESSION_BROKEN };
 
@@ -32,7 +30,9 @@ struct br_session {
     struct br_blob input;
     size_t input_used; /* bytes of `input` that were returned already */
     struct br_decoder decoder;
-    char why[BR_WHY_MAX];
+    enum br_rpc_error refusal; /* the error in the last header that was read; BR_RPC_OK once the session is broken */
+    bool is_lost;              /* it broke because the connection has ended */
+    char why[BR_WHY_MAX];      /* for people: no code decides by it */
 };
 
 /* Connects to "host:port", shakes hands and, unless `auth` is NULL or empty, authenticates. */
@@ -45,6 +45,9 @@ void br_session_close(struct br_session *session);
 
 /* Breaks the session with this reason, unless it is broken already. Returns `error`. */
 int br_session_fail(struct br_session *session, int error, const char *why);
+
+/* Which refusal of the agent made the last call return `error`. BR_RPC_OK if `error` is no refusal. */
+enum br_rpc_error br_session_refusal(const struct br_session *session, int error);
 
 /* Fails if a value of a reply was read with the wrong type. */
 int br_session_check_replies(struct br_session *session);

@@ -29,7 +29,7 @@ struct br_api_field {
 
 struct br_api_command {
     const char *name;
-    unsigned error_status;
+    unsigned error_status; /* for errors without a status in rpc/error.c. With 0, write_answer() gets all errors */
     const struct br_api_field *fields;
 
     /* The rest is optional. */

@@ -108,10 +108,7 @@ static void write_edit_answer(struct br_http_request *request, const char *error
 {
     struct br_decoder decoder = {.lists = NULL};
     struct br_reader r;
-    if (error != NULL) {
-        br_http_fail(request, begins_with(br_bytes_string(error), BR_DENIED) ? 403 : 500, "%s", error);
-        return;
-    }
+    BR_ASSERT(error == NULL);
     struct bruit_bytes shortfall = br_reply_text((struct br_reply){.decoder = &decoder, .encoded = body}, "Error");
     br_reader_init(&r, body);
     if (shortfall.size > 0)
@@ -179,8 +176,8 @@ static bool admit_edit(struct br_http_request *request, struct bruit_bytes key, 
 
 void br_api_serve_edit(struct br_http_request *request)
 {
-    static const struct br_api_command put = {.name = "kv-put", .write_answer = write_edit_answer},
-                                       removal = {.name = "kv-delete", .write_answer = write_edit_answer};
+    static const struct br_api_command put = {"kv-put", 500, .write_answer = write_edit_answer},
+                                       removal = {"kv-delete", 500, .write_answer = write_edit_answer};
     struct bruit_bytes key = br_bytes_string(request->rest[0] != 0 ? request->rest : param_or_empty(request, "key"));
     struct br_blob body = BR_BLOB_EMPTY;
     bool is_put = request->method == BR_HTTP_PUT;

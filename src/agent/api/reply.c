@@ -5,7 +5,6 @@
  */
 #include "agent/api/command.h"
 
-#include "agent/core/gate.h"
 #include "agent/rpc/caller.h"
 #include "codec/addr.h"
 
@@ -40,12 +39,11 @@ static void write_answer(struct http_caller *http, const char *error, const stru
     error = error != NULL && error[0] == 0 ? NULL : error;
     if (body->failed) {
         fail_for_memory(request);
+    } else if (error != NULL && command->error_status != 0) {
+        enum br_rpc_error code = br_rpc_error_parse(br_bytes_string(error));
+        br_http_fail(request, br_rpc_error_status(code, command->error_status), "%s", error);
     } else if (command->write_answer != NULL) {
         command->write_answer(request, error, br_blob_bytes(body));
-    } else if (error != NULL) {
-        bool is_doubt = strcmp(error, BR_GATE_MAY_LACK_KEYS) == 0 || strstr(error, BR_GATE_SHUT_OUT) != NULL ||
-                        strcmp(error, bruit_strerror(BRUIT_EREVOKED)) == 0;
-        br_http_fail(request, is_doubt ? 500 : command->error_status, "%s", error);
     } else if (command->records == BR_API_NO_RECORDS && body->size == 0) {
         br_json_object(&request->json, NULL);
     } else if (command->records == BR_API_NO_RECORDS) {

@@ -23,20 +23,12 @@
     "this agent may lack that service, because it has no room for the state of the cluster: ask another agent, or "   \
     "raise the limit that \"bruit kv stat\" names"
 
-/* The same for keys. Commands and routes recognise it. */
-#define BR_GATE_MAY_LACK_KEYS                                                                                         \
-    "this agent may lack keys, because it has no room for the state of the cluster: ask another agent, or raise the " \
-    "limit that \"bruit kv stat\" names"
-
 /* Why an answer that is given all the same may be short. */
 #define BR_GATE_NO_ROOM                                                                                               \
     "this agent has no room for the state of the cluster: ask another agent, or raise the limit that "                \
     "\"bruit kv stat\" names"
 
-/* Why a read that finds nothing fails at an agent that is shut out. Commands and routes recognise the start. */
-#define BR_GATE_SHUT_OUT "this agent is shut out of its cluster, because "
-
-/* That sentence, or NULL if the agent is not shut out. */
+/* Why a read that finds nothing fails at an agent that is shut out (BR_RPC_SHUT_OUT). NULL at any other agent. */
 const char *br_gate_why_shut_out(const struct br_agent *agent);
 
 bool br_agent_is_synced(const struct br_agent *agent);

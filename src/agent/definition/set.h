@@ -17,13 +17,6 @@
 /* Maximum size of a request body. A service with all its checks is smaller. */
 #define BR_DEFINITION_BODY_MAX 262144
 
-/* The refusals of a registration that are no fault of the definition. "bruit service run" recognises them. */
-#define BR_DEFINITION_AGENT_STOPS "This agent is stopping"
-
-/* The refusal of a new wrapper, which tries again, while the one from before the agent's restart may return. */
-#define BR_DEFINITION_RESERVED "This agent has restarted, and still waits for the last owner of this ID"
-#define BR_DEFINITION_DISMISSED "The service was deregistered or replaced meanwhile"
-
 /* An output of a wrapper's process check, by which the agent knows what to tell `doctor`. */
 #define BR_DEFINITION_ON_LOOPBACK "The command runs, but listens only on loopback"
 

@@ -156,7 +156,7 @@ static const char *doubt_of_absence(const struct br_agent *agent)
 
 static const char *explain_missing_key(const struct br_agent *agent)
 {
-    return doubt_of_absence(agent) != NULL ? doubt_of_absence(agent) : "there is no such key";
+    return doubt_of_absence(agent) != NULL ? doubt_of_absence(agent) : br_rpc_error_text(BR_RPC_NO_SUCH_KEY);
 }
 
 /* `kv-get`: answers with the winning value of a key, or with all its concurrent values. */
@@ -233,7 +233,8 @@ static const char *explain_refused_write(struct br_request *request, bool is_del
     if (error == BRUIT_ECHANGED && version == 0)
         return "the key has no value: compare with version 0, or read it again";
     if (error == BRUIT_ECHANGED)
-        return br_request_error(request, "the key has version %016" PRIx64 " by now: read it again", version);
+        return br_request_error(request, "%s%016" PRIx64 " by now: read it again",
+                                br_rpc_error_text(BR_RPC_KEY_CHANGED), version);
     if (error == BRUIT_ENOENT && is_delete)
         return explain_missing_key(request->agent);
     if (error == BRUIT_ENOENT && bruit_member_find(request->agent->engine, args->how.owner) != 0)

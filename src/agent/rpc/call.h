@@ -8,6 +8,7 @@
 #ifndef BR_AGENT_RPC_CALL_H
 #define BR_AGENT_RPC_CALL_H
 
+#include "agent/rpc/error.h"
 #include "agent/rpc/request.h"
 #include "base/list.h"
 

@@ -64,7 +64,7 @@ static const char *execute_auth(struct br_request *request)
     const struct br_client *client = BR_CLIENT_OF(request->client);
     const struct br_token *token = find_token(client->rpc, args->token);
     if (token == NULL)
-        return "Invalid authentication token";
+        return br_rpc_error_text(BR_RPC_WRONG_TOKEN);
     if (!allows_streams(client, token, request->why))
         return br_request_deny(request, client->rpc->options.access);
     request->client->token = token;
@@ -161,13 +161,13 @@ void br_client_execute(struct br_client *client, struct br_request *request)
         br_client_refuse(client, request->seq, "Handshake required");
         br_client_log_refusal(client, "Handshake required");
     } else if (client->caller.token == NULL && !is_handshake && !is_auth) {
-        br_client_answer(client, NULL, request->seq, "Authentication required", NULL);
+        br_client_answer(client, NULL, request->seq, br_rpc_error_text(BR_RPC_NO_TOKEN), NULL);
         br_log(client->rpc->options.log, BRUIT_TRACE_WARN, "agent.ipc",
                "Client sending commands before auth");
     } else if (request->command == NULL) {
         char name[BR_LOG_SHOWN_MAX];
         (void)br_log_shown(br_bytes_string(client->decoder.unknown_name), name);
-        br_client_refuse(client, request->seq, "Unsupported command");
+        br_client_refuse(client, request->seq, br_rpc_error_text(BR_RPC_UNSUPPORTED));
         br_client_log_refusal(client, br_request_error(request, "command '%s' not recognized", name));
     } else {
         dispatch_request(client, request, !is_handshake && !is_auth);

@@ -451,7 +451,7 @@ static size_t new_records_size(const struct br_local *local, const struct change
 static int validate_room(const struct br_local *local, const struct change *change, char *why)
 {
     if (local->agent->state >= BR_AGENT_LEAVING)
-        return br_why(why, BRUIT_ECLOSED, BR_DEFINITION_AGENT_STOPS);
+        return br_why(why, BRUIT_ECLOSED, "%s", br_rpc_error_text(BR_RPC_AGENT_STOPS));
     size_t size = new_records_size(local, change);
     if (size == 0)
         return 0;

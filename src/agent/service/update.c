@@ -5,18 +5,18 @@
 
 #define REASON_MAX 256
 
-static int refuse_unknown(const char *noun, const char *id, char *why)
+static int refuse_unknown(enum br_rpc_error error, const char *id, char *why)
 {
-    return br_why(why, BRUIT_ENOENT,
-                  "Unknown %s ID \"%s\". Ensure that the %s ID is passed, not the %s name.", noun,
-                  BR_ESCAPED(br_bytes_string(id)), noun, noun);
+    const char *noun = error == BR_RPC_UNKNOWN_SERVICE ? "service" : "check";
+    return br_why(why, BRUIT_ENOENT, "%s\"%s\". Ensure that the %s ID is passed, not the %s name.",
+                  br_rpc_error_text(error), BR_ESCAPED(br_bytes_string(id)), noun, noun);
 }
 
 int br_local_deregister_service(struct br_local *local, const char *id, char why[BR_WHY_MAX])
 {
     struct br_local_service *service = br_local_service(local, id);
     if (service == NULL || id[0] == 0)
-        return refuse_unknown("service", id, why);
+        return refuse_unknown(BR_RPC_UNKNOWN_SERVICE, id, why);
     for (size_t i = 0; i < service->view.check_count; i++)
         br_local_dismiss_wrapper(br_local_check(local, service->checks[i].id));
     br_local_drop_service(local, service);
@@ -28,7 +28,7 @@ int br_local_deregister_check(struct br_local *local, const char *id, char why[B
 {
     struct br_local_check *check = br_local_check(local, id);
     if (check == NULL)
-        return refuse_unknown("check", id, why);
+        return refuse_unknown(BR_RPC_UNKNOWN_CHECK, id, why);
     if (br_local_is_wrapped(check))
         return br_local_refuse_untying(check, why);
     br_local_drop_check(check);
@@ -41,7 +41,7 @@ int br_local_report(struct br_local *local, const char *id, enum bruit_health he
 {
     struct br_local_check *check = br_local_check(local, id);
     if (check == NULL)
-        return refuse_unknown("check", id, why);
+        return refuse_unknown(BR_RPC_UNKNOWN_CHECK, id, why);
     if (!br_schema_has(check->definition, "ttl"))
         return br_why(why, BRUIT_ENOSYS, "CheckID \"%s\" does not have associated TTL",
                       BR_ESCAPED(br_bytes_string(id)));
@@ -104,7 +104,7 @@ int br_local_set_maintenance(struct br_local *local, const char *id, bool is_ena
                              char why[BR_WHY_MAX])
 {
     if (br_local_service(local, id) == NULL)
-        return refuse_unknown("service", id, why);
+        return refuse_unknown(BR_RPC_UNKNOWN_SERVICE, id, why);
     struct br_local_check *check = br_local_check(local, maintenance_id_of(id).text);
     if (is_enabled && !br_local_put_maintenance(local, id, reason))
         return br_why(why, BRUIT_ENOMEM, "out of memory");

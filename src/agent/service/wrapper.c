@@ -167,7 +167,7 @@ static int validate_claim(struct br_local *local, const json_t *set, const char 
                      json_equal(old->definition, json_object_get(json_object_get(set, "services"), id));
     if (br_schema_has(local->dismissed, claim->token) ||
         (claim->returns && old != NULL && !is_outdated && !is_untied))
-        return br_why(why, BRUIT_ENOENT, BR_DEFINITION_DISMISSED);
+        return br_why(why, BRUIT_ENOENT, "%s", br_rpc_error_text(BR_RPC_SERVICE_DISMISSED));
     if (rival != NULL && rival->wrapper != NULL)
         return br_why(
             why, BRUIT_EBUSY,
@@ -175,7 +175,7 @@ static int validate_claim(struct br_local *local, const json_t *set, const char 
             "If that wrapper's host is gone, the ID is free after 5 s",
             BR_ESCAPED(br_bytes_string(id)));
     if (rival != NULL && !claim->returns && rival->is_awaited)
-        return br_why(why, BRUIT_EBUSY, BR_DEFINITION_RESERVED);
+        return br_why(why, BRUIT_EBUSY, "%s", br_rpc_error_text(BR_RPC_SERVICE_RESERVED));
     if (br_schema_has(json_object_get(local->filed, "services"), id)) /* the next reload would take it back */
         return br_why(
             why, BRUIT_EBUSY,
@@ -234,7 +234,7 @@ int br_local_wrap(struct br_local *local, json_t *set, const struct br_local_cla
     if (error != 0)
         return error;
     if (local->agent->state >= BR_AGENT_LEAVING)
-        return br_why(why, BRUIT_ECLOSED, BR_DEFINITION_AGENT_STOPS);
+        return br_why(why, BRUIT_ECLOSED, "%s", br_rpc_error_text(BR_RPC_AGENT_STOPS));
     const char *id = json_object_iter_key(json_object_iter(json_object_get(set, "services")));
     struct br_local_check *check = find_wrapper_check(local, br_local_service(local, id));
     /* Its own registration stays as it is, with its deadlines and with what others have done to its checks. */
@@ -308,9 +308,9 @@ int br_local_unwrap(struct br_local *local, const char *id, const char *token, c
 {
     struct br_local_service *service = br_local_service(local, id);
     if (local->agent->state >= BR_AGENT_LEAVING) /* the others might not hear of it any more */
-        return br_why(why, BRUIT_ECLOSED, BR_DEFINITION_AGENT_STOPS);
+        return br_why(why, BRUIT_ECLOSED, "%s", br_rpc_error_text(BR_RPC_AGENT_STOPS));
     if (service != NULL && !carries_token(find_wrapper_check(local, service), token))
-        return br_why(why, BRUIT_ENOENT, BR_DEFINITION_DISMISSED);
+        return br_why(why, BRUIT_ENOENT, "%s", br_rpc_error_text(BR_RPC_SERVICE_DISMISSED));
     if (service != NULL)
         br_local_drop_service(local, service);
     else /* a sync may have brought a record of our earlier life since the last request */

@@ -20,28 +20,20 @@ struct direct {
     uv_timer_t close_timer, resume_timer;
 };
 
-/* The sentence for an error of a send, and its HTTP status. */
-static const struct {
-    int error;
-    unsigned status;
-    const char *text;
-} failures[] = {
-    {BRUIT_EUNREACHABLE, 404, "Not delivered: no live member has this name, or it cannot be reached"},
-    {BRUIT_EREFUSED, 503, "Not delivered: that member does not listen for direct messages"},
-    {BRUIT_ENOSYS, 501, "Not delivered: that member is not known to run bruit 0.3 or later"},
-    {BRUIT_EFULL, 503, "Not delivered: too many messages wait, here or at that member. Try again"},
-    {BRUIT_ETOOBIG, 413, "Not delivered: the limit is 8 MiB"},
-    {BRUIT_ECLOSED, 503, "Not delivered: this agent is stopping"},
-    {BRUIT_ETIMEOUT, 504, "Maybe delivered: the timeout has passed"},
-    {BRUIT_ERESET, 502, "Maybe delivered: the connection to that member has ended"},
-};
-
 static const char *explain_failure(int error)
 {
-    for (size_t i = 0; i < sizeof failures / sizeof failures[0]; i++)
-        if (failures[i].error == error)
-            return failures[i].text;
-    return error == 0 ? NULL : br_agent_strerror(error);
+    switch (error) {
+    case 0: return NULL;
+    case BRUIT_EUNREACHABLE: return br_rpc_error_text(BR_RPC_DIRECT_UNREACHABLE);
+    case BRUIT_EREFUSED: return br_rpc_error_text(BR_RPC_DIRECT_REFUSED);
+    case BRUIT_ENOSYS: return br_rpc_error_text(BR_RPC_DIRECT_UNSUPPORTED);
+    case BRUIT_EFULL: return br_rpc_error_text(BR_RPC_DIRECT_FULL);
+    case BRUIT_ETOOBIG: return br_rpc_error_text(BR_RPC_DIRECT_TOO_BIG);
+    case BRUIT_ECLOSED: return br_rpc_error_text(BR_RPC_DIRECT_STOPPING);
+    case BRUIT_ETIMEOUT: return br_rpc_error_text(BR_RPC_DIRECT_TIMEOUT);
+    case BRUIT_ERESET: return br_rpc_error_text(BR_RPC_DIRECT_RESET);
+    default: return br_agent_strerror(error);
+    }
 }
 
 static void write_payload_answer(struct br_blob *out, struct bruit_bytes payload)
@@ -204,19 +196,6 @@ static void on_direct_event(struct br_agent *agent, const struct bruit_event *ev
 
 /* ---- HTTP ---- */
 
-static void write_send_answer(struct br_http_request *request, const char *error, struct bruit_bytes body)
-{
-    unsigned status = 502;
-    struct br_reader r;
-    br_reader_init(&r, body);
-    for (size_t i = 0; error != NULL && i < sizeof failures / sizeof failures[0]; i++)
-        status = strcmp(error, failures[i].text) == 0 ? failures[i].status : status;
-    if (error != NULL)
-        br_http_fail(request, status, "%s", error);
-    else
-        br_api_write_json(&request->json, NULL, &r);
-}
-
 static void write_nothing_came(struct br_http_request *request)
 {
     br_json_printf(&request->json, NULL, "null");
@@ -237,7 +216,7 @@ static void serve_direct(struct br_http_request *request)
                                                   {0}};
     static const struct br_api_field none[] = {{0}};
     static const struct br_api_command served[] = {
-        [SEND] = {"direct-send", 502, send, .write_answer = write_send_answer},
+        [SEND] = {"direct-send", 502, send, .timeout = 0},
         [RECEIVE] = {"direct-receive", 503, none, .timeout = 50 * BRUIT_SECOND,
                      .on_timeout = write_nothing_came},
         [RESPOND] = {"direct-respond", 400, respond, .timeout = 0},

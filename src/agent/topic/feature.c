@@ -35,6 +35,8 @@ static const struct br_mp_field publish_fields[] = {
 
 static const char *explain_refusal(int error)
 {
+    if (error == BRUIT_EINVAL)
+        return br_rpc_error_text(BR_RPC_INVALID_TOPIC);
     if (error == BRUIT_EBUSY)
         return "This agent has no room for another feed: use fewer topics, or raise -topic-feeds";
     if (error == BRUIT_ENOMEM || error == BRUIT_ECLOSED)
@@ -181,22 +183,11 @@ static const char *execute_list(struct br_request *request)
 
 /* ---- HTTP ---- */
 
-static void write_publish_answer(struct br_http_request *request, const char *error, struct bruit_bytes body)
-{
-    (void)body;
-    if (error == NULL)
-        br_json_object(&request->json, NULL);
-    else
-        br_http_fail(request, strcmp(error, bruit_topic_strerror(BRUIT_EINVAL)) == 0 ? 400 : 503, "%s",
-                     error);
-}
-
 static void serve_publish(struct br_http_request *request)
 {
     static const struct br_api_field fields[] = {
         {"name", "Topic", BR_API_NAME, NULL}, {NULL, "Payload", BR_API_BODY, NULL}, {0}};
-    static const struct br_api_command command = {
-        .name = "topic-publish", .fields = fields, .write_answer = write_publish_answer};
+    static const struct br_api_command command = {.name = "topic-publish", .error_status = 503, .fields = fields};
     br_api_serve_command(request, &command);
 }
 

@@ -158,7 +158,7 @@ const char *br_trust_judge_note(const struct br_agent *agent, const struct br_tl
         .engine = agent->engine, .provider = provider, .note = note, .serials = BR_BLOB_EMPTY};
     int error = provider->verify(provider->context, &note->proof, &candidate.crl);
     if (error != 0)
-        return error == BRUIT_EKEY ? BR_NOTE_UNTRUSTED : OUT_OF_MEMORY;
+        return error == BRUIT_EKEY ? br_rpc_error_text(BR_RPC_UNTRUSTED_SIGNER) : OUT_OF_MEMORY;
     br_blob_add(&candidate.serials, candidate.crl.marks); /* the next call of the provider overwrites them */
     bool has_memory = candidate.serials.size == candidate.crl.marks.size &&
                       br_ssl_inspect_note(provider, &note->proof, &candidate.facts);

@@ -134,7 +134,7 @@ static const char *explain_note_error(int error)
 {
     switch (error) {
     case BRUIT_EFORMAT: return "This is no note, or it is too large: a CRL may have 64 KiB with its signer";
-    case BRUIT_EKEY: return BR_NOTE_UNTRUSTED;
+    case BRUIT_EKEY: return br_rpc_error_text(BR_RPC_UNTRUSTED_SIGNER);
     case BRUIT_EFULL:
         return "This cluster holds as many revocations as it can: 1,024, or 4 MiB. Move it to a new authority";
     default: return br_agent_strerror(error);

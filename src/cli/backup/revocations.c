@@ -68,7 +68,7 @@ int br_backup_fetch_revocations(struct br_backup_source *source, const struct br
     if (error == 0) {
         add_in_order(notes, br_reply_list(signed_notes, "Notes"), br_reply_list(listed, "Notes"));
         out->count = br_backup_count_notes(br_blob_bytes(notes));
-    } else if (error == BRUIT_EREMOTE && strstr(source->why, "an older bruit") != NULL) {
+    } else if (br_session_refusal(&session, error) == BR_RPC_UNSUPPORTED) {
         out->missed = br_reply_list(listed, "Notes").count;
         (void)br_why(out->why_missed, error, "this agent cannot give them: upgrade it");
         error = 0;

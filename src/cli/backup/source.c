@@ -2,7 +2,6 @@
 #include "cli/backup/source.h"
 
 #include "agent/consul/flags.h"
-#include "agent/core/gate.h"
 #include "agent/doctor/diagnosis.h"
 #include "text/why.h"
 
@@ -24,7 +23,7 @@ void br_backup_tell_progress(const struct br_cli *cli, bruit_time *told_at, uint
 /* A session says "client closed", as Serf's does, which sounds like a fault of the command. */
 int br_backup_source_blame(struct br_backup_source *source, const struct br_session *session, int error)
 {
-    if (strcmp(session->why, "client closed") == 0)
+    if (session->is_lost)
         return br_why(source->why, error, "the agent has stopped or closed the connection: its log says why");
     return br_why(source->why, error, "%s", session->why);
 }
@@ -44,10 +43,9 @@ static int ask_agent(struct br_backup_source *source, struct br_session *session
 }
 
 /* Has an agent that is full or shut out said that it holds nothing more, and is that enough for us? */
-static bool is_allowed_miss(const struct br_backup_source *source, int error)
+static bool is_allowed_miss(const struct br_backup_source *source, enum br_rpc_error refusal)
 {
-    return error == BRUIT_EREMOTE && (strstr(source->why, BR_GATE_SHUT_OUT) != NULL ||
-                                      (source->allows_full && strstr(source->why, BR_GATE_MAY_LACK_KEYS) != NULL));
+    return refusal == BR_RPC_SHUT_OUT || (source->allows_full && refusal == BR_RPC_MAY_LACK_KEYS);
 }
 
 static int ask_for_page(struct br_backup_source *source, struct bruit_bytes prefix, struct bruit_bytes after,
@@ -61,7 +59,7 @@ static int ask_for_page(struct br_backup_source *source, struct bruit_bytes pref
     br_pack_bin(&body, "Prefix", prefix);
     br_pack_bool(&body, "Values", true);
     int error = ask_agent(source, &source->pages, "kv-list", &body, &reply);
-    if (error != 0 && !is_allowed_miss(source, error))
+    if (error != 0 && !is_allowed_miss(source, br_session_refusal(&source->pages, error)))
         return error;
     source->page_ms = br_backup_wall_ms();
     source->page = error == 0 ? br_reply_list(reply, "Entries") : (struct br_replies){.count = 0};
@@ -83,7 +81,8 @@ static int ask_for_values(struct br_backup_source *source, struct br_session *se
     int error = ask_agent(source, session, "kv-get", &body, &reply);
     if (error == 0)
         *out = br_reply_list(reply, "Entries");
-    if ((error == BRUIT_EREMOTE && strstr(source->why, "no such key") != NULL) || is_allowed_miss(source, error))
+    enum br_rpc_error refusal = br_session_refusal(session, error);
+    if (refusal == BR_RPC_NO_SUCH_KEY || is_allowed_miss(source, refusal))
         return 0;
     return error != 0 ? error : adopt_error(source, session, 0);
 }
@@ -177,7 +176,7 @@ int br_backup_source_count_returning(struct br_backup_source *source, struct bru
     int error = ask_agent(source, &source->flags, "kv-list", &body, &reply);
     if (error == 0 && br_reply_type(reply, "Returning") != BR_MP_INVALID)
         *out = br_reply_uint(reply, "Returning");
-    return is_allowed_miss(source, error) ? 0 : error;
+    return is_allowed_miss(source, br_session_refusal(&source->flags, error)) ? 0 : error;
 }
 
 int br_backup_source_first(struct br_backup_source *source, struct bruit_bytes prefix)

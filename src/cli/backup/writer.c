@@ -2,7 +2,6 @@
 #include "cli/backup/writer.h"
 
 #include "agent/consul/flags.h"
-#include "agent/core/gate.h"
 #include "codec/crc32.h"
 #include "text/why.h"
 
@@ -11,9 +10,6 @@
 
 /* Below BR_BACKUP_PATIENCE, so that the agent says what it waited for. */
 #define WRITE_TIMEOUT (30 * BRUIT_SECOND)
-
-/* How an agent begins its refusal of a write with "compare". */
-#define KEY_EXISTS "the key has version "
 
 /* Adds the header of a request, and begins its body with the key. */
 static void begin_request(struct br_backup_writer *writer, const char *command, struct bruit_bytes key,
@@ -83,10 +79,9 @@ static int read_answer(struct br_backup_writer *writer)
     uint64_t seq;
     session->deadline = br_clock_now() + BR_BACKUP_PATIENCE;
     int error = br_session_read_header(session, &seq, &refusal);
-    if (error != 0 || br_bytes_equal(refusal, br_bytes_text("there is no such key")) ||
-        br_bytes_equal(refusal, br_bytes_text(BR_GATE_MAY_LACK_KEYS)))
+    if (error != 0 || session->refusal == BR_RPC_NO_SUCH_KEY || session->refusal == BR_RPC_MAY_LACK_KEYS)
         return error;
-    if (refusal.size >= strlen(KEY_EXISTS) && memcmp(refusal.data, KEY_EXISTS, strlen(KEY_EXISTS)) == 0) {
+    if (session->refusal == BR_RPC_KEY_CHANGED) {
         writer->overtaken++;
         return 0;
     }

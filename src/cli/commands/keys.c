@@ -93,8 +93,7 @@ static int run_key_operation(struct br_cli *cli, const struct operation *operati
     if (error != 0 && error != BRUIT_EREMOTE)
         return br_cli_session_error(cli);
     /* The reply has a body even after an error, unless the agent refuses this client. */
-    bool has_body =
-        strcmp(session->why, "Authentication required") != 0 && br_session_read_reply(session, &reply) == 0;
+    bool has_body = session->refusal != BR_RPC_NO_TOKEN && br_session_read_reply(session, &reply) == 0;
     bool has_failed = error != 0 || !has_body;
     if (has_failed)
         write_failures(cli, reply);

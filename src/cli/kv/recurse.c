@@ -48,7 +48,7 @@ static int count_answers(struct deletion *d, size_t awaited)
         }
         if (error != 0)
             return error;
-        if (refusal.size > 0 && !br_bytes_equal(refusal, br_bytes_text("there is no such key")))
+        if (refusal.size > 0 && d->session->refusal != BR_RPC_NO_SUCH_KEY)
             outcome = br_why(d->session->why, BRUIT_EREMOTE, "%.*s", BR_PRINT_BYTES(refusal));
     }
     return outcome;

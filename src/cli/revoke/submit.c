@@ -182,7 +182,7 @@ static bool submit_note(struct br_revoke *job, struct bruit_bytes lifted)
         int error = br_session_request(&cli->session, "tls-note", &cli->request, &reply);
         if (error == 0)
             return take_receipt(job, reply) && save_note(job, br_writer_bytes(&w));
-        if (error != BRUIT_EREMOTE || strcmp(cli->session.why, BR_NOTE_UNTRUSTED) != 0)
+        if (br_session_refusal(&cli->session, error) != BR_RPC_UNTRUSTED_SIGNER)
             return !br_cli_session_error(cli);
     }
     if (job->crl.size > 0)

@@ -167,9 +167,9 @@ static int call_agent(struct wrapper *w, const char *command, struct br_reply *r
     return br_session_request(&w->cli->session, command, &w->cli->request, reply);
 }
 
-static bool is_refused_with(const struct wrapper *w, int error, const char *sentence)
+static bool is_refused_with(const struct wrapper *w, int error, enum br_rpc_error refusal)
 {
-    return error == BRUIT_EREMOTE && strcmp(w->cli->session.why, sentence) == 0;
+    return br_session_refusal(&w->cli->session, error) == refusal;
 }
 
 /* False if the command does not run, or if this system cannot tell one process from another. */
@@ -214,7 +214,7 @@ static int remove_service(struct wrapper *w)
     br_pack_string(&w->cli->request, "ID", w->id);
     br_pack_string(&w->cli->request, "Token", w->token);
     int error = call_agent(w, "service-unwrap", NULL);
-    bool is_replaced = is_refused_with(w, error, BR_DEFINITION_DISMISSED);
+    bool is_replaced = is_refused_with(w, error, BR_RPC_SERVICE_DISMISSED);
     if (error != 0 && !is_replaced)
         return error;
     w->is_removed = true;
@@ -231,7 +231,7 @@ static int remove_service(struct wrapper *w)
 static void lose_agent(struct wrapper *w)
 {
     struct br_session *session = &w->cli->session;
-    const char *why = strcmp(session->why, BR_SESSION_LOST) == 0 ? "the connection was lost" : session->why;
+    const char *why = session->is_lost ? "the connection was lost" : session->why;
     if (!w->is_removed && w->phase < DRAINING && strcmp(why, w->last_trouble) != 0)
         br_note("cannot tell the agent at %s of %s (%s); trying again", w->cli->rpc_addr, w->id, why);
     (void)snprintf(w->last_trouble, sizeof w->last_trouble, "%s", why);
@@ -260,7 +260,7 @@ static void update_agent(struct wrapper *w)
     if (w->is_removed || (!is_connected && br_clock_now() < w->redial_at))
         return;
     int error = is_connected ? 0 : connect_to_agent(w);
-    if (is_refused_with(w, error, BR_DEFINITION_DISMISSED))
+    if (is_refused_with(w, error, BR_RPC_SERVICE_DISMISSED))
         accept_removal(w);
     if (error == 0 && w->phase >= DRAINING) {
         error = remove_service(w);
@@ -409,7 +409,7 @@ static int claim_id(struct wrapper *w)
 {
     for (;;) {
         int error = connect_to_agent(w);
-        if (!is_refused_with(w, error, BR_DEFINITION_RESERVED) || br_child_early_stop() != 0)
+        if (!is_refused_with(w, error, BR_RPC_SERVICE_RESERVED) || br_child_early_stop() != 0)
             return error;
         br_session_close(&w->cli->session);
         (void)poll(NULL, 0, RESERVED_PAUSE_MS);
@@ -437,7 +437,7 @@ static int run_command(struct wrapper *w, const sigset_t *stops)
     }
     if (stop_signal != 0)
         return br_end_by_signal(stop_signal);
-    if (error == BRUIT_EINVAL || (error == BRUIT_EREMOTE && !is_refused_with(w, error, BR_DEFINITION_AGENT_STOPS)))
+    if (error == BRUIT_EINVAL || (error == BRUIT_EREMOTE && !is_refused_with(w, error, BR_RPC_AGENT_STOPS)))
         return br_cli_session_error(cli);
     (void)unsetenv(BR_TOKEN_FILE_VARIABLE); /* the token is ours, and not the command's; the name is valid */
     br_unit_open_relay();

@@ -26,9 +26,6 @@
 /* From this many notes on, the agent warns that the table fills up. The remedy, a change of CA, takes time. */
 #define BR_NOTES_WARNING_PERCENT 75
 
-/* What the agent answers if no authority that it trusts stands behind a note. */
-#define BR_NOTE_UNTRUSTED "Neither an authority of this agent has signed this, nor an administrator of one"
-
 /*
  * Either lift ends the earlier notes that the order lists. It names them, so it never ends one that it did not know.
  * A readmission carries the keys that stay banned itself: a repeat elsewhere may delete the notes that it lists.
