@@ -111,6 +111,8 @@ MISTAKES = [
     ("json", '{"service": {"name": "a",\n"port": "80"}}', "line 2: for 'port', write a whole number"),
     ("json", '{"service": {"name": "a",\n"port": 1,\n"Port": 2}}', "line 3: 'port' is there twice"),
     ("json", '{"service": {"Name": "a",\n"Check": {"TCP": "a:1"}}}', "line 2: Invalid check: Interval must be"),
+    ("json", '{"check": {"name": "a"}}', "give one of http, tcp, grpc, args, ttl, alias_service, pid and pid_file"),
+    ("json", '{"check": {"name": "a", "udp": "a:1"}}', "are http, tcp, grpc, args, ttl, alias_service, pid and"),
     ("json", '{"services": [\n{"port": 1}]}', "line 2: Missing service name"),
     ("json", '{"services": [{"name": "a", "port": 1},\n{"name": "a", "port": 2}]}', "line 2: another service has"),
     ("json", '{\n"check": {"id": "a", "ttl": "1s", "service_id": "b"}}', "configuration: see the check in line 2"),

@@ -51,8 +51,11 @@ struct br_runner_methods {
     void (*cancel)(struct br_runner *runner);
 };
 
-extern const struct br_runner_methods br_runner_http, br_runner_tcp, br_runner_tls, br_runner_script,
-    br_runner_grpc;
+#define BR_RUNNER_DECLARATION(id, type, ...) extern const struct br_runner_methods br_runner_##type;
+BR_CHECK_RUNNERS(BR_RUNNER_DECLARATION)
+
+/* For a TCP check with `use_tls`. */
+extern const struct br_runner_methods br_runner_tls;
 
 /* Ends the run. The result is reported on a later turn of the loop; until then the caller may append to `output`. */
 void br_runner_finish(struct br_runner *runner, enum br_runner_status status, const char *format, ...)

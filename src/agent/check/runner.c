@@ -25,12 +25,8 @@
 /* The shortest pause between two runs in a hurry. */
 #define HURRY_PAUSE_MIN (25 * BRUIT_MILLISECOND)
 
-static const struct br_runner_methods *const methods[] = {
-    [BR_RUNNER_HTTP] = &br_runner_http,
-    [BR_RUNNER_TCP] = &br_runner_tcp,
-    [BR_RUNNER_SCRIPT] = &br_runner_script,
-    [BR_RUNNER_GRPC] = &br_runner_grpc,
-};
+#define METHODS_ROW(id, type, ...) [BR_RUNNER_##id] = &br_runner_##type,
+static const struct br_runner_methods *const methods[] = {BR_CHECK_RUNNERS(METHODS_ROW)};
 
 static const struct br_runner_methods *methods_of(const struct br_runner_config *config)
 {
@@ -131,7 +127,7 @@ static struct br_runner_config with_defaults(const struct br_runner_config *give
 
 int br_runner_validate(const struct br_runner_config *config, char why[BR_WHY_MAX])
 {
-    BR_ASSERT(config->kind <= BR_RUNNER_GRPC);
+    BR_ASSERT(config->kind < BR_RUNNER_KIND_COUNT);
     struct br_runner_config complete = with_defaults(config);
     return methods_of(config)->validate(&complete, why);
 }

@@ -7,14 +7,13 @@
 #ifndef BR_AGENT_CHECK_RUNNER_H
 #define BR_AGENT_CHECK_RUNNER_H
 
+#include "agent/definition/check_kinds.h"
 #include "text/value.h"
 
 #include <uv.h>
 
 /* Maximum size of a result's output, as in Consul. */
 #define BR_RUNNER_OUTPUT_MAX 4096
-
-enum br_runner_kind { BR_RUNNER_HTTP, BR_RUNNER_TCP, BR_RUNNER_SCRIPT, BR_RUNNER_GRPC };
 
 enum br_runner_status { BR_RUNNER_PASSING, BR_RUNNER_WARNING, BR_RUNNER_CRITICAL };
 

@@ -1,6 +1,7 @@
 /* The keys of services and checks, and the types of their values; see schema.h. */
 #include "agent/definition/schema.h"
 
+#include "agent/definition/check_kinds.h"
 #include "base/check.h"
 
 #include <bruit/service.h>
@@ -37,6 +38,8 @@ enum value_type {
     UNSUPPORTED
 };
 
+#define TARGET_KEY(id, type, ...) " " #type
+
 /* "a=b" is the key a, which is another name for b. */
 static const struct {
     enum br_schema schema;
@@ -56,8 +59,8 @@ static const struct {
     {BR_SCHEMA_SERVICE, CHECKS, "check checks"},
     {BR_SCHEMA_SERVICE, IGNORED, "token"},
     {BR_SCHEMA_SERVICE, UNSUPPORTED, "kind proxy connect namespace partition ports"},
-    {BR_SCHEMA_CHECK, TEXT,
-     "id check_id=id name notes service_id http method body tcp grpc tls_server_name alias_service alias_node"},
+    {BR_SCHEMA_CHECK, TEXT, "id check_id=id name notes service_id" BR_CHECK_TARGETS(TARGET_KEY)},
+    {BR_SCHEMA_CHECK, TEXT, "method body tls_server_name alias_service alias_node"},
     {BR_SCHEMA_CHECK, PROCESS, "pid"},
     {BR_SCHEMA_CHECK, PID_FILE, "pid_file"},
     {BR_SCHEMA_CHECK, TEXT, "pid_identity wrapper_token"},
@@ -70,7 +73,7 @@ static const struct {
     {BR_SCHEMA_CHECK, HEALTH, "status"},
     {BR_SCHEMA_CHECK, HEADERS, "header"},
     {BR_SCHEMA_CHECK, IGNORED, "token shell h2ping_use_tls"},
-    {BR_SCHEMA_CHECK, UNSUPPORTED, "script udp h2ping os_service docker_container_id namespace partition"},
+    {BR_SCHEMA_CHECK, UNSUPPORTED, "script " BR_CHECK_LACKING_KEYS " namespace partition"},
     {BR_SCHEMA_REPORT, HEALTH, "status"},
     {BR_SCHEMA_REPORT, TEXT, "output"},
     {BR_SCHEMA_WEIGHTS, NUMBER, "passing warning"},
@@ -190,9 +193,9 @@ static bool is_unused_feature(json_t *value)
 
 static void fold_key(const char *key, char out[WORD_MAX]);
 
-static const char *explain_unsupported(const char *key)
+static const char *explain_unsupported(const char *key, char why[BR_WHY_MAX])
 {
-    char folded[WORD_MAX];
+    char folded[WORD_MAX], kinds[BR_CHECK_LIST_MAX];
     fold_key(key, folded);
     if (br_word_is_one_of(folded, "kind|proxy|connect"))
         return "bruit has no service mesh";
@@ -202,7 +205,8 @@ static const char *explain_unsupported(const char *key)
         return "a service has one port: register it once for each";
     if (strcmp(folded, "script") == 0)
         return "as for Consul since 1.1, write \"args\": [\"sh\", \"-c\", \"COMMAND\"]";
-    return "bruit's checks are http, tcp, grpc, args, ttl and alias";
+    (void)br_why(why, BRUIT_EINVAL, "bruit's checks are %s", br_check_list_keys(kinds));
+    return why;
 }
 
 /* Returns null for a zero duration. A number means nanoseconds, which only programs write. */
@@ -295,7 +299,8 @@ static json_t *read_value(struct br_schema_reader *reader, enum value_type type,
         break;
     case UNSUPPORTED:
         if (!is_unused_feature(value))
-            br_schema_fail(reader, "'%.60s' is not supported: %s", key, explain_unsupported(key));
+            br_schema_fail(reader, "'%.60s' is not supported: %s", key,
+                           explain_unsupported(key, (char[BR_WHY_MAX]){0}));
         return json_null();
     case IGNORED: return json_null();
     }

@@ -14,20 +14,18 @@
 /* Above what an agent may have, so that the refusal of a huge list is quick. */
 #define LIST_MAX 8192
 
-static const struct {
-    char key[14], type[8];
-} kinds[] = {{"http", "http"},        {"tcp", "tcp"},     {"args", "script"},
-             {"grpc", "grpc"},        {"ttl", "ttl"},     {"alias_service", "alias"},
-             {"alias_node", "alias"}, {"pid", "process"}, {"pid_file", "process"},
-             {"wrapper", "process"}};
-#define KIND_COUNT (sizeof kinds / sizeof kinds[0])
+const struct br_check_kind *br_check_definition_kind(const json_t *check)
+{
+    for (const struct br_check_kind *kind = br_check_kinds; kind->type != NULL; kind++)
+        if (br_schema_has(check, kind->key))
+            return kind;
+    return NULL;
+}
 
 const char *br_check_definition_type(const json_t *check)
 {
-    for (size_t i = 0; i < KIND_COUNT; i++)
-        if (br_schema_has(check, kinds[i].key))
-            return kinds[i].type;
-    return "maintenance";
+    const struct br_check_kind *kind = br_check_definition_kind(check);
+    return kind == NULL ? "maintenance" : kind->type;
 }
 
 enum bruit_health br_check_definition_health(const json_t *check)
@@ -50,18 +48,26 @@ static const char *find_process_mistake(const json_t *check)
     return NULL;
 }
 
-/* Returns NULL for a valid check. */
-static const char *find_check_mistake(const json_t *check)
+static const char *advise_kinds(char why[BR_WHY_MAX], const char *advice)
 {
-    const char *type = br_check_definition_type(check), *id = br_schema_text(check, "id");
+    char keys[BR_CHECK_LIST_MAX];
+    (void)br_why(why, BRUIT_EINVAL, "%s %s", advice, br_check_list_keys(keys));
+    return why;
+}
+
+/* Returns NULL for a valid check, or else a sentence, which may be in `why`. */
+static const char *find_check_mistake(const json_t *check, char why[BR_WHY_MAX])
+{
+    const struct br_check_kind *kind = br_check_definition_kind(check);
+    const char *id = br_schema_text(check, "id");
     if (br_schema_has(check, "interval") && br_schema_has(check, "ttl"))
         return "Interval and TTL cannot both be specified";
-    if (strcmp(type, "maintenance") == 0)
-        return "TTL must be > 0 for TTL checks: give one of http, tcp, grpc, args, ttl and alias_service";
-    for (size_t i = 0; i < KIND_COUNT; i++)
-        if (br_schema_has(check, kinds[i].key) && strcmp(kinds[i].type, type) != 0)
-            return "give only one of http, tcp, grpc, args, ttl, alias_service, pid and pid_file";
-    if (!br_word_is_one_of(type, "ttl|alias|process") && !br_schema_has(check, "interval"))
+    if (kind == NULL)
+        return advise_kinds(why, "TTL must be > 0 for TTL checks: give one of");
+    for (const struct br_check_kind *other = kind; other->type != NULL; other++)
+        if (br_schema_has(check, other->key) && strcmp(other->type, kind->type) != 0)
+            return advise_kinds(why, "give only one of");
+    if (kind->has_runner && !br_schema_has(check, "interval")) /* the list is in Consul's words */
         return "Interval must be > 0 for Script, HTTP, TCP or gRPC checks: add an interval such as \"10s\"";
     if (br_schema_number(check, "failures_before_warning") >
         br_schema_number(check, "failures_before_critical"))
@@ -100,8 +106,8 @@ static void keep_definition(json_t *set, struct br_schema_reader *reader, const 
 
 static void keep_check(json_t *set, struct br_schema_reader *reader, json_t *check)
 {
-    char place[400];
-    const char *mistake = find_check_mistake(check);
+    char place[400], why[BR_WHY_MAX];
+    const char *mistake = find_check_mistake(check, why);
     if (mistake != NULL)
         br_schema_fail(reader, "Invalid check: %s", mistake);
     keep_definition(set, reader, "checks", check);

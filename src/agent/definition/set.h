@@ -10,6 +10,7 @@
 #ifndef BR_AGENT_DEFINITION_SET_H
 #define BR_AGENT_DEFINITION_SET_H
 
+#include "agent/definition/check_kinds.h"
 #include "agent/definition/schema.h"
 
 #include <bruit/service.h>
@@ -41,7 +42,8 @@ int br_definitions_parse_body(struct br_json_file *file, struct bruit_bytes body
 /* Appends a JSON value without blanks. */
 void br_definitions_print(struct br_blob *out, const json_t *value);
 
-/* "http", "tcp", "script", "grpc", "ttl", "alias", "process" or "maintenance". */
+/* The kind of a check, and the type of that kind. A maintenance has the kind NULL and the type "maintenance". */
+const struct br_check_kind *br_check_definition_kind(const json_t *check);
 const char *br_check_definition_type(const json_t *check);
 
 /* A new check with the ID and name that the process of this service gets, but without a kind. NULL without memory. */

@@ -152,29 +152,24 @@ static json_t *list_runner_texts(json_t *definition)
 /* Starts the runner of `check`, or with NULL only validates it. Does nothing for the types that need no runner. */
 static int prepare_runner(json_t *definition, struct br_local_check *check, char *why)
 {
-    static const char *const types[] = {[BR_RUNNER_HTTP] = "http",
-                                        [BR_RUNNER_TCP] = "tcp",
-                                        [BR_RUNNER_SCRIPT] = "script",
-                                        [BR_RUNNER_GRPC] = "grpc",
-                                        NULL};
-    int kind = br_rpc_find_word(types, br_bytes_string(br_check_definition_type(definition)));
-    if (kind < 0)
+    const struct br_check_kind *kind = br_check_definition_kind(definition);
+    if (kind == NULL || !kind->has_runner)
         return 0;
     json_t *texts = list_runner_texts(definition);
     const char **list = texts == NULL ? NULL : calloc(json_array_size(texts) + 1, sizeof *list);
     for (size_t i = 0; list != NULL && i < json_array_size(texts); i++)
         list[i] = json_string_value(json_array_get(texts, i));
     struct br_runner_config config = {
-        .kind = (enum br_runner_kind)kind,
+        .kind = kind->runner,
         .interval = br_time_max(br_schema_duration(definition, "interval"), INTERVAL_MIN),
         .timeout = br_schema_duration(definition, "timeout"),
-        .target = br_schema_text(definition, types[kind]),
-        .args = kind == BR_RUNNER_SCRIPT ? list : NULL,
+        .target = br_schema_text(definition, kind->key),
+        .args = kind->runner == BR_RUNNER_SCRIPT ? list : NULL,
         .method = br_schema_text(definition, "method"),
-        .headers = kind == BR_RUNNER_HTTP ? list : NULL,
+        .headers = kind->runner == BR_RUNNER_HTTP ? list : NULL,
         .body = br_schema_text(definition, "body"),
         .disable_redirects = br_schema_has(definition, "disable_redirects"),
-        .use_tls = br_schema_has(definition, kind == BR_RUNNER_TCP ? "tcp_use_tls" : "grpc_use_tls"),
+        .use_tls = br_schema_has(definition, kind->runner == BR_RUNNER_TCP ? "tcp_use_tls" : "grpc_use_tls"),
         .tls_skip_verify = br_schema_has(definition, "tls_skip_verify"),
         .tls_server_name = br_schema_text(definition, "tls_server_name"),
     };

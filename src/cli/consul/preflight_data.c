@@ -2,6 +2,7 @@
 #include "cli/consul/preflight.h"
 
 #include "agent/consul/flags.h"
+#include "agent/definition/check_kinds.h"
 #include "agent/dropin/takeover.h"
 #include "agent/http/request.h"
 
@@ -303,6 +304,7 @@ static void check_services(struct br_preflight *preflight)
 
 static void check_health_checks(struct br_preflight *preflight)
 {
+    char kinds[BR_CHECK_LIST_MAX], advice[BR_WHY_MAX];
     json_t *checks = br_preflight_ask(preflight, "health/state/any", "", JSON_ARRAY);
     for (size_t i = 0; i < json_array_size(checks); i++) {
         const json_t *check = json_array_get(checks, i);
@@ -312,16 +314,17 @@ static void check_health_checks(struct br_preflight *preflight)
         if (strncmp(br_schema_text(check, "Notes"), "RabbitMQ Consul-based peer discovery", 36) == 0) {
             preflight->uses[BR_USES_RABBITMQ] = true;
             br_preflight_block(preflight, "%s on the node %s is of RabbitMQ's peer discovery", id, node);
-        } else if (br_word_is_one_of(br_schema_text(check, "Type"), "docker|udp|h2ping|os_service")) {
+        } else if (br_word_is_one_of(br_schema_text(check, "Type"), BR_CHECK_LACKING_TYPES)) {
             br_preflight_block(preflight, "%s on the node %s has the type %s", id, node,
                                br_schema_text(check, "Type"));
         }
     }
     json_decref(checks);
-    br_preflight_report(
-        preflight, "checks", "bruit has all their types",
-        "Replace these checks, or the programs that register them. bruit's types are http, tcp, grpc, "
-        "args, ttl and alias. For Docker, write args with \"docker exec\".");
+    (void)snprintf(advice, sizeof advice,
+                   "Replace these checks, or the programs that register them. bruit's types are %s. For Docker, write "
+                   "args with \"docker exec\".",
+                   br_check_list_keys(kinds));
+    br_preflight_report(preflight, "checks", "bruit has all their types", advice);
 }
 
 /* Keys and the catalogue share one limit. JSON is longer than bruit's records, so the sum errs upwards. */

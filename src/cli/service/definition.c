@@ -6,11 +6,18 @@
 
 #include <unistd.h>
 
+static bool has_check_target(const struct br_service_flags *options)
+{
+    for (size_t i = 0; i < BR_RUNNER_KIND_COUNT; i++)
+        if (options->targets[i] != NULL)
+            return true;
+    return false;
+}
+
 bool br_cli_has_service_flags(const struct br_service_flags *o)
 {
-    return o->name != NULL || o->id != NULL || o->address != NULL || o->http != NULL || o->tcp != NULL ||
-           o->grpc != NULL || o->port != 0 || o->ttl != 0 || o->interval != 0 || o->pid != 0 ||
-           o->pid_file != NULL || o->tags.count + o->meta.count > 0;
+    return o->name != NULL || o->id != NULL || o->address != NULL || has_check_target(o) || o->port != 0 ||
+           o->ttl != 0 || o->interval != 0 || o->pid != 0 || o->pid_file != NULL || o->tags.count + o->meta.count > 0;
 }
 
 static void write_flag_check(struct br_json *json, const char *kind, const char *target, bruit_time interval)
@@ -47,9 +54,9 @@ static void write_flag_service(struct br_json *json, const struct br_service_fla
     }
     br_json_close(json);
     br_json_array(json, "checks");
-    write_flag_check(json, "http", options->http, options->interval);
-    write_flag_check(json, "tcp", options->tcp, options->interval);
-    write_flag_check(json, "grpc", options->grpc, options->interval);
+    for (const struct br_check_kind *kind = br_check_kinds; kind->type != NULL; kind++)
+        if (kind->has_flag)
+            write_flag_check(json, kind->key, options->targets[kind->runner], options->interval);
     br_json_object(json, NULL);
     br_json_uint(json, "ttl", options->ttl); /* 0 is no check */
     br_json_close_all(json);
@@ -65,10 +72,9 @@ static bool has_port_or_scheme(const char *address)
 /* An unset variable of a script gives such a flag. Returns its name, or NULL. */
 static const char *find_empty_check_flag(const struct br_service_flags *options)
 {
-    const char *const flags[][2] = {{"http", options->http}, {"tcp", options->tcp}, {"grpc", options->grpc}};
-    for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++)
-        if (flags[i][1] != NULL && flags[i][1][0] == 0)
-            return flags[i][0];
+    for (const struct br_check_kind *kind = br_check_kinds; kind->type != NULL; kind++)
+        if (kind->has_flag && options->targets[kind->runner] != NULL && options->targets[kind->runner][0] == 0)
+            return kind->key;
     return NULL;
 }
 
@@ -77,6 +83,7 @@ int br_cli_read_service_flags(json_t **set, const struct br_service_flags *optio
     struct br_json json = {.layout = BR_JSON_COMPACT};
     struct br_json_file file;
     struct bruit_bytes key, value;
+    char flags[BR_CHECK_LIST_MAX];
     for (size_t i = 0; i < options->meta.count; i++)
         if (!br_pair_split(options->meta.items[i], &key, &value))
             return br_why(why, BRUIT_EINVAL, "Invalid metadata '%.100s': write key=value",
@@ -91,8 +98,8 @@ int br_cli_read_service_flags(json_t **set, const struct br_service_flags *optio
     const char *empty = find_empty_check_flag(options);
     if (empty != NULL)
         return br_why(why, BRUIT_EINVAL, "-%s is empty: give what to check, or leave the flag out", empty);
-    if (options->interval != 0 && options->http == NULL && options->tcp == NULL && options->grpc == NULL)
-        return br_why(why, BRUIT_EINVAL, "-interval needs a check: add -http, -tcp or -grpc");
+    if (options->interval != 0 && !has_check_target(options))
+        return br_why(why, BRUIT_EINVAL, "-interval needs a check: add %s", br_check_list_flags(flags));
     write_flag_service(&json, options);
     struct br_schema_reader reader = {.file = &file, .why = why};
     reader.error = br_definitions_parse_body(&file, br_blob_bytes(&json.out), why);

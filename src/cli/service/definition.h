@@ -6,7 +6,8 @@
 #include "cli/command.h"
 
 struct br_service_flags {
-    const char *name, *id, *address, *http, *tcp, *grpc;
+    const char *name, *id, *address;
+    const char *targets[BR_RUNNER_KIND_COUNT]; /* of -http and its kin; NULL without the flag */
     int64_t port;
     bruit_time ttl, interval;
     struct br_values tags, meta;
@@ -14,26 +15,24 @@ struct br_service_flags {
     const char *pid_file; /* absolute */
 };
 
+#define BR_SERVICE_CHECK_FLAG(id, type, argument, help) \
+    {#type, BR_FLAG_TEXT, offsetof(struct br_service_flags, targets[BR_RUNNER_##id]), (argument), NULL, (help)},
+
 /* Rows for a table of flags. The options of the command must begin with a struct br_service_flags. */
 /* clang-format off */
 #define BR_SERVICE_FLAGS \
     {"address", BR_FLAG_TEXT, offsetof(struct br_service_flags, address), "addr", NULL, \
      "The IP address or host name of the service. Default: that of the node."}, \
-    {"grpc", BR_FLAG_TEXT, offsetof(struct br_service_flags, grpc), "addr:port", NULL, \
-     "Check with gRPC's health protocol."}, \
-    {"http", BR_FLAG_TEXT, offsetof(struct br_service_flags, http), "url", NULL, \
-     "Check that this URL answers with 2xx."}, \
+    BR_CHECK_TARGETS(BR_SERVICE_CHECK_FLAG) \
     {"id", BR_FLAG_TEXT, offsetof(struct br_service_flags, id), "text", NULL, \
      "Tells two instances on one agent apart. Default: the name."}, \
     {"interval", BR_FLAG_DURATION, offsetof(struct br_service_flags, interval), "10s", NULL, \
-     "The time between two checks by -http, -tcp or -grpc."}, \
+     "The time between two runs of a check."}, \
     {"meta", BR_FLAG_LIST, offsetof(struct br_service_flags, meta), "key=value", NULL, "Metadata; may be repeated."}, \
     {"name", BR_FLAG_TEXT, offsetof(struct br_service_flags, name), "service", NULL, \
      "The name by which clients find the service."}, \
     {"port", BR_FLAG_INT, offsetof(struct br_service_flags, port), "number", NULL, "The port of the service."}, \
     {"tag", BR_FLAG_LIST, offsetof(struct br_service_flags, tags), "text", NULL, "A tag; may be repeated."}, \
-    {"tcp", BR_FLAG_TEXT, offsetof(struct br_service_flags, tcp), "addr:port", NULL, \
-     "Check that this address accepts connections."}, \
     {"ttl", BR_FLAG_DURATION, offsetof(struct br_service_flags, ttl), "duration", NULL, \
      "Expect \"bruit check pass service:ID\" at least this often."}
 /* clang-format on */
