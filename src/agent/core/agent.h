@@ -18,7 +18,7 @@
 #include <bruit/bruit.h>
 #include <bruit/uv.h>
 
-#define BR_FEATURES_MAX 48
+#define BR_FEATURES_MAX 64
 
 /* The settings from which the engine and its driver will be created. */
 struct br_engine_setup {

@@ -45,6 +45,7 @@ const struct br_feature *const br_features[] = {
     &br_feature_readiness, /* expects the joins before they start */
     &br_feature_aggregate,
     &br_feature_kv,
+    &br_feature_kv_writes,
     &br_feature_store,
     &br_feature_trust,  /* after the stored revocations */
     &br_feature_memory, /* lowers the limits of the loaded store */

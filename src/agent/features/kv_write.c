@@ -1,0 +1,329 @@
+/* The RPC commands `kv-put` and `kv-delete`, which answer when disk and members have confirmed the write. */
+#include "agent/features/kv.h"
+
+#include "agent/consul/flag_records.h"
+#include "agent/consul/flags.h"
+#include "agent/core/gate.h"
+#include "agent/rpc/caller.h"
+#include "module/kv_version.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+struct kv_writes {
+    struct br_calls writes; /* `id` is the module's request, `value` the key's version right after the write */
+    uint64_t prepared_ms; /* the loop's time when `full_member` was read */
+    bruit_node full_member;
+    /* A put with flags waits for two writes. Its call has the first id, and then the one that is still open. */
+    struct write_pair {
+        uint32_t value_id, flags_id;
+    } pairs[BRUIT_KV_REQUESTS_MAX / 2];
+    size_t pair_count;
+};
+
+struct write_args {
+    struct bruit_bytes key, lifetime, mode, value;
+    struct bruit_kv_write how;
+    uint64_t flags;
+};
+
+static const struct br_mp_field write_fields[] = {
+    BR_RPC_FIELD(write_args, how.ack, "Ack", U32, 0),
+    BR_RPC_FIELD(write_args, key, "Key", BYTES, 1),
+    BR_RPC_FIELD(write_args, lifetime, "Lifetime", BYTES, 2),
+    BR_RPC_FIELD(write_args, mode, "Mode", BYTES, 3),
+    BR_RPC_FIELD(write_args, how.owner, "Owner", BYTES, 4),
+    BR_RPC_FIELD(write_args, how.seen, "Seen", BYTES, 5),
+    BR_RPC_FIELD(write_args, how.ttl, "TTL", U64, 6),
+    BR_RPC_FIELD(write_args, how.ack_timeout, "Timeout", U64, 7),
+    BR_RPC_FIELD(write_args, value, "Value", BYTES, 8),
+    BR_RPC_FIELD(write_args, how.version, "Version", U64, 9),
+    BR_RPC_FIELD(write_args, flags, "Flags", U64, BR_MP_NO_PLACE),
+};
+
+/* In the order of enum bruit_kv_mode. */
+static const char *const modes[] = {"", "compare", "seen", NULL};
+
+/* The user's message for a refused write: the cause, and what to do. */
+static const char *explain_refused_write(struct br_request *request, bool is_delete, int error)
+{
+    const struct write_args *args = request->args;
+    uint64_t version = br_kv_shown_version(request->agent->engine, args->key);
+    BR_ASSERT(error != 0);
+    if (error == BRUIT_ECHANGED && version == 0)
+        return "the key has no value: compare with version 0, or read it again";
+    if (error == BRUIT_ECHANGED)
+        return br_request_error(request, "%s%016" PRIx64 " by now: read it again",
+                                br_rpc_error_text(BR_RPC_KEY_CHANGED), version);
+    if (error == BRUIT_ENOENT && is_delete)
+        return br_agent_explain_missing_key(request->agent);
+    if (error == BRUIT_ENOENT && bruit_member_find(request->agent->engine, args->how.owner) != 0)
+        return "the owner has not answered this agent, and only Serf agents have told of it: try again, or write at "
+               "the owner";
+    if (error == BRUIT_ENOENT)
+        return "the owner is not a member that this agent knows: \"bruit members\" must list it as alive";
+    if (error == BRUIT_ENOMEM)
+        return "this agent is out of memory: allow it more (ulimit -v, its container), or set a lower -kv-memory";
+    if (error == BRUIT_EREVOKED)
+        return br_gate_why_shut_out(request->agent);
+    if (error == BRUIT_ECLOSED)
+        return "this agent is stopping and takes no more writes: ask another agent, or wait for its restart";
+    char limit[BR_WHY_MAX];
+    if (br_agent_check_write(request->agent, args->key, args->value, limit) == error)
+        return br_request_error(request, "%s", limit);
+    if (error == BRUIT_EINVAL && args->how.ack > BRUIT_KV_ACK_MAX)
+        return br_request_error(request, "a write waits for %d members at most", BRUIT_KV_ACK_MAX);
+    if (error == BRUIT_EINVAL)
+        return "a value lives from 1ms to 10 years, or for ever";
+    if (error == BRUIT_EFULL)
+        return "the key has too many concurrent values, or this store is changing its actor: try again later";
+    return bruit_strerror(error);
+}
+
+/* If enough members run, they may all hold the write, and the count would puzzle the reader. */
+static const char *explain_uncounted(const struct bruit_engine *engine, uint32_t wanted)
+{
+    struct bruit_kv_stat stat;
+    if (bruit_kv_stat(engine, &stat) != 0 || stat.peers + 1 < wanted)
+        return "";
+    return ". Live members with a disk must confirm first: \"bruit doctor\" shows one that is silent or has a bad disk";
+}
+
+/* The answer to a finished write. It reports a shortfall in the body, because the write has happened nevertheless. */
+static void write_result(struct br_blob *out, const struct bruit_engine *engine,
+                         const struct bruit_kv_done *done, uint64_t version)
+{
+    char why[BR_WHY_MAX];
+    why[0] = 0;
+    if (done->error == BRUIT_ETIMEOUT)
+        (void)snprintf(why, sizeof why, "only %u of %u members confirmed it in time: it is written here, %s%s",
+                       done->held, done->wanted,
+                       done->full_member == 0 ? "and goes on spreading" : "but a member refuses writes",
+                       explain_uncounted(engine, done->wanted));
+    else if (done->error == BRUIT_EBUSY)
+        (void)snprintf(
+            why, sizeof why,
+            "this agent's disk has not answered in time: the write spreads only when it does; check the disk");
+    else if (done->error != 0)
+        (void)snprintf(why, sizeof why,
+                       "it is not on this agent's disk (%s): it spreads from memory, as does all that is "
+                       "written here until the disk works again",
+                       done->error == BRUIT_EFULL ? "which is full" : "which failed");
+    br_pack_map(out, NULL, done->full_member == 0 ? 4 : 5);
+    br_pack_string(out, "Error", why);
+    br_pack_uint(out, "Held", done->held);
+    br_pack_uint(out, "Version", version);
+    br_pack_uint(out, "Wanted", done->wanted);
+    if (done->full_member != 0) {
+        (void)snprintf(
+            why, sizeof why,
+            "the store of %.300s refuses writes and may lack this one: \"bruit kv stat\" says why",
+            BR_ESCAPED(bruit_member_name(engine, done->full_member)));
+        br_pack_string(out, "Warning", why);
+    }
+}
+
+/* The writes of one turn of the loop share the wall time and the look for a full member. */
+static void prepare_writes(struct br_agent *agent, struct kv_writes *kv, bruit_time now)
+{
+    struct bruit_kv_stat stat;
+    if (kv->prepared_ms == uv_now(&agent->loop))
+        return;
+    kv->prepared_ms = uv_now(&agent->loop);
+    br_agent_set_wall_time(agent, now);
+    kv->full_member = bruit_kv_stat(agent->engine, &stat) == 0 ? stat.full_member : 0;
+}
+
+static const char *explain_refused_flags(struct br_request *request, int error)
+{
+    const struct write_args *args = request->args;
+    char text[BR_KV_FLAGS_TEXT_MAX], limit[BR_WHY_MAX];
+    struct bruit_bytes record = br_kv_flags_record(0, 0, args->flags, false, text);
+    if (br_agent_check_write(request->agent, BR_KV_FLAGS_KEY(args->key), record, limit) != error)
+        (void)snprintf(limit, sizeof limit, "%s", error == BRUIT_ENOENT ? "it is hidden" : bruit_strerror(error));
+    return br_request_error(request, "the value is written, but not its flags: %s", limit);
+}
+
+/* Takes the pair that has this write out of the list. Without one, `value_id` is `id` and `flags_id` is 0. */
+static struct write_pair take_pair(struct kv_writes *kv, uint32_t id)
+{
+    for (size_t i = 0; i < kv->pair_count; i++) {
+        struct write_pair pair = kv->pairs[i];
+        if (pair.value_id != id && pair.flags_id != id)
+            continue;
+        kv->pairs[i] = kv->pairs[--kv->pair_count];
+        return pair;
+    }
+    return (struct write_pair){id, 0};
+}
+
+/* `awaited` is the engine's ID of a write that needs confirmation, or NULL. */
+static void answer_or_await_write(struct br_request *request, const uint32_t *awaited)
+{
+    const struct write_args *args = request->args;
+    struct bruit_engine *engine = request->agent->engine;
+    struct kv_writes *kv = request->state;
+    if (awaited == NULL) {
+        struct bruit_kv_done done = {.wanted = 1, .held = 1, .full_member = kv->full_member};
+        write_result(request->out, engine, &done, br_kv_shown_version(engine, args->key));
+        return;
+    }
+    struct br_call *call = br_call_open(request, &kv->writes, BR_CALL_CONCURRENT, *awaited);
+    if (call != NULL)
+        call->value = br_kv_shown_version(engine, args->key);
+}
+
+/*
+ * RPC has no recursive delete: commands and scripts send one for each key. The server logs their number
+ * when the connection ends. One that stays open is logged at 100 keys, at 1,000 and so on.
+ */
+static void count_delete(struct br_request *request)
+{
+    uint64_t count = ++request->client->deleted_keys;
+    while (count > 100 && count % 10 == 0)
+        count /= 10;
+    if (count == 100)
+        br_caller_log_deletes(request->client, &request->agent->log);
+}
+
+/* Checks the arguments, and completes `how`. Returns NULL or the error. */
+static const char *check_write_args(struct br_request *request, bool has_flags)
+{
+    struct write_args *args = request->args;
+    int mode = br_rpc_find_word(modes, args->mode), lifetime = br_rpc_find_word(br_kv_lifetime_words, args->lifetime);
+    if ((lifetime == BRUIT_KV_OWNED || args->how.owner.size > 0) &&
+        !br_token_allows_part(br_request_token(request), "an owner", request->why))
+        return br_request_deny(request, &request->agent->access);
+    if (has_flags && args->key.size > BRUIT_KV_KEY_MAX - BR_KV_FLAGS_PREFIX_SIZE)
+        return br_request_error(request, "a key with flags has at most %zu bytes",
+                                BRUIT_KV_KEY_MAX - BR_KV_FLAGS_PREFIX_SIZE);
+    if (mode < 0)
+        return "there is no such mode: it is empty, \"compare\" or \"seen\"";
+    if (lifetime < 0)
+        return "there is no such lifetime: it is empty, \"expires\" or \"owned\"";
+    args->how.struct_size = sizeof args->how;
+    args->how.mode = (enum bruit_kv_mode)mode;
+    args->how.lifetime = (enum bruit_kv_lifetime)lifetime;
+    return NULL;
+}
+
+/* Postpones or refuses a write whose effect depends on values that this agent may lack. Returns NULL or the error. */
+static const char *gate_write(struct br_request *request, bool is_delete)
+{
+    const struct write_args *args = request->args;
+    bool compares = args->how.mode == BRUIT_KV_COMPARE;
+    bool misses_key = (compares || is_delete) && br_kv_shown_version(request->agent->engine, args->key) == 0;
+    bruit_time patience = args->how.ack_timeout != 0 ? args->how.ack_timeout : BR_GATE_PATIENCE;
+    if ((compares || misses_key) && br_gate_command(request, patience) != NULL)
+        return "nothing was written, because " BR_GATE_UNSYNCED;
+    if (compares && misses_key && br_agent_doubt_of_absence(request->agent) != NULL)
+        return br_request_error(request, "nothing was written, because %s", br_agent_doubt_of_absence(request->agent));
+    /* An older value that this agent has not received would show again when an ephemeral or expiring one ends. So that
+     * write waits for the initial sync. After its patience it goes ahead, or a partition would block it for good. */
+    if (args->how.lifetime != BRUIT_KV_PERMANENT && args->how.mode == BRUIT_KV_REPLACE &&
+        br_gate_command(request, BR_GATE_PATIENCE) != NULL && request->is_postponed)
+        return BR_GATE_UNSYNCED;
+    return NULL;
+}
+
+/* Writes the value and its flags. If a disk or other members must confirm them, finish_write() answers later. */
+static const char *apply_write(struct br_request *request, bool is_delete, bool has_flags)
+{
+    struct bruit_engine *engine = request->agent->engine;
+    struct write_args *args = request->args;
+    struct kv_writes *kv = request->state;
+    bruit_time now = br_agent_now(request->agent);
+    uint32_t id = 0, flags_id = 0;
+    prepare_writes(request->agent, kv, now);
+    struct br_flag_records records;
+    br_flag_records_find(engine, args->key, &records);
+    uint32_t *awaited = args->how.ack > 1 || br_options_has_data(&request->agent->options) ? &id : NULL;
+    int error = is_delete ? bruit_kv_delete(engine, args->key, &args->how, awaited, now)
+                          : bruit_kv_put(engine, args->key, args->value, &args->how, awaited, now);
+    if (error != 0)
+        return explain_refused_write(request, is_delete, error);
+    if (is_delete)
+        count_delete(request);
+    if (!has_flags || args->how.mode == BRUIT_KV_SEEN) /* otherwise the new record replaces them */
+        br_flag_records_drop(engine, args->key, &records, now);
+    if (has_flags)
+        error = br_flag_records_put(engine, args->key, args->value, args->flags, &args->how,
+                                    awaited == NULL ? NULL : &flags_id, now);
+    if (error != 0) {
+        if (awaited != NULL)
+            bruit_kv_forget(engine, id);
+        return explain_refused_flags(request, error);
+    }
+    if (flags_id != 0)
+        kv->pairs[kv->pair_count++] = (struct write_pair){id, flags_id};
+    answer_or_await_write(request, awaited);
+    return NULL;
+}
+
+static const char *execute_kv_write(struct br_request *request)
+{
+    const struct write_args *args = request->args;
+    const struct kv_writes *kv = request->state;
+    bool is_delete = strcmp(request->command->name, "kv-delete") == 0;
+    bool has_flags = !is_delete && args->flags != 0;
+    const char *refusal = check_write_args(request, has_flags);
+    if (refusal == NULL)
+        refusal = gate_write(request, is_delete);
+    if (refusal != NULL)
+        return refusal;
+    if (!br_calls_have_room(&kv->writes, request->client, BRUIT_KV_REQUESTS_MAX) ||
+        (has_flags && kv->pair_count == BRUIT_KV_REQUESTS_MAX / 2))
+        return br_request_error(request,
+                                "too many writes are under way (%d for a client, %d in all): try again later",
+                                BRUIT_KV_REQUESTS_MAX / 2, BRUIT_KV_REQUESTS_MAX);
+    return apply_write(request, is_delete, has_flags);
+}
+
+/* Frees the module's place for a write whose client has gone. The write itself stays. */
+static void cancel_write(struct br_agent *agent, struct br_call *call)
+{
+    struct write_pair pair = take_pair(br_feature_state(agent, &br_feature_kv_writes), (uint32_t)call->id);
+    if (pair.flags_id != 0)
+        bruit_kv_forget(agent->engine, pair.flags_id);
+    bruit_kv_forget(agent->engine, (uint32_t)call->id);
+}
+
+static void finish_write(struct bruit_engine *engine, struct kv_writes *kv, const struct bruit_kv_done *done)
+{
+    struct write_pair pair = take_pair(kv, done->request);
+    struct br_call *call = br_calls_find(&kv->writes, NULL, pair.value_id);
+    struct br_blob body = BR_BLOB_EMPTY;
+    uint32_t open_id = done->request == pair.value_id ? pair.flags_id : pair.value_id;
+    if (open_id != 0 && call != NULL && done->error == 0) {
+        call->id = open_id;
+        return;
+    }
+    if (open_id != 0)
+        bruit_kv_forget(engine, open_id);
+    if (call == NULL)
+        return;
+    write_result(&body, engine, done, call->value);
+    br_call_finish(call, NULL, &body);
+}
+
+static void on_write_event(struct br_agent *agent, const struct bruit_event *event)
+{
+    struct bruit_kv_done done;
+    if (bruit_kv_done_read(event, &done) == 0)
+        finish_write(agent->engine, br_feature_state(agent, &br_feature_kv_writes), &done);
+}
+
+static const struct br_rpc_command commands[] = {
+    {"kv-delete", execute_kv_write, BR_RPC_BODY(write_fields),
+     .rule = {BR_WRITE_KEY, "Key"}, .cancel = cancel_write, .is_batched = true},
+    {"kv-put", execute_kv_write, BR_RPC_BODY(write_fields),
+     .rule = {BR_WRITE_KEY, "Key"}, .cancel = cancel_write, .is_batched = true,
+     .body_max = BRUIT_KV_LARGE_VALUE_MAX},
+    {0},
+};
+
+const struct br_feature br_feature_kv_writes = {
+    .state_size = sizeof(struct kv_writes),
+    .commands = commands,
+    .engine_event = on_write_event,
+};
