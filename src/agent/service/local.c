@@ -1,21 +1,9 @@
 /* Registrations in the local registry, its start and its reloads; see local.h and state.h. */
-#include "agent/service/state.h"
+#include "agent/service/change.h"
 
-#include "agent/core/gate.h"
 #include "text/json.h"
 
 #include <stdlib.h>
-
-/* Limits of one agent. The size is that of all definitions as text, and keeps the saved file readable. */
-#define SERVICES_MAX 2048
-#define CHECKS_MAX 4096
-#define DEFINITIONS_SIZE_MAX (2 << 20)
-
-/* A record keeps room for the check of a maintenance, which is never refused. */
-#define RECORD_SIZE_MAX (BRUIT_SERVICE_SIZE_MAX - 1024)
-
-/* The fixed bytes of a record and its key. */
-#define RECORD_OVERHEAD 32
 
 #define FALSE_WRAPPER "Invalid check: only \"bruit service run\" registers a wrapper"
 
@@ -34,16 +22,9 @@ const struct bruit_service *br_local_find_service(const struct br_local *local, 
 
 /* ------------------------------------------------------------------ validating */
 
-/* A set of definitions on its way into the registry. */
-struct change {
-    json_t *services, *checks, *places;
-    enum br_origin origin;
-    bool replaces_checks;
-};
-
-static struct change make_change(const json_t *set, enum br_origin origin, bool replaces_checks)
+static struct br_change make_change(const json_t *set, enum br_origin origin, bool replaces_checks)
 {
-    return (struct change){json_object_get(set, "services"), json_object_get(set, "checks"),
+    return (struct br_change){json_object_get(set, "services"), json_object_get(set, "checks"),
                            json_object_get(set, "places"), origin, replaces_checks};
 }
 
@@ -52,8 +33,7 @@ static bool is_maintenance(const struct br_local_check *check)
     return strcmp(br_check_definition_type(check->definition), "maintenance") == 0;
 }
 
-/* Whether the change removes a check that it does not name. */
-static bool drops_check(const struct change *change, const struct br_local_check *check)
+bool br_change_drops_check(const struct br_change *change, const struct br_local_check *check)
 {
     if (br_local_is_wrapped(check) && br_schema_has(change->services, check->service->view.id))
         return true;
@@ -63,116 +43,9 @@ static bool drops_check(const struct change *change, const struct br_local_check
            !is_maintenance(check);
 }
 
-static bool drops_service(const struct change *change, const struct br_local_service *service)
+bool br_change_drops_service(const struct br_change *change, const struct br_local_service *service)
 {
     return change->origin == BR_FROM_FILE && service->origin == BR_FROM_FILE && service->view.id[0] != 0;
-}
-
-/* What the registry would hold after a change. */
-struct totals {
-    size_t services, checks, size;
-    json_t *records; /* for each service that the change affects, the most bytes that its record can have */
-    const char *too_large; /* the ID of a service, or NULL */
-};
-
-static void add_to_record(struct totals *totals, const char *id, size_t size)
-{
-    size += (size_t)json_integer_value(json_object_get(totals->records, id));
-    if (json_object_set_new(totals->records, id, json_integer((json_int_t)size)) != 0 ||
-        size > RECORD_SIZE_MAX)
-        totals->too_large = id;
-}
-
-/* The reserve for the output also keeps the number of checks below BRUIT_SERVICE_ITEMS_MAX. */
-static size_t check_record_size(const json_t *check)
-{
-    size_t size = BR_LOCAL_GOSSIPED_OUTPUT_MAX + 16;
-    for (const char *const *key = (const char *const[]){"id", "name", "notes", "interval", "timeout", NULL};
-         *key != NULL; key++)
-        size += strlen(br_schema_text(check, *key));
-    return size;
-}
-
-static void add_check_to_record(struct totals *totals, const json_t *check)
-{
-    add_to_record(totals, br_schema_text(check, "service_id"), check_record_size(check));
-}
-
-/* An entry that the change replaces or drops leaves the totals. Others count for their record, if that changes. */
-static void review_service(const struct change *change, const struct br_local_service *service,
-                           struct totals *totals)
-{
-    const char *id = service->view.id;
-    if (br_schema_has(change->services, id) || drops_service(change, service)) {
-        totals->services--;
-        totals->size -= service->size;
-    } else if (br_schema_has(totals->records, id)) {
-        add_to_record(totals, id, service->size);
-    }
-}
-
-static void review_check(const struct change *change, const struct br_local_check *check,
-                         struct totals *totals)
-{
-    if (br_schema_has(change->checks, check->id) || drops_check(change, check)) {
-        totals->checks--;
-        totals->size -= check->size;
-    } else if (br_schema_has(totals->records, check->service->view.id)) {
-        add_check_to_record(totals, check->definition);
-    }
-}
-
-/* A client's change concerns only the services that it names, so its cost does not grow with the others. */
-static void count_remaining_entries(const struct br_local *local, const struct change *change,
-                                    struct totals *totals)
-{
-    bool is_reload = change->origin == BR_FROM_FILE;
-    totals->services += local->service_count - (local->service_count > 0); /* without the node */
-    totals->checks += local->check_count;
-    totals->size += local->definitions_size;
-    for (size_t i = 0; is_reload && i < local->service_count; i++)
-        review_service(change, local->services[i], totals);
-    for (size_t i = 0; is_reload && i < local->check_count; i++)
-        review_check(change, local->checks[i], totals);
-    for (void *at = is_reload ? NULL : json_object_iter(totals->records); at != NULL;
-         at = json_object_iter_next(totals->records, at)) {
-        const struct br_local_service *service = br_local_service(local, json_object_iter_key(at));
-        if (service != NULL)
-            review_service(change, service, totals);
-        for (size_t i = 0; service != NULL && i < service->view.check_count; i++)
-            review_check(change, br_local_check(local, service->checks[i].id), totals);
-    }
-}
-
-static int validate_limits(const struct br_local *local, const struct change *change, char *why)
-{
-    struct totals totals = {json_object_size(change->services), json_object_size(change->checks), 0,
-                            json_object(), NULL};
-    const char *id;
-    json_t *value;
-    json_object_foreach(change->services, id, value)
-    {
-        size_t size = json_dumpb(value, NULL, 0, JSON_COMPACT);
-        totals.size += size;
-        add_to_record(&totals, id, size);
-    }
-    json_object_foreach(change->checks, id, value)
-    {
-        totals.size += json_dumpb(value, NULL, 0, JSON_COMPACT);
-        add_check_to_record(&totals, value);
-    }
-    count_remaining_entries(local, change, &totals);
-    json_decref(totals.records);
-    if (totals.too_large != NULL)
-        return br_why(
-            why, BRUIT_EINVAL,
-            "The %s%s is too large: its texts and about 300 bytes for each check must fit into 63 KiB",
-            totals.too_large[0] == 0 ? "node" : "service ", SHOWN(totals.too_large));
-    if (totals.services > SERVICES_MAX || totals.checks > CHECKS_MAX || totals.size > DEFINITIONS_SIZE_MAX)
-        return br_why(why, BRUIT_EFULL,
-                      "An agent has at most %d services, %d checks and 2 MiB of definitions: deregister some",
-                      SERVICES_MAX, CHECKS_MAX);
-    return 0;
 }
 
 static int refuse_taken_check(const char *id, const char *owner, char *why)
@@ -183,15 +56,15 @@ static int refuse_taken_check(const char *id, const char *owner, char *why)
 }
 
 /* A service that lost a check to another one would pass unchecked. */
-static int validate_check_owner(const struct br_local *local, const struct change *change,
+static int validate_check_owner(const struct br_local *local, const struct br_change *change,
                                 const json_t *check, char *why)
 {
     const struct br_local_check *old = br_local_check(local, br_schema_text(check, "id"));
     const char *owner = old == NULL ? NULL : old->service->view.id;
-    if (old != NULL && br_local_is_wrapped(old) && !drops_check(change, old))
+    if (old != NULL && br_local_is_wrapped(old) && !br_change_drops_check(change, old))
         return br_local_refuse_untying(old, why);
-    if (old == NULL || strcmp(owner, br_schema_text(check, "service_id")) == 0 || drops_check(change, old) ||
-        (drops_service(change, old->service) && !br_schema_has(change->services, owner)))
+    if (old == NULL || strcmp(owner, br_schema_text(check, "service_id")) == 0 || br_change_drops_check(change, old) ||
+        (br_change_drops_service(change, old->service) && !br_schema_has(change->services, owner)))
         return 0;
     return refuse_taken_check(old->id, owner, why);
 }
@@ -203,7 +76,7 @@ static bool has_wrapper_keys(const json_t *check)
 }
 
 /* Consul starts with a file whose check has a malformed target. br_local_start_check() makes that check critical. */
-static int validate_changed_check(const struct br_local *local, const struct change *change, json_t *check,
+static int validate_changed_check(const struct br_local *local, const struct br_change *change, json_t *check,
                                   const struct br_options *options, char *why)
 {
     if (change->origin == BR_FROM_FILE && has_wrapper_keys(check))
@@ -220,7 +93,7 @@ static int validate_changed_check(const struct br_local *local, const struct cha
     return 0;
 }
 
-static int validate_change(const struct br_local *local, const struct change *change,
+static int validate_change(const struct br_local *local, const struct br_change *change,
                            const struct br_options *options, char *why)
 {
     const char *id;
@@ -240,7 +113,7 @@ static int validate_change(const struct br_local *local, const struct change *ch
         if (error != 0)
             return error;
     }
-    return change->services == NULL ? 0 : validate_limits(local, change, why);
+    return change->services == NULL ? 0 : br_change_validate_limits(local, change, why);
 }
 
 /* Makes the definition of the node from -node-meta. Without any, it stays NULL. */
@@ -270,7 +143,7 @@ static int define_node(const struct br_options *options, json_t **node, char *wh
 int br_local_validate_options(const struct br_local *local, const struct br_options *options,
                               char why[BR_WHY_MAX])
 {
-    struct change change = make_change(options->files.definitions, BR_FROM_FILE, false);
+    struct br_change change = make_change(options->files.definitions, BR_FROM_FILE, false);
     json_t *node = NULL;
     int error = define_node(options, &node, why);
     json_decref(node);
@@ -279,16 +152,16 @@ int br_local_validate_options(const struct br_local *local, const struct br_opti
 
 /* ------------------------------------------------------------------ applying */
 
-static void drop_unnamed_check(const struct change *change, struct br_local_check *check)
+static void drop_unnamed_check(const struct br_change *change, struct br_local_check *check)
 {
-    if (!drops_check(change, check))
+    if (!br_change_drops_check(change, check))
         return;
     br_local_dismiss_wrapper(check);
     if (!br_schema_has(change->checks, check->id))
         br_local_drop_check(check);
 }
 
-static void drop_unnamed_entries(struct br_local *local, const struct change *change)
+static void drop_unnamed_entries(struct br_local *local, const struct br_change *change)
 {
     const char *id;
     json_t *value;
@@ -304,12 +177,12 @@ static void drop_unnamed_entries(struct br_local *local, const struct change *ch
     for (size_t i = local->check_count; i-- > 0;)
         drop_unnamed_check(change, local->checks[i]);
     for (size_t i = local->service_count; i-- > 0;)
-        if (drops_service(change, local->services[i]) &&
+        if (br_change_drops_service(change, local->services[i]) &&
             !br_schema_has(change->services, local->services[i]->view.id))
             br_local_drop_service(local, local->services[i]);
 }
 
-static bool put_checks(struct br_local *local, const struct change *change, bool are_ties)
+static bool put_checks(struct br_local *local, const struct br_change *change, bool are_ties)
 {
     const char *id;
     json_t *check;
@@ -323,7 +196,7 @@ static bool put_checks(struct br_local *local, const struct change *change, bool
 }
 
 /* The caller publishes afterwards, so no member sees a service without its checks. */
-static int apply_change(struct br_local *local, const struct change *change, char *why)
+static int apply_change(struct br_local *local, const struct br_change *change, char *why)
 {
     const char *id;
     json_t *value;
@@ -356,7 +229,7 @@ static void apply_script_switches(struct br_local *local, const struct br_option
 
 static int apply_options(struct br_local *local, const struct br_options *options, char *why)
 {
-    struct change change = make_change(options->files.definitions, BR_FROM_FILE, false);
+    struct br_change change = make_change(options->files.definitions, BR_FROM_FILE, false);
     json_t *node = NULL;
     int error = define_node(options, &node, why);
     if (error == 0)
@@ -428,44 +301,6 @@ void br_local_fini(struct br_local *local)
 
 /* ------------------------------------------------------------------ requests */
 
-/* The most bytes that the new services of a change take in replicated state, with their keys. */
-static size_t new_records_size(const struct br_local *local, const struct change *change)
-{
-    const char *id;
-    json_t *value;
-    size_t size = 0, name_size = br_agent_self(local->agent).name.size;
-    json_object_foreach(change->services, id, value)
-    {
-        if (br_local_service(local, id) == NULL)
-            size += RECORD_OVERHEAD + name_size + strlen(id) + json_dumpb(value, NULL, 0, JSON_COMPACT);
-    }
-    json_object_foreach(change->checks, id, value)
-    {
-        if (br_local_service(local, br_schema_text(value, "service_id")) == NULL)
-            size += check_record_size(value);
-    }
-    return size;
-}
-
-/* A client must hear that nobody would find its service. So this asks whether a new key of that size would fit. */
-static int validate_room(const struct br_local *local, const struct change *change, char *why)
-{
-    if (local->agent->state >= BR_AGENT_LEAVING)
-        return br_why(why, BRUIT_ECLOSED, "%s", br_rpc_error_text(BR_RPC_AGENT_STOPS));
-    size_t size = new_records_size(local, change);
-    if (size == 0)
-        return 0;
-    if (bruit_tls_is_revoked(local->agent->engine))
-        return br_why(why, BRUIT_EREVOKED, "%s", br_gate_why_shut_out(local->agent));
-    size = size < BRUIT_KV_VALUE_MAX ? size : BRUIT_KV_VALUE_MAX;
-    void *value = calloc(1, size);
-    if (value == NULL)
-        return br_why(why, BRUIT_ENOMEM, "out of memory");
-    int error = br_agent_check_write(local->agent, br_bytes_text("\377unused"), br_bytes(value, size), why);
-    free(value);
-    return error == 0 ? 0 : br_why(why, BRUIT_EFULL, "Services are kept in replicated state, but %s", why);
-}
-
 static void refuse_wrapper_keys(json_t *set, struct br_schema_reader *reader)
 {
     const char *id;
@@ -494,11 +329,11 @@ int br_local_read(json_t **set, const char *key, struct bruit_bytes body, char w
 
 int br_local_validate(struct br_local *local, json_t *set, bool replaces_checks, char why[BR_WHY_MAX])
 {
-    struct change change = make_change(set, BR_FROM_CLIENT, replaces_checks);
+    struct br_change change = make_change(set, BR_FROM_CLIENT, replaces_checks);
     int error = br_local_identify_processes(set, why);
     if (error == 0)
         error = validate_change(local, &change, &local->agent->options, why);
-    return error != 0 ? error : validate_room(local, &change, why);
+    return error != 0 ? error : br_change_validate_room(local, &change, why);
 }
 
 static void log_warning(void *agent, const char *sentence)
@@ -508,7 +343,7 @@ static void log_warning(void *agent, const char *sentence)
 
 int br_local_apply(struct br_local *local, json_t *set, bool replaces_checks, char why[BR_WHY_MAX])
 {
-    struct change change = make_change(set, BR_FROM_CLIENT, replaces_checks);
+    struct br_change change = make_change(set, BR_FROM_CLIENT, replaces_checks);
     br_definitions_warn(set, log_warning, local->agent);
     return apply_change(local, &change, why);
 }
@@ -534,8 +369,8 @@ int br_local_rehearse(json_t *known, struct bruit_bytes body, const struct br_op
     const char *id;
     json_t *set, *check;
     int error = br_local_read(&set, NULL, body, why);
-    struct change change = make_change(set, BR_FROM_CLIENT, false),
-                  all = make_change(known, BR_FROM_CLIENT, false);
+    struct br_change change = make_change(set, BR_FROM_CLIENT, false),
+                     all = make_change(known, BR_FROM_CLIENT, false);
     json_object_foreach(change.checks, id, check)
     {
         const char *owner = br_schema_text(check, "service_id");
@@ -556,8 +391,8 @@ int br_local_rehearse(json_t *known, struct bruit_bytes body, const struct br_op
 
 int br_local_rehearse_limits(const json_t *known, char why[BR_WHY_MAX])
 {
-    struct change change = make_change(known, BR_FROM_CLIENT, false);
-    return validate_limits(&(struct br_local){.agent = NULL}, &change, why);
+    struct br_change change = make_change(known, BR_FROM_CLIENT, false);
+    return br_change_validate_limits(&(struct br_local){.agent = NULL}, &change, why);
 }
 
 int br_local_register_service(struct br_local *local, struct bruit_bytes body, bool replaces_checks,

@@ -2,6 +2,7 @@
  * The state of the local registry, for this folder and for the feature that owns it.
  *
  *     local.c    registrations and reloads: validates a set of definitions, and then applies it
+ *     limits.c   whether such a set fits into the agent and into replicated state
  *     update.c   deregistrations, reports and maintenance
  *     entry.c    adds, removes and publishes services and checks
  *     health.c   results, thresholds, TTLs, and the one timer
