@@ -2,7 +2,8 @@
  * What the files of `bruit revoke` share.
  *
  *     command.c   the flags, the list, and the order of the steps
- *     target.c    finds what a note shall ban or lift
+ *     target.c    finds what a note shall ban or readmit
+ *     lift.c      finds the notes that -undo and -readmit end
  *     submit.c    signs a note and gives it to the agent
  *     failed.c    marks the failed members of a CRL as left
  *     confirm.c   asks all members for it, and tells what is left to do
@@ -88,9 +89,8 @@ bool br_revoke_was_silent(const struct br_revoke *job, const struct br_reports *
 
 /* target.c: fills `member`. Whether it has the right name is judged later, when the spelling is known. */
 bool br_revoke_read_certificate(struct br_revoke *job);
-/* Fill `keys`, `spared` and `reported`, or `lifted` and the `keys` of a readmission, or `valid_from`. */
+/* Fill `keys`, `spared` and `reported`, or `valid_from`. */
 bool br_revoke_find_keys(struct br_revoke *job);
-bool br_revoke_find_lifted(struct br_revoke *job);
 bool br_revoke_find_valid_from(struct br_revoke *job);
 /* With -cert: does a member know its key under the command's name? It prints nothing. */
 bool br_revoke_was_seen_with_certificate(const struct br_revoke *job);
@@ -102,14 +102,17 @@ const uint8_t *br_revoke_ban_of_name(const struct br_revoke *job, struct br_repl
 bool br_revoke_tell_if_overruled(const struct br_revoke *job);
 /* After a ban with -cert, says if that is from before a readmission, so that the new host may not be meant. */
 void br_revoke_tell_if_readmitted(const struct br_revoke *job);
-/* After an -undo, names the keys that no other note of the agent bans. */
-void br_revoke_tell_freed_keys(const struct br_revoke *job);
-/* After an -undo, names the notes that still ban a key of the member. Returns whether it stays out by them. */
-bool br_revoke_tell_remaining_bans(const struct br_revoke *job);
 /* Adds to `keys` those of the name's earlier notes, also from under another pattern, which the new note succeeds. */
 void br_revoke_add_banned_keys(struct br_revoke *job);
 /* Sorts `keys`, and sets `is_repeat` if the asked process was given the same ban before. */
 void br_revoke_find_series(struct br_revoke *job);
+
+/* lift.c: fills `lifted`, and the `keys` of a readmission. */
+bool br_revoke_find_lifted(struct br_revoke *job);
+/* After an -undo, names the keys that no other note of the agent bans. */
+void br_revoke_tell_freed_keys(const struct br_revoke *job);
+/* After an -undo, names the notes that still ban a key of the member. Returns whether it stays out by them. */
+bool br_revoke_tell_remaining_bans(const struct br_revoke *job);
 
 /* submit.c */
 bool br_revoke_open_signer(struct br_revoke *job);
