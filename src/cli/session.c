@@ -66,11 +66,6 @@ static int shake_hands(struct br_session *session)
     return error;
 }
 
-int br_session_open(struct br_session *session, const char *address, const char *auth)
-{
-    return br_session_open_until(session, address, auth, BRUIT_NEVER);
-}
-
 int br_session_open_until(struct br_session *session, const char *address, const char *auth,
                           bruit_time deadline)
 {

@@ -2,7 +2,7 @@
  * The client side of an RPC connection to a bruit or Serf agent (docs/spec/wire/serf-rpc.md). All calls block.
  *
  *     from     event                                                     to
- *     CLOSED   br_session_open() connects                                OPEN
+ *     CLOSED   br_session_open_until() connects                          OPEN
  *     OPEN     the agent answers, also with an error (BRUIT_EREMOTE)     OPEN
  *     OPEN     the connection ends or times out, or a reply is invalid   BROKEN: all calls fail, and `why` remains
  *     any      br_session_close()                                        CLOSED
@@ -36,7 +36,6 @@ struct br_session {
 };
 
 /* Connects to "host:port", shakes hands and, unless `auth` is NULL or empty, authenticates. */
-int br_session_open(struct br_session *session, const char *address, const char *auth);
 int br_session_open_until(struct br_session *session, const char *address, const char *auth,
                           bruit_time deadline);
 

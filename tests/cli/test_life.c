@@ -173,7 +173,7 @@ static void await_running(struct process *process)
 static void open_rpc(struct process *process, struct br_session *session)
 {
     char address[64];
-    assert_int_equal(br_session_open(session, told(process, "RPC addr: '", address), ""), 0);
+    assert_int_equal(br_session_open_until(session, told(process, "RPC addr: '", address), "", BRUIT_NEVER), 0);
 }
 
 /* ------------------------------------------------------------------ starting */

@@ -18,7 +18,7 @@
 static void expect(const char *address, const char *why)
 {
     struct br_session session;
-    assert_true(br_session_open(&session, address, NULL) < 0);
+    assert_true(br_session_open_until(&session, address, NULL, BRUIT_NEVER) < 0);
     assert_string_equal(session.why, why);
     br_session_close(&session);
 }
@@ -50,13 +50,13 @@ static void test_an_endless_address_is_refused(void **state)
     (void)state;
     memset(address, 'x', sizeof address);
     memcpy(address + sizeof address - 4, ":80", 4);
-    assert_true(br_session_open(&session, address, NULL) < 0);
+    assert_true(br_session_open_until(&session, address, NULL, BRUIT_NEVER) < 0);
     assert_non_null(strstr(session.why, "name too long"));
     br_session_close(&session);
     address[sizeof address - 1] = 0;
     memset(address, '7', sizeof address - 1);
     memcpy(address, "h:", 2);
-    assert_true(br_session_open(&session, address, NULL) < 0);
+    assert_true(br_session_open_until(&session, address, NULL, BRUIT_NEVER) < 0);
     assert_non_null(strstr(session.why, "invalid port"));
     br_session_close(&session);
 }
