@@ -246,7 +246,7 @@ def test_a_name_is_not_called_free_for_a_certificate_that_stays_out(lab: Any) ->
     alpha.says(2, "cannot tell whether", "revoke", "-signer=" + admin.certificate, "-readmit",
                "-cert=" + foreign.issue("beta").certificate, "beta")
     for words in ((), ("-cert=" + admin.certificate,)):
-        assert "only a new authority" in alpha.run("revoke", "-signer=" + root.certificate, *words, "alice")[1]
+        assert "only a new CA" in alpha.run("revoke", "-signer=" + root.certificate, *words, "alice")[1]
     alpha.show(Pair(lab, root, "DNS:alpha.other"))
     alpha.reload(tls_name="{name}.other")
     same(states(alpha), ["lapsed", "lapsed-readmission", "lapsed-readmission", "replaced", "replaced"])

@@ -119,7 +119,7 @@ static const struct br_option table[] = {
     FLAG("https-cert-file", BR_FLAG_TEXT, https_cert_file, "path", NULL, "https_cert_file",
          "The certificate of -https-addr in PEM, followed by its chain. The agent takes a renewed one by itself."),
     FLAG("https-client-ca-file", BR_FLAG_TEXT, https_client_ca_file, "path", NULL, "https_client_ca_file",
-         "Admit over HTTPS only clients with a certificate of the authorities in this PEM file. Without "
+         "Admit over HTTPS only clients with a certificate of the CAs in this PEM file. Without "
          "a token file they need no token."),
     FLAG("https-key-file", BR_FLAG_TEXT, https_key_file, "path", NULL, "https_key_file",
          "The private key of -https-cert-file in PEM, without a passphrase."),
@@ -197,7 +197,8 @@ static const struct br_option table[] = {
          "skip_leave_on_interrupt", "Stop at once on SIGINT instead of leaving gracefully."),
     FLAG(
         "service-grace", BR_FLAG_TEXT, service_grace, "5s", NULL, "service_grace",
-        "How long the services of a crashed or restarting agent keep their state; 0s if they die with it. "
+        "How long this agent shows the services of other agents unchanged after those crash or restart. The "
+        "value of the agent that is asked counts, so set the same on all agents: 0s if services die with theirs. "
         "Default: the shortest suspicion, and at least twice a -watch-window that you set."),
     FLAG("snapshot", BR_FLAG_TEXT, snapshot, "path", NULL, "snapshot_path",
          "Store the known members and the clocks in this file, and rejoin the cluster after a "
@@ -206,7 +207,7 @@ static const struct br_option table[] = {
          "For the first start of a cluster: become ready with an empty store even though a seed refuses this agent, "
          "or the lookup of a seed gets no answer."),
     FLAG("stop-timeout", BR_FLAG_DURATION, stop_timeout, "30s", "30s", "stop_timeout",
-         "How long a leave or a restart may take to hand the last writes, messages and answers to another "
+         "How long a graceful shutdown may take to flush the last writes, messages and answers to another "
          "member. If some stay behind, the exit code is 69."),
     FLAG("syslog", BR_FLAG_SWITCH, syslog, NULL, NULL, "enable_syslog", "Also send the log to syslog."),
     PAIRS("tag", tags, "key=value", "tags",
@@ -214,7 +215,7 @@ static const struct br_option table[] = {
     FLAG("tags-file", BR_FLAG_TEXT, tags_file, "path", NULL, "tags_file",
          "Store the tags in this file: changes are written to it, and the next start reads them."),
     FLAG("tls-ca-file", BR_FLAG_TEXT, tls_ca_file, "path", NULL, "tls_ca_file",
-         "For TLS between members: the trusted authorities in PEM, or a directory of such files. Needs "
+         "For TLS between members: the trusted CAs in PEM, or a directory of such files. Needs "
          "-tls-cert-file, -tls-key-file and -tls-name. Changed files take effect by themselves."),
     FLAG("tls-cert-file", BR_FLAG_TEXT, tls_cert_file, "path", NULL, "tls_cert_file",
          "The certificate of this member in PEM, followed by any intermediates. \"bruit tls\" makes one."),
@@ -234,7 +235,7 @@ static const struct br_option table[] = {
     FLAG("tls-notes-file", BR_FLAG_TEXT, tls_notes_file, "path", NULL, "tls_notes_file",
          "Revocations to know before the first connection, as \"bruit revoke\" collects them in revocations.pem."),
     FLAG("topic-feeds", BR_FLAG_INT, topic_feeds, "count", "4096", "topic_feeds",
-         "How many feeds this agent carries. Each publisher of each topic needs one."),
+         "How many publishers' streams this agent carries. Each publisher of each topic needs one."),
     FLAG("topic-keep", BR_FLAG_DURATION, topic_keep, "2m", "2m", "topic_keep",
          "How long messages of topics are kept for replays, and for members that catch up: 1s to 30m."),
     FLAG("topic-memory", BR_FLAG_TEXT, topic_memory, "32MiB", NULL, "topic_memory",
@@ -242,9 +243,10 @@ static const struct br_option table[] = {
          "Default: 32MiB, or less in a small container."),
     FLAG(
         "watch", BR_FLAG_TEXT, watch, "on|fast|off", "on", "watch",
-        "Keep idle connections with four other agents, so that a crash is known in milliseconds and a dead "
-        "host in 3 s. With fast, a dead host is known in under a second, and half a second of silence fails it. "
-        "With off, SIGTERM announces no restart, so remove an agent for good with leave or force-leave."),
+        "Link monitoring: keep idle connections with four other agents, so that a crash is known in "
+        "milliseconds and a dead host in 3 s. With fast, a dead host is known in under a second, and half a second "
+        "of silence fails it. With off, SIGTERM announces no restart, so remove an agent for good with leave or "
+        "force-leave."),
     FLAG("watch-window", BR_FLAG_DURATION, watch_window, "2s", "0s", "watch_window",
          "How long a host must be silent before it is unreachable. 0s: 2s; 5s with -profile=wan; "
          "300ms with -watch=fast."),
@@ -253,7 +255,8 @@ static const struct br_option table[] = {
     KEY("check_update_interval", BR_FLAG_DURATION, check_update_interval, "5m",
         "How long a check's new output may wait for gossip while its state stays the same."),
     KEY("cut_off_timeout", BR_FLAG_DURATION, cut_off_timeout, "15m",
-        "How long an agent that is cut off fails reads, rather than say that no instance is healthy; 0s: never."),
+        "How long an agent in the minority of a partition fails reads, rather than say that no instance is "
+        "healthy; 0s: never."),
     KEY("decrypt_keys", BR_FLAG_LIST, decrypt_keys, NULL,
         "With encrypt_key: further keys that only decrypt, while the key of a cluster changes."),
     KEY("disable_name_resolution", BR_FLAG_SWITCH, disable_name_resolution, NULL,
@@ -266,7 +269,7 @@ static const struct br_option table[] = {
     KEY("dns_config.recursor_timeout", BR_FLAG_DURATION, dns_recursor_timeout, "2s",
         "How long to wait for a recursor before asking the next."),
     KEY("dns_config.serve_stale", BR_FLAG_SWITCH, dns_serve_stale, NULL,
-        "If the agent is cut off from all healthy instances of a service, name the last known ones and do not fail."),
+        "If a partition hides all healthy instances of a service, name the last known ones and do not fail."),
     PAIRS(NULL, dns_service_ttl, NULL, "dns_config.service_ttl",
           "How long resolvers may cache a service, by name, prefix* or *."),
     KEY("dns_config.soa.min_ttl", BR_FLAG_INT, dns_soa_min_ttl, "0",

@@ -33,11 +33,11 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "The member then drops out of the cluster.",
          "Replace its files; that needs no restart. If a tool should have renewed them, check that tool."},
     [BR_FAULT_HTTPS_EXPIRED] =
-        {"https-expired", "a certificate of its HTTPS server, or the authority of its clients, has expired",
+        {"https-expired", "a certificate of its HTTPS server, or the CA of its clients, has expired",
          "HTTPS clients refuse this agent, or it refuses them.",
          "Replace the files: it takes them within seconds. If they are valid, check its clock."},
     [BR_FAULT_HTTPS_EXPIRING] =
-        {"https-expiring", "a certificate of its HTTPS server, or the authority of its clients, expires soon",
+        {"https-expiring", "a certificate of its HTTPS server, or the CA of its clients, expires soon",
          "HTTPS clients then refuse this agent, or it refuses them.",
          "Replace the files; that needs no restart. If a tool should have renewed them, check that tool."},
     [BR_FAULT_STORE_FILLING] =

@@ -65,7 +65,7 @@ static void warn_of_expiry(struct br_agent *agent)
     char line[BR_EXPIRY_LINE_MAX];
     int level = br_expiry_tell(&renewal_of(agent)->told, br_tls_expiry(br_agent_https(agent)), time(NULL),
                                br_tls_verifies_clients(br_agent_https(agent))
-                                   ? "our certificate, one above it, or the authority of clients"
+                                   ? "our certificate, one above it, or the CA of clients"
                                    : "our certificate, or one above it,",
                                line);
     if (level >= 0)

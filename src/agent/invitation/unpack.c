@@ -266,7 +266,7 @@ int br_invitation_check_options(const struct br_options *options, char why[BR_WH
     if (key != NULL)
         return br_options_cite(options, key,
                                br_why(why, BRUIT_EINVAL,
-                                      "this agent has a gossip key, and an invitation would cut it off from its "
+                                      "this agent has a gossip key, and an invitation would separate it from its "
                                       "cluster. docs/operating/certificates.md says how a cluster moves to TLS"),
                                why);
     if (tls != NULL)

@@ -36,7 +36,7 @@ export function verdict() {
     failed.length && `${subject(failed, "member", "has", "have")} failed`,
     down.length && `${subject(down, "service")} down`,
   ].filter(Boolean);
-  if (found.some(({ id }) => id === "minority")) return ["failed", "This agent is cut off from most members"];
+  if (found.some(({ id }) => id === "minority")) return ["failed", "This agent is in the minority of a partition"];
   if (urgent.length) return ["failed", urgent.join(", and ")];
   if (suspect.length) return ["suspect", `${subject(suspect, "member")} under suspicion`];
   if (degraded.length) return ["warning", `${subject(degraded, "service")} degraded`];

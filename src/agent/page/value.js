@@ -68,7 +68,7 @@ export function valueCard(value, rank) {
     note(`${plural(value.Size, "byte")}, written at `, time(value.Stamp / 1e6),
       value.Flags !== "0" && `, flags ${value.Flags}`,
       value.Lifetime === "expires" && `, expires in ${duration(value.TTL / 1e9)}`,
-      value.Owner && [", owned by ", link("members", value.Owner)]),
+      value.Owner && [", ephemeral, owned by ", link("members", value.Owner)]),
     h("pre", "", shown),
     shown !== stored && fold("As stored", h("pre", "", stored)));
 }

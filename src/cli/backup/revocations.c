@@ -101,7 +101,7 @@ int br_backup_plan_revocations(struct br_backup_source *source, struct bruit_byt
         out->missed += br_tls_note_decode(&parts, note.bytes) == 0 &&
                        !br_marks_have(br_reply_text(reply, "Authorities"), parts.proof.authority);
     if (out->missed > 0)
-        (void)br_why(out->why_missed, BRUIT_EKEY, "this agent does not trust the authority of the signer");
+        (void)br_why(out->why_missed, BRUIT_EKEY, "this agent does not trust the CA of the signer");
     /* A name that the agent's own list has, and that is still admitted, has been undone or readmitted since. */
     struct bruit_bytes self = br_reply_text(reply, "Name");
     if (lists_name(br_reply_list(reply, "Notes"), self, NULL))

@@ -90,7 +90,7 @@ static int ask_for_confirmation(struct br_cli *cli, const struct br_members *mem
     int code =
         br_cli_error(cli,
                      "This agent has no majority, so these members may still run behind a partition:%s\n"
-                     "Their owned values (ephemeral keys) will be deleted. Nothing has changed yet: if they "
+                     "Their ephemeral keys will be deleted. Nothing has changed yet: if they "
                      "are gone for good, repeat the command with -yes.",
                      br_blob_string(&names));
     br_blob_release(&names);
@@ -150,7 +150,7 @@ const struct br_command br_command_force_leave = {
              "       bruit force-leave [options] -failed\n\n"
              "  Marks failed members as left, in the whole cluster, so that no member tries\n"
              "  to reach them again. Their services are deleted, and so are their ephemeral\n"
-             "  keys (owned values) if the failure is 30 s old. A member that is still\n"
+             "  keys (kv put -owner) if the failure is 30 s old. A member that is still\n"
              "  alive comes back by itself. A name that is unknown or alive gets a warning\n"
              "  on stderr, and the exit code stays 0.\n",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_LATE_FLAGS,

@@ -118,7 +118,7 @@ static int show_owners(struct br_cli *cli)
 
 const struct br_command br_command_owner = {
     .name = "owner",
-    .synopsis = "Shows which members own a key",
+    .synopsis = "Shows which members own a key, for sharding",
     .usage = "Usage: bruit owner [options] key...\n"
              "       bruit owner -share [options]\n\n"
              "  Shows which live members own a key. The tag \"weight\" of a member sets its\n"

@@ -181,7 +181,7 @@ static int write_folder(struct br_cli *cli, const struct br_invitation *invitati
         return result;
     br_cli_line(cli,
                 "Wrote the files of the member %.*s into %s: ca.pem, member.pem and member-key.pem.\n"
-                BR_MEMBER_SETTINGS " has its seeds and tls_name. Before it joins, let it add each note of "
+                BR_MEMBER_SETTINGS " has its seeds and tls_name. Before it joins, let it add each revocation of "
                 LIBRARY_NOTES "/.",
                 BR_PRINT_BYTES(invitation->name), folder);
     br_json_string(&cli->json, "out", folder);

@@ -34,7 +34,7 @@ struct options {
 #define OWNER_FLAG                                                                 \
     {                                                                              \
         "owner", BR_FLAG_TEXT, offsetof(struct options, owner), "member", NULL,    \
-            "End the value half a minute after this member has failed or left."    \
+            "Make the key ephemeral: it disappears 30 s after this member fails or leaves."    \
     }
 #define TIMEOUT_FLAG                                                                                      \
     {                                                                                                     \

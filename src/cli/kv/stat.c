@@ -28,7 +28,7 @@ const struct br_command br_command_kv_stat = {
     .synopsis = "Shows the state of an agent's store",
     .usage = "Usage: bruit kv stat [options]\n\n"
              "  Shows where an agent keeps its store, whether it is equal to the stores of\n"
-             "  other members, how large it is, and what comparing them has cost. Agents with\n"
+             "  other members, how large it is, and what anti-entropy has cost. Agents with\n"
              "  the same root have the same keys and values.\n",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     .arity = {.too_many = "Too many command line arguments."},

@@ -23,13 +23,13 @@ static const struct br_flag flags[] = {
      "its older ones."},
     {"list", BR_FLAG_SWITCH, offsetof(struct options, list), NULL, NULL, "List the revocations."},
     {"out", BR_FLAG_FILE, offsetof(struct options, out_file), "path", NULL,
-     "Also write the signed note into this new file, from which a library member can take it."},
+     "Also write the revocation record into this new file, from which a library member can take it."},
     {"readmit", BR_FLAG_SWITCH, offsetof(struct options, readmit), NULL, NULL,
      "Free the name for the new certificate of -cert, and for later ones. Older ones and the banned keys stay out."},
     {"shared", BR_FLAG_SWITCH, offsetof(struct options, shared), NULL, NULL,
      "Also ban a key that other members have. They are all out then. With -readmit, accept such a key."},
     {"signer", BR_FLAG_TEXT, offsetof(struct options, signer_file), "path", "ca.pem",
-     "The certificate of the authority or of an administrator. With -crl, that of the CRL's issuer. Default: here, or "
+     "The certificate of the CA or of an administrator. With -crl, that of the CRL's issuer. Default: here, or "
      "in ./bruit-ca."},
     {"signer-key", BR_FLAG_TEXT, offsetof(struct options, signer_key_file), "path", NULL,
      "Its private key, which never leaves this command. Default: FILE-key.pem for the signer FILE.pem."},
@@ -37,7 +37,7 @@ static const struct br_flag flags[] = {
      "How long to wait for the members to confirm."},
     {"undo", BR_FLAG_SWITCH, offsetof(struct options, undo), NULL, NULL,
      "Take back a mistaken revocation: free the name and its keys, and print those. With an ID of -list, end that "
-     "note; for a readmission, that frees the old keys."},
+     "record; for a readmission, that frees the old keys."},
 };
 
 const char *br_mark_shown(const uint8_t *mark, char out[BR_MARK_SHOWN + 1])
@@ -247,11 +247,11 @@ const struct br_command br_command_revoke = {
     .synopsis = "Shuts a member out of a cluster with certificates",
     .usage = "Usage: bruit revoke [options] name\n"
              "       bruit revoke -crl=path | -list\n\n"
-             "  Bans the name and the public key of a member on all others. The authority or\n"
+             "  Bans the name and the public key of a member on all others. The CA or\n"
              "  an administrator signs that. It lists the members that have not confirmed,\n"
              "  and may be repeated. Exit code 0: all live members have confirmed; 2: this\n"
              "  agent has taken it, but something is left to do; 1: an error.\n"
-             "  The note is also added to revocations.pem beside the signer's key.\n",
+             "  The revocation record is added to revocations.pem beside the signer's key.\n",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
     .completes = "member",

@@ -27,7 +27,7 @@
 /* The hexadecimal digits of an ID or a key that are shown. */
 #define BR_MARK_SHOWN 16
 
-#define BR_ADMIN_STAYS "it may sign notes until it expires, and only a new authority or a CRL ends that sooner"
+#define BR_ADMIN_STAYS "it may sign revocations until it expires, and only a new CA or a CRL ends that sooner"
 
 struct options {
     const char *signer_file, *signer_key_file, *cert_file, *crl_file, *out_file;

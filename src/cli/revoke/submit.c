@@ -129,7 +129,7 @@ static void keep_note_for_invitations(const struct br_revoke *job, struct bruit_
                    job->crl.size > 0 ? "-crl" : options->undo ? "-undo " : options->readmit ? "-readmit " : "");
     br_quote_plain(&comment, br_bytes_string(job->name));
     if (br_authority_keep_note(path, note, br_blob_string(&comment), why) != 0)
-        br_cli_warn(job->cli, "the note is in force, but is not kept for \"bruit invite\": %s", why);
+        br_cli_warn(job->cli, "the revocation record is in force, but is not kept for \"bruit invite\": %s", why);
     br_blob_release(&comment);
 }
 

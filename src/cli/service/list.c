@@ -15,7 +15,7 @@ static const struct br_flag show_flags[] = {
     {"passing", BR_FLAG_SWITCH, offsetof(struct options, only_passing), NULL, NULL,
      "Only instances whose checks all pass."},
     {"stale", BR_FLAG_SWITCH, offsetof(struct options, allows_stale), NULL, NULL,
-     "If the agent is cut off from all healthy instances, show their last known state instead of failing."},
+     "If a partition hides all healthy instances, show their last known state instead of failing."},
     {"tag", BR_FLAG_LIST, offsetof(struct options, tags), "text", NULL,
      "Only instances with this tag; may be repeated."},
 };

@@ -14,9 +14,9 @@ struct options {
 static const struct br_flag flags[] = {
     BR_SERVICE_FLAGS,
     {"pid", BR_FLAG_TEXT, offsetof(struct options, pid), "number", NULL,
-     "Tie the service to this process: it is critical as soon as that ends."},
+     "Bind the service to this process: it is critical as soon as that ends."},
     {"pid-file", BR_FLAG_TEXT, offsetof(struct options, pid_file), "path", NULL,
-     "Tie the service to the process whose number is in this file, now or later."},
+     "Bind the service to the process whose number is in this file, now or later."},
 };
 
 /* An unset shell variable must not register a service without its tie. `path` is room for an absolute path. */

@@ -26,7 +26,7 @@ struct options {
 #define OUT_FLAG FLAG("out", TEXT, out, "path", "", "Write into this directory, and not into the current one.")
 
 static const struct br_flag authority_flags[] = {
-    FLAG("days", INT, days, "days", BR_ISSUE_AUTHORITY_DAYS, "How long the authority is valid."),
+    FLAG("days", INT, days, "days", BR_ISSUE_AUTHORITY_DAYS, "How long the CA is valid."),
     OUT_FLAG,
 };
 
@@ -34,12 +34,12 @@ static const struct br_flag certificate_flags[] = {
     FLAG("admin", SWITCH, is_admin, NULL, NULL,
          "Make an administrator's certificate: it signs for \"bruit revoke\", and admits no member."),
     FLAG("ca-file", TEXT, ca_file, "path", "ca.pem",
-         "The certificate of the authority. Default: here, or in ./bruit-ca."),
+         "The certificate of the CA. Default: here, or in ./bruit-ca."),
     FLAG("ca-key-file", TEXT, ca_key_file, "path", "ca-key.pem", "Its key."),
     FLAG("days", INT, days, "days", DAYS_OF_AUTHORITY, "How long the certificate is valid."),
     FLAG("dns", LIST, dns_names, "name", NULL, BR_ISSUE_DNS_HELP),
     FLAG("domain", TEXT, domain, "domain", NULL,
-         "The certificate has the DNS name NAME.DOMAIN. Give each cluster of one authority its own, and none below "
+         "The certificate has the DNS name NAME.DOMAIN. Give each cluster of one CA its own, and none below "
          "another."),
     FLAG("ip", LIST, ips, "address", NULL, BR_ISSUE_IP_HELP),
     OUT_FLAG,
@@ -206,7 +206,7 @@ static int run_cert(struct br_cli *cli)
 
 const struct br_command br_command_tls = {
     .name = "tls",
-    .synopsis = "Makes an authority, and certificates for members",
+    .synopsis = "Makes a CA, and certificates for members",
     .usage = "Usage: bruit tls <command> [options] [arguments]\n\n"
              "  Makes the files for TLS between members, without a network or an agent.\n",
     .completes = "ca|cert",
@@ -214,7 +214,7 @@ const struct br_command br_command_tls = {
 
 const struct br_command br_command_tls_ca = {
     .name = "tls ca",
-    .synopsis = "Makes a certificate authority",
+    .synopsis = "Makes a certificate authority (CA)",
     .usage = "Usage: bruit tls ca [options]\n\n"
              "  Writes ca.pem, which all members trust, and its P-256 key ca-key.pem.\n"
              "  It never replaces a file.\n",
