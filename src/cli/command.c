@@ -59,7 +59,10 @@ void br_command_help(const struct br_command *command, struct br_blob *out)
         return;
     }
     size_t count = br_command_flags(command, flags);
-    br_blob_printf(out, "%s%s", command->usage, count > 0 ? "\nOptions:\n\n" : "");
+    br_blob_text(out, command->usage);
+    if (command->example != NULL)
+        br_blob_printf(out, "\nExample:\n\n    %s\n", command->example);
+    br_blob_text(out, count > 0 ? "\nOptions:\n\n" : "");
     br_flags_help(flags, count, out);
     if (br_command_is_group(command)) {
         br_blob_text(out, "\n  Available commands are:\n\n");

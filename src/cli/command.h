@@ -74,6 +74,7 @@ struct br_command {
     const char *name;     /* two words for a command in a group: "kv get" */
     const char *synopsis; /* one line for the list of commands; NULL hides the command */
     const char *usage;    /* the help above the flags */
+    const char *example;  /* one command line for the help, which tests/cli/examples.py runs; a group has none */
     unsigned traits;      /* enum br_command_trait */
     const struct br_flag *flags;
     size_t flag_count, options_size;

@@ -97,7 +97,7 @@ JSON_COMMANDS = [
 
 
 # Who: a script that reads our commands with a JSON parser, against an agent of either kind. Each prints one object with
-# the keys of docs/reference/command-line.md, and an "error" goes with exit code 1; an event on the monitor is one line.
+# the keys of docs/reference/commands.md, and an "error" goes with exit code 1; an event on the monitor is one line.
 @interop(KINDS, ours_only=True)
 def test_every_command_speaks_json(lab, kind):
     first = lab.agent(kind, name="first")

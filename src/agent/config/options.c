@@ -332,6 +332,8 @@ void br_options_help(struct br_blob *out)
                       "  Starts an agent, which is one member of a cluster. It runs until it is\n"
                       "  interrupted. It takes the flags of \"serf agent\" and can be in one cluster with\n"
                       "  Serf agents.\n\n"
+                      "Example:\n\n"
+                      "    bruit agent -node=web-4 -data-dir=data -retry-join=10.0.0.1\n\n"
                       "Options:\n\n");
     br_flags_help(flags, br_options_flags(flags, TABLE_SIZE), out);
     struct br_blob keys = BR_BLOB_EMPTY;

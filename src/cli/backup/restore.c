@@ -603,6 +603,7 @@ const struct br_command br_command_restore = {
              "  unless -prune is given. Values that have expired since, or whose owner is not\n"
              "  alive, are left out. A damaged file changes nothing. The revocations of\n"
              "  the backup are put in force before any key is written.\n",
+    .example = "bruit restore -dry-run keys.backup",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
     .arity = {1, 1, "A file must be specified.", "Too many command line arguments. Only a file may be specified."},

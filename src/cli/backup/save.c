@@ -161,6 +161,7 @@ const struct br_command br_command_backup = {
              "  refuses an agent that is not synced, that has given up on its seeds, or whose\n"
              "  store is incomplete. After an error, a file that existed is as it was.\n"
              "  With TLS between members, the file also has the revocations.\n",
+    .example = "bruit backup keys.backup",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
     .arity = {1, 1, "A file must be specified.",

@@ -274,6 +274,7 @@ const struct br_command br_command_agg = {
              "  members. \"checksum\" asks all bruit agents whether they see the same members;\n"
              "  the exit code is 0 only if they do. \"distinct\" counts the different values.\n"
              "  Options may stand before or behind the subcommand.\n",
+    .example = "bruit agg mean load",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .completes = "checksum|count|distinct|list|max|mean|min|publish|quantile|size|sum|top|variance|withdraw",

@@ -423,6 +423,7 @@ const struct br_command br_command_completion = {
              "    bash:  source <(bruit completion bash)\n"
              "    zsh:   source <(bruit completion zsh)      after compinit\n"
              "    fish:  bruit completion fish | source\n",
+    .example = "bruit completion bash > bruit.bash",
     .arity = {1, 1, "One shell must be specified: bash, zsh or fish.",
               "One shell must be specified: bash, zsh or fish."},
     .completes = "bash|zsh|fish",

@@ -34,6 +34,7 @@ const struct br_command br_command_event = {
     .synopsis = "Sends an event to the cluster",
     .usage = "Usage: bruit event [options] name [payload]\n\n"
              "  Sends an event to every member of the cluster.\n",
+    .example = "bruit event deploy v2",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER,
     BR_COMMAND_FLAGS(flags),
     .arity = {1, 2, "An event name must be specified.",

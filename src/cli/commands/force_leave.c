@@ -153,6 +153,7 @@ const struct br_command br_command_force_leave = {
              "  keys (kv put -owner) if the failure is 30 s old. A member that is still\n"
              "  alive comes back by itself. A name that is unknown or alive gets a warning\n"
              "  on stderr, and the exit code stays 0.\n",
+    .example = "bruit force-leave web-3",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
     .completes = "member",

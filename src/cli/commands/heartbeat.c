@@ -122,6 +122,7 @@ const struct br_command br_command_heartbeat = {
              "  declares the member failed, and how improbable the silence is (phi).\n\n"
              "  set and delete change the state of this agent: keys that all members can read\n"
              "  a few rounds later, until the agent ends. state shows them.\n",
+    .example = "bruit heartbeat",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .completes = "delete|set|state",

@@ -37,6 +37,7 @@ const struct br_command br_command_info = {
     .synopsis = "Shows the settings and counters of an agent",
     .usage = "Usage: bruit info [options]\n\n"
              "  Shows the settings, counters and tags of a running agent.\n",
+    .example = "bruit info",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CHECKS_FORMAT,
     .failure = "Error querying agent",
     .run = show_agent_info,

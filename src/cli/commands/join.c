@@ -32,6 +32,7 @@ const struct br_command br_command_join = {
              "  Tells a running agent to join the cluster of the members at these addresses.\n"
              "  It succeeds if at least one of them answers. An address is host, host:port or\n"
              "  [v6]:port.\n",
+    .example = "bruit join 10.0.0.2",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER,
     BR_COMMAND_FLAGS(flags),
     .arity = {.min = 1, .too_few = "At least one address to join must be specified."},

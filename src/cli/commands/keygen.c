@@ -22,6 +22,7 @@ const struct br_command br_command_keygen = {
     .synopsis = "Makes a new encryption key",
     .usage = "Usage: bruit keygen [options]\n\n"
              "  Prints a new random key for \"bruit agent -encrypt\" or \"serf agent -encrypt\".\n",
+    .example = "bruit keygen",
     .traits = BR_COMMAND_FORMAT,
     .run = generate_key,
 };

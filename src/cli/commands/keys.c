@@ -134,6 +134,7 @@ const struct br_command br_command_keys = {
              "  key of a cluster, -install the new one, -use it, then -remove the old one, and\n"
              "  go on only when a step has succeeded. The exit code is 0 only if it succeeded\n"
              "  on every member.\n",
+    .example = "bruit keys -list",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER,
     BR_COMMAND_FLAGS(flags),
     .run = manage_keys,

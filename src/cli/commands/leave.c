@@ -15,6 +15,7 @@ const struct br_command br_command_leave = {
     .synopsis = "Makes an agent leave its cluster and stop",
     .usage = "Usage: bruit leave [options]\n\n"
              "  Makes a running agent leave its cluster gracefully and stop.\n",
+    .example = "bruit leave",
     .traits = BR_COMMAND_RPC,
     .failure = "Error leaving",
     .run = leave_cluster,

@@ -98,6 +98,7 @@ const struct br_command br_command_members = {
     .synopsis = "Lists the members of a cluster",
     .usage = "Usage: bruit members [options]\n\n"
              "  Lists the members that an agent knows.\n",
+    .example = "bruit members -status=alive -tag role=web",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CHECKS_FORMAT,
     BR_COMMAND_FLAGS(flags),
     .failure = "Error retrieving members",

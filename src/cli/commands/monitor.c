@@ -160,6 +160,7 @@ const struct br_command br_command_monitor = {
     .usage = "Usage: bruit monitor [options]\n\n"
              "  Shows the latest lines of a running agent's log, then every new line and event\n"
              "  until it is interrupted.\n",
+    .example = "bruit monitor -log-level=debug",
     .traits = BR_COMMAND_RPC,
     BR_COMMAND_FLAGS(flags),
     .failure = "Error starting stream",

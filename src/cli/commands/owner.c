@@ -125,6 +125,7 @@ const struct br_command br_command_owner = {
              "  share of all keys: a whole number, by default 1; a member with 0 owns nothing.\n"
              "  The tag \"zone\" sets its zone: several owners of a key are in as many zones as\n"
              "  possible. Needs a bruit agent.\n",
+    .example = "bruit owner -n=2 user:42",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .failure = "Error asking for owners",

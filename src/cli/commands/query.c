@@ -141,6 +141,7 @@ const struct br_command br_command_query = {
     .usage = "Usage: bruit query [options] name [payload]\n\n"
              "  Sends a query to the members of the cluster and shows their answers. JSON is\n"
              "  printed at the end.\n",
+    .example = "bruit query -tag role=web -until=responded uptime",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_CHECKS_FORMAT,
     BR_COMMAND_FLAGS(flags),
     .arity = {1, 2, "A query name must be specified.",

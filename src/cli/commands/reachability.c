@@ -179,6 +179,7 @@ const struct br_command br_command_reachability = {
     .usage = "Usage: bruit reachability [options]\n\n"
              "  Asks every member to answer, and compares those that do with the list of alive\n"
              "  members.\n",
+    .example = "bruit reachability -verbose",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER,
     BR_COMMAND_FLAGS(flags),
     .failure = "Error getting members",

@@ -155,6 +155,7 @@ const struct br_command br_command_reload = {
              "  Does what SIGHUP does, and waits for the result. Exits with 1 if the agent\n"
              "  refuses the configuration or a part of it, such as a key or a certificate.\n"
              "  Warns about changes that need a restart.\n",
+    .example = "bruit reload",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .arity = {.max = 0, .too_many = "This command takes no arguments."},

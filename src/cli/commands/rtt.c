@@ -59,6 +59,7 @@ const struct br_command br_command_rtt = {
     .usage = "Usage: bruit rtt [options] name [name]\n\n"
              "  Estimates the round-trip time between two members. With one name, the other\n"
              "  member is the asked agent.\n",
+    .example = "bruit rtt web-1 web-2",
     .traits = BR_COMMAND_RPC,
     .completes = "member",
     .failure = "Error querying agent",

@@ -43,6 +43,7 @@ const struct br_command br_command_tags = {
     .synopsis = "Changes the tags of an agent",
     .usage = "Usage: bruit tags [options]\n\n"
              "  Changes the tags of a running agent.\n",
+    .example = "bruit tags -set role=web -delete canary",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER,
     BR_COMMAND_FLAGS(flags),
     .failure = "Error setting tags",

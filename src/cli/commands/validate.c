@@ -54,6 +54,7 @@ const struct br_command br_command_validate = {
              "  Reads files and directories as -config-file does, and reports the first file\n"
              "  with a mistake. It opens no port and runs no check. It reads the keyring and\n"
              "  the certificates and tokens if they exist here. Exits with 1 for a mistake.\n",
+    .example = "bruit validate agent.json",
     .traits = BR_COMMAND_FORMAT | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .arity = {.min = 1, .too_few = "At least one file or directory must be specified."},

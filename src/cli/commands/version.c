@@ -24,6 +24,7 @@ const struct br_command br_command_version = {
     .synopsis = "Prints the version",
     .usage = "Usage: bruit version [options]\n\n"
              "  Prints the version of the program and of its protocol.\n",
+    .example = "bruit version",
     .traits = BR_COMMAND_FORMAT,
     .run = show_version,
 };

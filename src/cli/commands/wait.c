@@ -446,6 +446,7 @@ const struct br_command br_command_wait = {
              "  -synced or -converged describes it; if several are given, all must be true at\n"
              "  once. It also waits for an agent that does not answer yet. Exit code 0: it is\n"
              "  so; 1: the time is up, and a sentence says what was seen instead.\n",
+    .example = "bruit wait -members=2 -synced -timeout=1m",
     .traits = BR_COMMAND_RPC,
     BR_COMMAND_FLAGS(flags),
     .arity = {.too_many = "Too many command line arguments: wait takes flags only."},

@@ -86,6 +86,7 @@ const struct br_command br_command_why = {
              "  about it, when, and from whom. Without a name it shows this for all members.\n"
              "  Other agents may have heard something else; ask them with -rpc-addr. Needs a\n"
              "  bruit agent.\n",
+    .example = "bruit why web-2",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     .arity = {.max = 1, .too_many = "Too many command line arguments. Only one node may be named."},
     .completes = "member",

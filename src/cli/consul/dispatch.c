@@ -415,6 +415,7 @@ const struct br_command br_command_consul = {
              "  and files, and members, catalog, kv, services and others print what Consul's\n"
              "  print. A link to bruit with the name consul does the same.\n"
              "  \"bruit consul -help\" lists the commands.\n",
+    .example = "bruit consul members",
     .traits = BR_COMMAND_DATA,
     .run_unparsed = run_consul,
 };

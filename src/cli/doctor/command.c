@@ -130,6 +130,7 @@ const struct br_command br_command_doctor = {
              "  It sees the cluster through one agent, so also ask the agent of a member that\n"
              "  has a problem. With a Serf agent it finds less. Exit code 0: no findings; 2:\n"
              "  findings; 1: the agent could not be asked.\n",
+    .example = "bruit doctor",
     .traits = BR_COMMAND_RPC,
     .arity = {.too_many = "Too many command line arguments: it takes none."},
     .failure = "Error asking the agent",

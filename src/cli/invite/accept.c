@@ -115,6 +115,7 @@ const struct br_command br_command_accept = {
              "  Reads the line of \"bruit invite\" from the terminal, a pipe or the file, and\n"
              "  writes the certificate, token and settings of this host. It never replaces a\n"
              "  file, and may be repeated with the same invitation.\n",
+    .example = "bruit accept -node=web-2 -config-dir=web-2 invitation.txt",
     .traits = BR_COMMAND_FORMAT | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
     .arity = {.max = 1, .too_many = "Too many command line arguments. Run it without any, and paste the invitation."},

@@ -255,6 +255,7 @@ const struct br_command br_command_invite = {
              "  member's private key, so keep it secret. It also has the seeds, and the\n"
              "  revocations that the CA's directory and the agent know. Run it where\n"
              "  \"bruit init\" has left the CA; it works without an agent too.\n",
+    .example = "bruit invite web-2 > invitation.txt",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
     .arity = {.min = 1,

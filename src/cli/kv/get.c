@@ -77,6 +77,7 @@ const struct br_command br_command_kv_get = {
     .usage = "Usage: bruit kv get [options] key\n\n"
              "  Prints the value of a key, byte for byte. If several values were written at\n"
              "  the same time, it prints the latest one, and a note on standard error.\n",
+    .example = "bruit kv get app/color",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .arity = {1, 1, "One key must be specified.", "One key must be specified."},

@@ -54,6 +54,7 @@ const struct br_command br_command_kv_list = {
     .usage = "Usage: bruit kv list [options] [prefix]\n\n"
              "  Prints all keys, or those that begin with a prefix, in order, one on each\n"
              "  line.\n",
+    .example = "bruit kv list -values app/",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .arity = {.max = 1, .too_many = "Too many command line arguments. Only a prefix may be specified."},

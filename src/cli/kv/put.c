@@ -210,6 +210,7 @@ const struct br_command br_command_kv_put = {
     .synopsis = "Writes a value",
     .usage = "Usage: bruit kv put [options] key value|@FILE|-\n\n"
              "  Writes a value. It replaces all values of the key that the asked agent has.\n\n" VALUE_HELP,
+    .example = "bruit kv put -ack=2 app/color blue",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(put_flags),
     .arity = KEY_AND_VALUE,
@@ -225,6 +226,7 @@ const struct br_command br_command_kv_cas = {
              "  Writes a value if the key still has the version that you have read (compare\n"
              "  and set). Only the asked agent compares: if two agents accept a write at the\n"
              "  same time, both values are kept.\n\n" VALUE_HELP,
+    .example = "bruit kv cas -version=0 app/size 10",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(cas_flags),
     .arity = KEY_AND_VALUE,
@@ -239,6 +241,7 @@ const struct br_command br_command_kv_delete = {
     .usage = "Usage: bruit kv delete [options] key\n\n"
              "  Deletes all values of the key that the asked agent has. A value that is\n"
              "  written elsewhere at the same time is kept.\n",
+    .example = "bruit kv delete -recurse app/",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(delete_flags),
     .arity = {1, 1, "One key must be specified.", "One key must be specified."},

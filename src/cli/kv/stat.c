@@ -30,6 +30,7 @@ const struct br_command br_command_kv_stat = {
              "  Shows where an agent keeps its store, whether it is equal to the stores of\n"
              "  other members, how large it is, and what anti-entropy has cost. Agents with\n"
              "  the same root have the same keys and values.\n",
+    .example = "bruit kv stat",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     .arity = {.too_many = "Too many command line arguments."},
     .failure = "Error reading state",

@@ -83,6 +83,7 @@ const struct br_command br_command_kv_watch = {
              "  it is interrupted: the number of the change, the key, and its current value.\n"
              "  If changes were missed, because -cursor is too old or the reader too slow, it\n"
              "  reports a gap. List all keys again then.\n",
+    .example = "bruit kv watch app/",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .arity = {.max = 1, .too_many = "Too many command line arguments. Only a prefix may be specified."},

@@ -252,6 +252,7 @@ const struct br_command br_command_revoke = {
              "  and may be repeated. Exit code 0: all live members have confirmed; 2: this\n"
              "  agent has taken it, but something is left to do; 1: an error.\n"
              "  The revocation record is added to revocations.pem beside the signer's key.\n",
+    .example = "bruit revoke -cert=web-3.pem web-3",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
     .completes = "member",

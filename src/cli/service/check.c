@@ -89,6 +89,7 @@ const struct br_command br_command_check_list = {
     .usage = "Usage: bruit check list [options]\n\n"
              "  Lists the checks of this agent with ID, type, state and latest output. JSON\n"
              "  has the whole output.\n",
+    .example = "bruit check list",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     .arity = {.too_many = "Too many command line arguments."},
     .failure = "Error listing checks",
@@ -100,6 +101,7 @@ const struct br_command br_command_check_list = {
         .name = "check " verb, .synopsis = "Sets a TTL check to " state,                             \
         .usage = "Usage: bruit check " verb " [options] id\n\n"                                      \
                  "  Sets a TTL check of this agent to " state ", and restarts its TTL.\n",           \
+        .example = "bruit check " verb " service:worker",                                            \
         .traits = BR_COMMAND_RPC | BR_COMMAND_DATA, BR_COMMAND_FLAGS(flags),                         \
         .arity = {1, 1, "The ID of a check must be specified.", "Too many command line arguments."}, \
         .completes = "check-id", .failure = "Error reporting", .run = report_check,                  \

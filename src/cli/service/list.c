@@ -169,6 +169,7 @@ const struct br_command br_command_service_list = {
     .synopsis = "Lists the services of the cluster",
     .usage = "Usage: bruit service list [options]\n\n"
              "  Lists the services of the cluster, and counts their instances by state.\n",
+    .example = "bruit service list",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(list_flags),
     .arity = {.too_many = "Too many command line arguments: \"bruit service show\" shows one service."},
@@ -182,6 +183,7 @@ const struct br_command br_command_service_show = {
     .usage = "Usage: bruit service show [options] name\n\n"
              "  Shows each instance of a service: node, ID, address, state, tags, and the\n"
              "  checks that do not pass. Exits with 1 if there is no such service.\n",
+    .example = "bruit service show -passing web",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(show_flags),
     .arity = {1, 1, "The name of a service must be specified.", "Too many command line arguments."},

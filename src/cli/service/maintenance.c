@@ -74,6 +74,7 @@ const struct br_command br_command_maintenance = {
              "  Makes a service of this agent, or all of them, critical until the maintenance\n"
              "  ends. Without flags, lists what is in maintenance. It survives a restart if\n"
              "  the agent has -data-dir.\n",
+    .example = "bruit maintenance -enable -service=web -reason=deploy",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .arity = {.too_many = "Too many command line arguments: write -enable or -disable, and -service=ID."},

@@ -111,6 +111,7 @@ const struct br_command br_command_service_register = {
              "  Registers a service, or the services and checks in definition files, JSON or\n"
              "  HCL as for Consul. It replaces the service with the same ID, and its checks.\n"
              "  The registration survives a restart if the agent has -data-dir.\n",
+    .example = "bruit service register -name=web -port=8080 -http=http://localhost:8080/",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .completes = "path",
@@ -124,6 +125,7 @@ const struct br_command br_command_service_deregister = {
     .usage = "Usage: bruit service deregister [options] id\n\n"
              "  Removes a service of this agent, and its checks. A service from a\n"
              "  configuration file returns with the next reload.\n",
+    .example = "bruit service deregister web",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     .arity = {1, 1, "The ID of a service must be specified.", "Too many command line arguments."},
     .completes = "service-id",

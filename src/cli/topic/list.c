@@ -94,6 +94,7 @@ const struct br_command br_command_topic_list = {
              "  Lists the topics of the last hour, as one agent has counted them. Kept\n"
              "  messages can be replayed; lost ones were reported as gaps. Behind counts those\n"
              "  that a neighbour has and the agent lacks, and Lag says for how long.\n",
+    .example = "bruit topic list cache/",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
     .arity = {.max = 1, .too_many = "Too many command line arguments. Only a prefix may be specified."},

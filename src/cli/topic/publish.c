@@ -60,6 +60,7 @@ const struct br_command br_command_topic_publish = {
              "  Publishes the file, or without one standard input, as one message of up to\n"
              "  8 MiB. It returns when the agent has the message, and waits while the other\n"
              "  members are far behind.\n",
+    .example = "bruit topic publish cache/users message.json",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_CLUSTER | BR_COMMAND_LATE_FLAGS,
     .arity = {1, 2, "A topic name must be specified.",
               "Too many command line arguments. Only a name and a file may be specified."},

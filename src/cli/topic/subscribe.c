@@ -144,6 +144,7 @@ const struct br_command br_command_topic_subscribe = {
              "  topic, publisher, number and payload. If messages were missed, it reports a\n"
              "  gap in their place. Without -replay or -newest, it prints nothing that was\n"
              "  published before.\n",
+    .example = "bruit topic subscribe -replay cache/",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
     .arity = {.max = 1, .too_many = "Too many command line arguments. Only a prefix may be specified."},

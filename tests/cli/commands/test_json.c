@@ -1,5 +1,5 @@
 /*
- * -format=json of the commands for which Serf has none: the shapes that docs/reference/command-line.md promises, from
+ * -format=json of the commands for which Serf has none: the shapes that docs/reference/commands.md promises, from
  * the answers that a real agent gave to Serf's own command line; and what goes wrong, as {"error": ...} with exit code
  * 1.
  */
