@@ -67,7 +67,7 @@ def join_on_purpose(network: Network) -> None:
     seed.run("bruit wait -members=2")
 
 
-@follows("topics.md", "Watch and size")
+@follows("concepts/topics.md", "Watch and size")
 def resume_and_list_topic(network: Network) -> None:
     host = network.new_host()
     start_agent(host, "bruit agent")

@@ -197,7 +197,7 @@ def take_tour(network: Network, *blocks: str) -> None:
     host.run(f"cd {host.folder}; bash -e tour")
 
 
-@follows("topics.md", "Publish and subscribe")
+@follows("concepts/topics.md", "Publish and subscribe")
 def use_topics(network: Network, subscribe: str, publish: str, hand_out: str) -> None:
     publisher, reader = network.hosts[:2]
     ([subscription], stream), ([publication], receipt) = parse_session(subscribe), parse_session(publish)
@@ -208,7 +208,7 @@ def use_topics(network: Network, subscribe: str, publish: str, hand_out: str) ->
     reader.run(receive + "\ncmp rules.tar sent.tar")
 
 
-@follows("topics.md", "Over HTTP")
+@follows("concepts/topics.md", "Over HTTP")
 def use_topics_over_http(network: Network, first: str, rest: str) -> None:
     publisher, reader = network.hosts[:2]
     (put, get), stream = parse_session(first + "\n" + rest)
