@@ -8,6 +8,7 @@ from rig.waiting import until
 from sections import SECONDS, follows, need, on_new_cluster, start_agent, start_as_consul
 
 CONFIGURE = "operating/configure.md"
+CONSUL_RULES = "spec/from-consul.md"
 FROM_CONSUL = "operating/from-consul.md"
 MONITORING = "operating/monitoring.md"
 PROCESSES = "operating/processes.md"
@@ -25,7 +26,7 @@ haproxy_options="-D -f haproxy.cfg -p $PWD/haproxy.pid"
 def change_tag_and_monitor(network: Network) -> None:
     host = network.hosts[0]
     host.run(inline_code(CONFIGURE, "bruit tags -set") + "\nbruit members -tag role=db      # prints web1\n" +
-             inline_code("operating/install.md", "bruit reload -pid") + '="$(cat "$HOST_ROOT/pid")"\n'
+             inline_code("spec/installation.md", "bruit reload -pid") + '="$(cat "$HOST_ROOT/pid")"\n'
              "bruit members | grep -c role=db || true      # prints 0")
     host.write("/etc/bruit/handler.json", '{"event_handlers": ["user:deploy=echo handled $SERF_USER_EVENT"]}')
     host.run("systemctl reload bruit")
@@ -78,7 +79,7 @@ def resume_and_list_topic(network: Network) -> None:
     assert host.output_of(f"{resume}={cursor} -count=1 -raw") == "second\n"
 
 
-@follows("processes.md", "Tie a service to its process")
+@follows("processes.md", "Bind a service to its process")
 def tie_in_each_way(network: Network) -> None:
     host = network.new_host()
     start_agent(host, "bruit agent")
@@ -99,7 +100,7 @@ def tie_in_each_way(network: Network) -> None:
              inline_code(PROCESSES, "bruit service list -local") + "      # prints silent\nkill $!")
 
 
-@follows("processes.md", "Checks after a restart of the service")
+@follows("spec/processes.md", "The other checks of the service")
 def reload_haproxy(network: Network) -> None:
     """The service follows the new process, and passes once the old one has ended."""
     need("haproxy")
@@ -109,7 +110,7 @@ def reload_haproxy(network: Network) -> None:
 bruit service register -name=proxy -tcp=localhost:8081 -pid-file="$PWD/haproxy.pid"
 bruit service show proxy      # prints passing
 old=$(cat haproxy.pid)
-{inline_code(PROCESSES, "haproxy -sf")} "$old" $haproxy_options
+{inline_code("spec/processes.md", "haproxy -sf")} "$old" $haproxy_options
 [ "$(cat haproxy.pid)" != "$old" ]
 ps -o stat= -p "$old" | grep -vc Z || true      # prints 0
 bruit service show proxy      # prints passing
@@ -117,14 +118,14 @@ kill "$(cat haproxy.pid)"
 bruit service show proxy || true      # prints critical""")
 
 
-@follows("from-consul.md", "The other pages, under `consul agent`")
+@follows("spec/from-consul.md", "Settings under `consul agent`")
 def change_key_as_consul(network: Network) -> None:
     host = network.new_host()
     old, new = host.output_of("bruit keygen; bruit keygen").split()
     start_as_consul(host, f'server = true\nencrypt = "{old}"')
     host.run(inline_code(FROM_CONSUL, "bruit consul validate").replace("PATH", "/etc/consul.d"))
-    for step in (inline_code(FROM_CONSUL, "consul keyring"), "consul keyring " + inline_code(FROM_CONSUL, "-use="),
-                 "consul keyring " + inline_code(FROM_CONSUL, "-remove=")):
+    for step in (inline_code(CONSUL_RULES, "consul keyring"), "consul keyring " + inline_code(CONSUL_RULES, "-use="),
+                 "consul keyring " + inline_code(CONSUL_RULES, "-remove=")):
         host.run(AS_CONSUL + re.sub("OLD|NEW", lambda word: old if word[0] == "OLD" else new, step))
     assert "overrides" in host.output_of("bruit doctor || true")
     host.run(f"{AS_CONSUL}sed -i 's,{old},{new},' /etc/consul.d/consul.hcl\n"
@@ -133,18 +134,18 @@ def change_key_as_consul(network: Network) -> None:
     assert set(re.findall(r"(\S+) +\[1/1\]", host.output_of(AS_CONSUL + "consul keyring -list"))) == {new}
 
 
-@follows("from-consul.md", "Commands and variables")
+@follows("spec/from-consul.md", "Commands and variables")
 def use_commands_of_consul(network: Network) -> None:
     host = network.new_host()
     start_as_consul(host, "server = true")
     host.run(f"""{AS_CONSUL}cd {host.folder}
 consul members      # prints {host.name}
-{inline_code(FROM_CONSUL, "consul info")}      # prints {inline_code(FROM_CONSUL, "leader =")}
+{inline_code(CONSUL_RULES, "consul info")}      # prints {inline_code(CONSUL_RULES, "leader =")}
 touch .bashrc
-HOME=$PWD {inline_code(FROM_CONSUL, "consul -autocomplete-install")}
+HOME=$PWD {inline_code(CONSUL_RULES, "consul -autocomplete-install")}
 grep complete .bashrc
-{inline_code(FROM_CONSUL, "consul tls ca create")}
-{inline_code(FROM_CONSUL, "consul tls cert create")} -client -node=web
+{inline_code(CONSUL_RULES, "consul tls ca create")}
+{inline_code(CONSUL_RULES, "consul tls cert create")} -client -node=web
 openssl verify -CAfile consul-agent-ca.pem -verify_hostname web.client.dc1.consul dc1-client-consul-0.pem""")
 
 

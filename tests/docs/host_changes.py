@@ -22,8 +22,19 @@ def add_host(network: Network, block: str) -> None:
 @follows("hosts.md", "Remove a host")
 @on_new_cluster
 def remove_and_replace_host(network: Network, *blocks: str) -> None:
-    """Then a host with another address and an empty disk takes the name, as the next section says."""
     network.follow(*blocks)
+    replace_web3(network)
+
+
+@follows("hosts.md", "Replace a dead host")
+@on_new_cluster
+def replace_dead_host(network: Network) -> None:
+    pull_plugs(network.hosts[0], network.hosts[2])
+    replace_web3(network)
+
+
+def replace_web3(network: Network) -> None:
+    """A host with another address and an empty disk takes the name."""
     successor = network.new_host()
     successor.run("hostname web3")
     successor.run(shell_blocks("start.md")[1] + "bruit wait -synced -members=3\nbruit kv get colour    # prints green")

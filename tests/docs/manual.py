@@ -8,13 +8,19 @@ from typing import NamedTuple
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 
 
+def path_of(page: str) -> str:
+    """A page without a folder is in operating/."""
+    return page if "/" in page else "operating/" + page
+
+
 def sections_of(page: str, *headings: str) -> set[tuple[str, str]]:
-    return {("operating/" + page, heading) for heading in headings}
+    return {(path_of(page), heading) for heading in headings}
 
 
 # What each trial of tests/surroundings must follow. It fails unless it has read all of these.
 TRIAL_SECTIONS = {
-    "systemd": sections_of("upgrade.md", "Upgrade", "Roll back", "From 0.3 to 0.2") |
+    "systemd": sections_of("upgrade.md", "Upgrade", "Roll back") |
+               sections_of("spec/mixed-releases.md", "Roll back from 0.3 to 0.2") |
                sections_of("processes.md", "Under systemd", "PID files") |
                sections_of("security.md", "After a host is stolen or broken into"),
     "production": sections_of("production.md", "Start the cluster", "Give a team a token", "Back up", "Alerts",
@@ -25,9 +31,10 @@ TRIAL_SECTIONS = {
     "tarball": sections_of("install.md", "The static program"),
     "compose": sections_of("install.md", "Container", "Compose", "In the place of Consul's image") |
                sections_of("processes.md", "In a container"),
-    "kubernetes": sections_of("kubernetes.md", "Install", "Use it", "Upgrade", "From the manifests of release 0.3",
-                              "Change a secret", "Tokens", "The gossip key"),
-    "certificates": sections_of("kubernetes.md", "Switch them on", "Renew and revoke"),
+    "kubernetes": sections_of("kubernetes.md", "Install", "Use it", "Upgrade", "Change a secret", "Tokens",
+                              "The gossip key") |
+                  sections_of("spec/mixed-releases.md", "From the manifests of release 0.3"),
+    "certificates": sections_of("spec/installation.md", "Switch certificates on", "Renew and revoke"),
 }
 sections_read: set[tuple[str, str]] = set()
 

@@ -1,4 +1,4 @@
-"""Moves the programs that need locks from a real Consul to another store, as from-consul.md says; see sections.py."""
+"""Moves the programs that need locks from a real Consul to another store, as the manual says; see sections.py."""
 import glob
 import json
 
@@ -7,7 +7,7 @@ from manual import inline_code
 from rig.waiting import Skip
 from sections import follows, need
 
-PAGE = "operating/from-consul.md"
+PAGE = "spec/from-consul.md"
 # PostgreSQL refuses to run as root.
 AS_POSTGRES = "exec unshare --map-user=postgres --map-group=postgres "
 # Vault got Raft in 1.2, and conda-forge has only 1.1.3. So the keys move to its storage `file`.
@@ -75,7 +75,7 @@ def move_patroni(host: Host, programs: str) -> None:
     assert host.output_of(here + "head -n 1 pg/postmaster.pid") == database
 
 
-@follows("from-consul.md", "Programs that need locks")
+@follows(PAGE, "Programs that need locks")
 def move_to_other_stores(network: Network) -> None:
     """Terraform's new store is the database of Patroni."""
     need("consul", "vault", "terraform", "patroni", "etcd")

@@ -2,7 +2,7 @@
 """Checks the examples of output in the manual against the program: outputs.py BRUIT [PAGE...].
 
 An example is a block marked `console`: lines that begin with `$ ` are commands, and the others are their output. The
-examples under one heading run in one shell, in a network of their own, beside the three agents that membership.md
+examples under one heading run in one shell, in a network of their own, beside the three agents that start.md
 starts. A section gets none of them if its first command starts an agent, or if it runs the simulator.
 
     <!-- $ COMMAND -->       a command that prepares the example, and that the reader does not see
@@ -103,7 +103,7 @@ def sections_of(page: Path) -> list[Section]:
 
 
 def three_agents() -> list[Step]:
-    first = sections_of(DOCS / "concepts/membership.md")[0].steps
+    first = sections_of(DOCS / "start.md")[0].steps
     return [step for step in first if step.command.startswith(("bruit agent", "bruit wait -members=3"))]
 
 

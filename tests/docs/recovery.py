@@ -1,4 +1,4 @@
-"""Follows the sections of security.md and backup.md that mend a cluster after a loss or a theft; see sections.py."""
+"""Follows the sections that mend a cluster after a loss or a theft; see sections.py."""
 import re
 
 from hosts import Host, Network
@@ -8,6 +8,7 @@ from sections import follows, on_new_cluster
 
 SECURITY = "operating/security.md"
 BACKUP = "operating/backup.md"
+BACKUP_RULES = "spec/backups.md"
 HAS_KEY = "bruit wait -synced -timeout=1m\nbruit kv get colour      # prints green\n"
 
 
@@ -36,16 +37,16 @@ def change_key(network: Network) -> None:
     change_key_in_files(network, 0, "/etc/bruit/key.json")
 
 
-@follows("security.md", "Begin the state anew")
+@follows("spec/security.md", "Reset the store")
 @on_new_cluster
-def begin_state_anew(network: Network, back_up: str, delete: str, start: str, restore: str, revoke: str) -> None:
+def reset_store(network: Network, back_up: str, delete: str, start: str, restore: str, revoke: str) -> None:
     """web3 is stolen, and writes a key after the backup."""
     *kept, stolen = network.hosts
     move_to_certificates(network)
     network.follow(back_up, "# on web3\nbruit kv put -ack=3 forged yes", "bruit revoke web3")
     stolen.kill_agent()
     network.follow(inline_code(SECURITY, "bruit restore -dry-run") + "      # prints forged",
-                   inline_code(SECURITY, "bruit revoke -list") + "      # prints web3")
+                   inline_code("spec/security.md", "bruit revoke -list") + "      # prints web3")
     for step in """sed -i 's/, "10.0.0.3"//' /etc/bruit/cluster.json""", delete, start:
         for host in kept:
             host.run(step)
@@ -69,7 +70,8 @@ def restore_into_empty_cluster(network: Network, restore: str) -> None:
     lose_all_disks(network)
     network.follow("# on each host\nsystemctl start bruit", "# on web2\nbruit wait -synced")
     network.follow(re.sub(".*# the mistake", "", restore), HAS_KEY)
-    network.follow("bruit kv put later yes", "bruit " + inline_code(BACKUP, "restore -prune") + " -prefix= keys.backup",
+    network.follow("bruit kv put later yes",
+                   "bruit " + inline_code(BACKUP_RULES, "restore -prune") + " -prefix= keys.backup",
                    "bruit kv list | grep -c later || true      # prints 0")
 
 
@@ -87,11 +89,11 @@ def rebuild_from_ca(network: Network, rebuild: str) -> None:
     host.kill_agent()
 
 
-@follows("backup.md", "Restore a data directory")
+@follows(BACKUP_RULES, "Restore a data directory")
 @on_new_cluster
 def restore_lone_host(network: Network, restore: str) -> None:
     """web3 is the first to come back, and waits 30 s for its seeds. The others then start empty."""
-    network.follow(only_block(BACKUP, "Copy a data directory"))
+    network.follow(only_block(BACKUP_RULES, "Copy a data directory"))
     lose_all_disks(network)
     network.follow(restore)
     for host in network.hosts[:2]:
@@ -102,7 +104,7 @@ def expect_refusal(host: Host) -> None:
     host.run("cd /var/lib/bruit; timeout 30 bruit agent -config-dir=/etc/bruit 2>&1 | grep '^==>.*state.db'")
 
 
-@follows("backup.md", "When a disk fails")
+@follows("troubleshooting.md", "A disk fails")
 @on_new_cluster
 def mend_disk(network: Network, move_away: str) -> None:
     """The two faults with which the agent refuses to start."""
@@ -110,7 +112,7 @@ def mend_disk(network: Network, move_away: str) -> None:
     host.run("cp /var/lib/bruit/state.db-wal earlier-wal; bruit kv put later yes; systemctl stop bruit\n"
              "cp earlier-wal /var/lib/bruit/state.db-wal")
     expect_refusal(host)
-    host.run(inline_code(BACKUP, "sudo rm") + "\nsystemctl start bruit\n" + HAS_KEY)
+    host.run(inline_code("operating/troubleshooting.md", "sudo rm") + "\nsystemctl start bruit\n" + HAS_KEY)
     host.kill_agent()
     host.run("yes | head -c 8192 >/var/lib/bruit/state.db")
     expect_refusal(host)

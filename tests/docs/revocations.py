@@ -1,9 +1,10 @@
-"""Follows the sections of certificates.md that revoke web3 or free it again; see sections.py."""
+"""Follows the sections of spec/certificates.md that revoke web3 or free it again; see sections.py."""
 from hosts import Network
 from manual import inline_code, section_blocks
 from sections import follows, on_new_cluster
 
-PAGE = "operating/certificates.md"
+GUIDE = "operating/certificates.md"
+PAGE = "spec/certificates.md"
 IS_OUT = "bruit wait -node=web3 -status=left"
 WARNINGS = "bruit doctor -format=json | grep -A 1 tls-outgoing"
 IS_BACK = "bruit wait -node=web3 -timeout=2m"
@@ -34,7 +35,7 @@ systemctl reload bruit
 
 
 def move_to_certificates(network: Network) -> None:
-    network.follow(*section_blocks(PAGE, "Move a running cluster"))
+    network.follow(*section_blocks(GUIDE, "Move a running cluster"))
 
 
 def move_to_intermediate(network: Network) -> None:
@@ -42,12 +43,12 @@ def move_to_intermediate(network: Network) -> None:
     network.follow(AUTHORITY + "intermediate intermediate", INSTALL.format("intermediate"))
 
 
-@follows("certificates.md", "Take it back")
+@follows(PAGE, "Undo a revocation")
 @on_new_cluster
 def take_back(network: Network, undo: str) -> None:
     """The block, and then the other lines of the table."""
     move_to_certificates(network)
-    network.follow(*section_blocks(PAGE, "Revoke a member"), "# on web3\nbruit kv put written meanwhile",
+    network.follow(*section_blocks(GUIDE, "Revoke a member"), "# on web3\nbruit kv put written meanwhile",
                    undo, "bruit kv get written      # prints meanwhile")
     revoke = inline_code(PAGE, "bruit revoke web3")
     readmit = inline_code(PAGE, "bruit revoke -readmit").replace("NEW", "new/web3")
@@ -56,7 +57,7 @@ def take_back(network: Network, undo: str) -> None:
     network.follow(revoke, readmit, revoke, "bruit revoke -list      # prints web3  revoked")
 
 
-@follows("certificates.md", "Without the authority's key")
+@follows(PAGE, "Revoke without the CA's key")
 @on_new_cluster
 def revoke_as_administrator(network: Network, make: str, revoke: str) -> None:
     move_to_certificates(network)
@@ -64,7 +65,7 @@ def revoke_as_administrator(network: Network, make: str, revoke: str) -> None:
     network.follow(make, "mkdir alice; mv alice*.pem alice", "cd alice\n" + revoke, IS_OUT)
 
 
-@follows("certificates.md", "With an intermediate authority")
+@follows(PAGE, "Revoke with an intermediate CA")
 @on_new_cluster
 def revoke_as_intermediate(network: Network, trust: str, revoke: str) -> None:
     """Then the three steps that retire the intermediate."""
@@ -80,7 +81,7 @@ def revoke_as_intermediate(network: Network, trust: str, revoke: str) -> None:
     network.follow("bruit revoke -list      # prints web3  revoked", "bruit wait -members=2")
 
 
-@follows("certificates.md", "With a CRL")
+@follows(PAGE, "Revoke with a CRL")
 @on_new_cluster
 def give_crl(network: Network, give: str) -> None:
     """Then a newer CRL mends it."""
@@ -89,7 +90,7 @@ def give_crl(network: Network, give: str) -> None:
     network.follow(AUTHORITY + "crl", give, "bruit revoke -list      # prints empty", IS_BACK)
 
 
-@follows("certificates.md", "Certificates of your own authority")
+@follows(PAGE, "Certificates of your own CA")
 @on_new_cluster
 def issue_with_other_tools(network: Network) -> None:
     """OpenSSL's certificate is taken only with the page's extension."""

@@ -10,7 +10,7 @@ from functools import wraps
 from pathlib import Path
 
 from hosts import Host, Network, run_shell
-from manual import inline_code, script_of, shell_blocks
+from manual import inline_code, path_of, script_of, shell_blocks
 from rig.waiting import Skip, until
 
 SECONDS = 60
@@ -18,8 +18,7 @@ FOLLOWERS: dict[tuple[str, str], Callable[..., None]] = {}
 
 
 def follows(page: str, heading: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    """A page without a folder is in operating/."""
-    return lambda function: FOLLOWERS.setdefault((page if "/" in page else "operating/" + page, heading), function)
+    return lambda function: FOLLOWERS.setdefault((path_of(page), heading), function)
 
 
 def on_new_cluster(follow: Callable[..., None]) -> Callable[..., None]:
@@ -100,6 +99,14 @@ def simulate(network: Network, command: str) -> None:
     network.hosts[0].run(command)
 
 
+@follows("health-checks.md", "Health checks")
+def check_web_server(network: Network, register: str) -> None:
+    host = network.new_host()
+    start_agent(host, "bruit agent")
+    host.start(f"cd {host.folder}; touch health; python3 -m http.server 8080")
+    host.run(register + "bruit check list      # prints passing")
+
+
 @follows("processes.md", "Run a command as a service")
 def wrap_command(network: Network, script: str) -> None:
     assert "ended with 143" in network.new_host().output_of(script)
@@ -163,7 +170,7 @@ def find_addresses(network: Network, bind: str, join: str) -> None:
     seed.run(f"bruit members      # prints {host.address}:8301")
 
 
-@follows("from-consul.md", "Watches")
+@follows("spec/from-consul.md", "Watches")
 def run_watches(network: Network, watches: str) -> None:
     host = network.new_host()
     host.write("/usr/local/bin/update-proxy", "#!/bin/sh\ncat >>instances\n")

@@ -18,10 +18,12 @@ LIKE_A_COMMAND = re.compile(r"(?:\w+=\S* )*[a-z./][\w./-]* (?!= )")
 NO_COMMANDS = (
     # The words of a log or a report.
     "another member answers", "brought a TLS", "complete no", "connection refused", "does not merge", "no answer by",
-    "no installed key", "no majority in", "no verdict", "nobody answers", "not yet", "remote state is", "requires TLS",
-    "store failed", "sync behind", "two members have",
+    "no installed key", "no majority in", "no member that", "no verdict", "nobody answers", "not yet",
+    "remote state is", "requires TLS", "store failed", "sync behind", "two members have",
     # Settings of HAProxy and Vault, and steps of an address template.
     "timeout resolve", 'storage "', 'service_registration "', 'include "', 'exclude "', 'sort "default"',
+    # Python, which has tests of its own.
+    "await member.", "async with",
     # A search of the web page, and the patterns of a Compose file's `command`.
     "failed zone=", "agent ...", "consul agent ...", "sh -c ...",
 )

@@ -2,7 +2,7 @@
 from lab import Host, Lab, say
 from manual import inline_code, only_block
 
-INSTALL = "operating/install.md"
+PAGE = "spec/backups.md"
 FOLDER = "/var/lib/bruit-backups"
 
 
@@ -14,7 +14,7 @@ def edit(host: Host, unit: str, *lines: str) -> None:
 def expect_failure(host: Host, words: str) -> None:
     before = host.run(f"cksum {FOLDER}/*")
     host.run("if systemctl start bruit-backup; then exit 1; fi\nsystemctl is-failed bruit-backup\n" +
-             inline_code(INSTALL, "journalctl -u bruit-backup") + "      # prints " + words)
+             inline_code(PAGE, "journalctl -u bruit-backup") + "      # prints " + words)
     host.expect(f"cksum {FOLDER}/*", before)
 
 
@@ -41,11 +41,11 @@ def try_rotation(host: Host) -> None:
 
 
 def try_other_folder(host: Host) -> None:
-    folder = inline_code(INSTALL, "Environment=BRUIT_BACKUP_DIR")
+    folder = inline_code(PAGE, "Environment=BRUIT_BACKUP_DIR")
     host.run("install -d -o bruit /srv/backups")
     edit(host, "bruit-backup.service", "[Service]", folder)
     expect_failure(host, "ReadWritePaths")
-    edit(host, "bruit-backup.service", "[Service]", folder, inline_code(INSTALL, "ReadWritePaths=/srv"),
+    edit(host, "bruit-backup.service", "[Service]", folder, inline_code(PAGE, "ReadWritePaths=/srv"),
          "Environment=BRUIT_BACKUP_WAIT=1s")
     host.run("systemctl start bruit-backup; test -s /srv/backups/latest.backup; systemctl stop bruit")
     expect_failure(host, "onnection refused")

@@ -1,12 +1,13 @@
-"""The chart with certificates for its agents, under two kubelets, as kubernetes.md describes it."""
+"""The chart with certificates for its agents, under two kubelets, as spec/installation.md describes it."""
 import re
 
 from client import asking
 from kubelets import Cluster
 from lab import Lab, say
 from manual import inline_code, section_blocks
-from trial_kubernetes import CLONE, PAGE, Installation
+from trial_kubernetes import CLONE, Installation
 
+PAGE = "spec/installation.md"
 IMAGE_CONTEXT = CLONE + "/build/container/root"
 PROGRAM = f'bruit() {{ {IMAGE_CONTEXT}/files/bin/bruit "$@"; }}\n'
 
@@ -32,7 +33,7 @@ def try_secret(cluster: Cluster) -> None:
     stateful.run("kubectl label namespace stateful pod-security.kubernetes.io/enforce=restricted\n"
                  "helm install bruit packaging/chart --wait --set kind=StatefulSet")
     stateful.fill()
-    make, move = section_blocks(PAGE, "Switch them on")
+    make, move = section_blocks(PAGE, "Switch certificates on")
     renew, revoke = section_blocks(PAGE, "Renew and revoke")
     store = make[make.index("store() {"):make.rindex("store")]
     with asking("Kubernetes, the move to certificates, and a renewal", stateful.console, stateful.questions()):
@@ -49,7 +50,7 @@ def try_secret(cluster: Cluster) -> None:
     stateful.run("kubectl exec bruit-0 -- bruit kv put -ack=2 after secret\n"
                  "if kubectl exec bruit-2 -- bruit kv get after | grep secret; then exit 1; fi")
     say("a revoked pod learns nothing")
-    readmit = inline_code("operating/kubernetes.md", "bruit revoke -readmit")
+    readmit = inline_code(PAGE, "bruit revoke -readmit")
     stateful.run(PROGRAM + store + renew.replace("bruit-0", "bruit-2") + re.sub("bruit revoke.*", readmit, revoke))
     stateful.wait_for("kubectl exec bruit-2 -- bruit kv get after | grep secret")
     say("it returns with a readmitted certificate")

@@ -136,7 +136,7 @@ def try_manifests_without_chart(cluster: Cluster) -> None:
         old.expect_stopped_rollout("gets no answer")
         cluster.start_dns("")
         old.finish_rollout()
-        old.follow("From the manifests of release 0.3")
+        old.run(only_block("spec/mixed-releases.md", "From the manifests of release 0.3"))
     assert old.secrets() == secrets, "the chart has not taken the existing secrets"
     old.expect_keys()
     old.register()

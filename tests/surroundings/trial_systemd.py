@@ -113,12 +113,12 @@ def try_unit(host: Host) -> None:
                 if systemctl reload bruit; then exit 1; fi
                 rm /etc/bruit/process.json
                 systemctl reload bruit""")
-    problems = inline_code(INSTALL, "journalctl -u bruit -p")
+    problems = inline_code("spec/installation.md", "journalctl -u bruit -p")
     host.wait_for(f"{problems} | grep 'Failed to reload configs'")
     host.run(f"! {problems} | grep -e 'agent running' -e INFO")
     host.run(inline_code(CONFIGURE, "journalctl -u bruit") + " | grep 'agent running'")
     host.run(inline_code("operating/troubleshooting.md", "systemctl status") + " | grep 'active (running)'")
-    host.run(inline_code(INSTALL, "systemd-analyze") + " | grep '^bruit.service  *[01][.]'")
+    host.run(inline_code("spec/installation.md", "systemd-analyze") + " | grep '^bruit.service  *[01][.]'")
     say("a restart is no failure; checks see all processes; validate and the journal tell of an unreadable file")
 
 
@@ -158,7 +158,7 @@ def try_stolen_host(hosts: list[Host], stolen: Host) -> None:
 
 def try_release_before(host: Host) -> None:
     """From the last release back to 0.2, and from there straight to today's."""
-    host.run(only_block("operating/upgrade.md", "From 0.3 to 0.2"), "/share/older")
+    host.run(only_block("spec/mixed-releases.md", "Roll back from 0.3 to 0.2"), "/share/older")
     host.run(f"bruit version      # prints 0.2\nbruit kv list stored/ | wc -l      # prints {KEY_COUNT}")
     host.run("apt install ./new/bruit_*.deb")
     expect_keys(host, "sh")
