@@ -115,7 +115,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # After preStop, the hand-over takes up to -stop-timeout (30 s), and a leave 11 s more.
+      # After preStop, the flush takes up to -stop-timeout (30 s), and a leave 11 s more.
       terminationGracePeriodSeconds: 50
       securityContext:
         fsGroup: 65532

@@ -35,7 +35,7 @@ secrets:
 tls:
   # "" is off. A new cluster starts with require. A running one moves through accept, send and require, one at a time.
   mode: ""
-  # A member's certificate has the DNS name MEMBER.DOMAIN. Give each cluster of one authority its own.
+  # A member's certificate has the DNS name MEMBER.DOMAIN. Give each cluster of one CA its own.
   domain: bruit.internal
   # Set one of the next three. This is a secret with ca.pem, and with MEMBER.pem and MEMBER-key.pem for each member.
   secret: ""
@@ -46,7 +46,7 @@ tls:
     name: ""
     kind: Issuer
     group: cert-manager.io
-  # A ConfigMap with ca.pem, instead of the authorities that come with the certificate.
+  # A ConfigMap with ca.pem, instead of the CAs that come with the certificate.
   authorities: ""
 
 storage:

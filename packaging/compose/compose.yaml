@@ -11,7 +11,7 @@ x-agent: &agent
   restart: unless-stopped
   # The agent stays a member, and the others keep its services for -service-grace.
   stop_signal: SIGTERM
-  stop_grace_period: 45s # the hand-over takes up to -stop-timeout (30 s)
+  stop_grace_period: 45s # the flush takes up to -stop-timeout (30 s)
   healthcheck:
     test: [CMD, bruit, wait, -synced, -timeout=3s]
     interval: 5s

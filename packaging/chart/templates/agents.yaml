@@ -56,7 +56,7 @@ spec:
       {{- end }}
       automountServiceAccountToken: {{ (.Values.serviceAccount).automount | default false }}
       enableServiceLinks: false
-      # After preStop, the hand-over takes up to -stop-timeout (30 s), and a leave 11 s more.
+      # After preStop, the flush takes up to -stop-timeout (30 s), and a leave 11 s more.
       terminationGracePeriodSeconds: 50
       securityContext:
         {{- toYaml $podSecurity | nindent 8 }}
