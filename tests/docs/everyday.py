@@ -48,7 +48,7 @@ def explain_and_remove_member(network: Network) -> None:
 @on_new_cluster
 def take_backtrace(network: Network, block: str) -> None:
     need("gdb")
-    network.hosts[0].run(block.strip() + "      # prints in main")
+    network.hosts[0].run(block.strip() + "      # prints br_cli_main")    # an optimised main() leaves no frame
 
 
 @follows("monitoring.md", "The web page")
