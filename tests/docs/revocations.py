@@ -48,7 +48,9 @@ def move_to_intermediate(network: Network) -> None:
 def take_back(network: Network, undo: str) -> None:
     """The block, and then the other lines of the table."""
     move_to_certificates(network)
-    network.follow(*section_blocks(GUIDE, "Revoke a member"), "# on web3\nbruit kv put written meanwhile",
+    # web3 refuses writes once it knows of its revocation, so it writes while it is off the network.
+    network.follow("# on web3\nip link set eth0 down; bruit kv put written meanwhile",
+                   *section_blocks(GUIDE, "Revoke a member"), "# on web3\nip link set eth0 up",
                    undo, "bruit kv get written      # prints meanwhile")
     revoke = inline_code(PAGE, "bruit revoke web3")
     readmit = inline_code(PAGE, "bruit revoke -readmit").replace("NEW", "new/web3")
