@@ -249,6 +249,12 @@ if(TARGET bruit AND TARGET bruit-sim-program AND NOT BRUIT_FUZZ)
     add_test(NAME cli/docs COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tools/command-docs --check
         $<TARGET_FILE:bruit>)
     set_tests_properties(cli/docs PROPERTIES LABELS unit TIMEOUT 300)
+    add_test(NAME cli/examples COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tests/cli/examples.py
+        $<TARGET_FILE:bruit>)
+    set_tests_properties(cli/examples PROPERTIES LABELS "unit;realtime" TIMEOUT 300)
+    add_test(NAME docs/scenarios COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tools/scenario-docs --check
+        $<TARGET_FILE:bruit-sim-program>)
+    set_tests_properties(docs/scenarios PROPERTIES LABELS unit TIMEOUT 300)
     add_test(NAME cli/random-scenarios COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tools/random-scenarios
         $<TARGET_FILE:bruit-sim-program>)
     set_tests_properties(cli/random-scenarios PROPERTIES LABELS unit TIMEOUT 300)

@@ -6,7 +6,7 @@
  * push_pull_interval, which grows with the logarithm of the number of members. The *early* ones are ours: each join
  * that we hear of is followed by one exchange, up to BR_SYNC_EARLY_MAX of them, at intervals of about early_sync_delay
  * and within a budget of bytes a second. The reason: each join is missed by about 1 in 25 of 50 members when there is
- * gossip only (docs/reference/differences.md). The periodic exchange repairs that after 30 s or more, the early one in
+ * gossip only (docs/spec/differences.md). The periodic exchange repairs that after 30 s or more, the early one in
  * a fraction of a second.
  *
  * The engine handles streams, framing and merging.

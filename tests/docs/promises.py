@@ -12,7 +12,7 @@ ROW = re.compile(r"^\| \[([A-Z]\d+)\]\(([\w-]+\.md)\) \| `([\w/]+)` \| (.+) \|$"
 def rules() -> list[tuple[str, str]]:
     """Each numbered rule with its page."""
     return [(number, path.name) for path in sorted(ROOT.glob("docs/spec/*.md"))
-            for number in re.findall(r"^- \*\*([A-Z]\d+)\.\*\* ", path.read_text(), re.MULTILINE)]
+            for number in re.findall(r"^- \*\*([A-Z]+\d+)\.\*\* ", path.read_text(), re.MULTILINE)]
 
 
 def proofs() -> set[tuple[str, str]]:

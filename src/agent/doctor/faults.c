@@ -21,7 +21,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_TLS_SHUT_OUT] =
         {"tls-shut-out", "members are out of this agent's reach, and TLS with this address fails",
          "They refuse this agent's certificate, or it refuses theirs. The network lets the connection through.",
-         "Mend the cause that stands beside the address: docs/operating/certificates.md lists them. "
+         "Mend the cause that stands beside the address: docs/operating/troubleshooting.md lists them. "
          "`bruit revoke -list` on a healthy member shows who is revoked. If only this agent's list bans the host at "
          "that address, `bruit join` this agent to another member."},
     [BR_FAULT_TLS_FILES] =

@@ -1,6 +1,6 @@
 /*
  * How much kv sends, to whom and how soon: gossip, bursts, holders, the choice of a peer, and the removal of owned
- * values (docs/spec/wire/kv.md and docs/concepts/keys.md). A mistake here costs only traffic or time.
+ * values (docs/spec/wire/kv.md and docs/spec/keys.md). A mistake here costs only traffic or time.
  */
 #include "module/kv/puppets.h"
 

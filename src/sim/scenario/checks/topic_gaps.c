@@ -1,5 +1,5 @@
 /*
- * Is the reason that a gap gives true? Each function quotes its row of the table of gaps in docs/concepts/topics.md,
+ * Is the reason that a gap gives true? Each function states one reason (T7 to T11 of docs/spec/topics.md),
  * and allows nothing else. A limit or a fault of a third member excuses no gap, except as `refused`.
  */
 #include "sim/scenario/checks/topic_truth.h"
