@@ -138,8 +138,9 @@ bool br_heartbeat_item_next(struct bruit_bytes *items, struct br_heartbeat_item 
 int br_heartbeat_state_decode(struct br_heartbeat_header *out, struct bruit_bytes growing, size_t *size);
 
 /*
- * The document of a STATE may end with the mark of a datacenter (engine/datacenter.c), its size in one byte, and eight
- * fixed bytes. Release 0.2 ignores them. An empty mark takes no bytes, and is what a document without one gives.
+ * The document of a STATE may end with the mark of a datacenter (engine/identity/datacenter.c), its size in one
+ * byte, and eight fixed bytes. Release 0.2 ignores them. An empty mark takes no bytes, and is what a document
+ * without one gives.
  */
 uint32_t br_heartbeat_mark_size(struct bruit_bytes mark);
 void br_heartbeat_mark_encode(struct br_writer *w, struct bruit_bytes mark);

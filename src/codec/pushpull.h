@@ -38,7 +38,7 @@ struct br_pushpull_header {
     struct bruit_bytes capabilities;
     struct bruit_bytes lives; /* the same for "Life", with four bytes for each entry */
     struct bruit_bytes mores; /* the same for "More", with equally many bytes for each entry */
-    /* bruit's own key, "Datacenter": engine/datacenter.c; left out when empty. Borrowed likewise. */
+    /* bruit's own key, "Datacenter": engine/identity/datacenter.c; left out when empty. Borrowed likewise. */
     struct bruit_bytes datacenter;
     /* bruit's own key, "Sums": spread/partial.h; left out when empty. Borrowed likewise. */
     struct bruit_bytes sums;

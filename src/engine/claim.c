@@ -13,7 +13,7 @@
 #include "base/time.h"
 #include "codec/addr.h"
 #include "engine/engine.h"
-#include "member/large.h"
+#include "member/large_cluster.h"
 #include "engine/veto.h"
 #include "member/cause.h"
 #include "member/transition.h"
@@ -620,7 +620,7 @@ static int become_dead(struct bruit_engine *engine, uint32_t slot, const struct 
     br_successors_follow(&engine->gossip.successors, slot, checksum_before);
     br_engine_member_changed(engine, slot);
     if (telling == BR_TELL_DEAD && br_cause_is_examined(core->view.cause[slot]))
-        br_watch_verdict_taken(&engine->watch, slot, dead->from);
+        br_watch_failure_taken(&engine->watch, slot, dead->from);
     br_hosts_changed(engine, slot, changes);
     return 0;
 }
@@ -635,7 +635,7 @@ static void learn_cause(struct bruit_engine *engine, uint32_t slot, const struct
         !br_cause_is_examined(dead->cause) || br_cause_is_examined(view->cause[slot]))
         return;
     set_cause(engine, slot, dead);
-    br_watch_verdict_taken(&engine->watch, slot, dead->from);
+    br_watch_failure_taken(&engine->watch, slot, dead->from);
     br_hosts_told(engine, slot, BRUIT_CHANGE_EVIDENCE);
 }
 

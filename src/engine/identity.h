@@ -2,9 +2,9 @@
  * Keeps addresses apart from identities: an address may go to a member of another cluster at any time, and a name may
  * come back at another address. docs/internals/decisions/0030-seeds-and-identity.md gives the reasons.
  *
- *     look.c        asks an address for its members without telling ours; screens the states that others send
- *     datacenter.c  refuses the states of another datacenter
- *     name.c        waits while the cluster holds our name for another address
+ *     identity/look.c        asks an address for its members without telling ours; screens the states that others send
+ *     identity/datacenter.c  refuses the states of another datacenter
+ *     identity/name.c        waits while the cluster holds our name for another address
  *
  * A *look* is a push/pull with an empty state. Every peer answers it with its own state, and merges and logs nothing.
  */
@@ -82,7 +82,7 @@ struct br_name_wait {
     bool is_outvoted; /* the name is lost if that look finds the rival */
 };
 
-/* ---- look.c ---- */
+/* ---- identity/look.c ---- */
 
 struct br_identity br_identity_of(struct bruit_bytes name, const struct bruit_addr *addr);
 
@@ -99,7 +99,7 @@ void br_look_ended(struct bruit_engine *engine, const struct br_stream *stream, 
 bool br_look_is_misaddressed(const struct bruit_engine *engine, const struct br_stream *stream,
                              const struct br_their_state *state);
 
-/* ---- datacenter.c ---- */
+/* ---- identity/datacenter.c ---- */
 
 void br_datacenter_init(struct bruit_engine *engine, struct bruit_bytes name);
 
@@ -117,7 +117,7 @@ bool br_datacenter_is_refusal(struct bruit_bytes why);
 /* A member that was given no datacenter takes that of a state which it has merged. */
 void br_datacenter_adopt(struct bruit_engine *engine, const struct br_their_state *state);
 
-/* ---- name.c ---- */
+/* ---- identity/name.c ---- */
 
 void br_name_init(struct bruit_engine *engine);
 /* Fills `own` if this entry of a push/pull has our name. */

@@ -34,7 +34,7 @@ void br_life_on_link_lost(struct bruit_engine *engine, uint32_t slot)
 {
     if (!br_process_rests_on_link(&engine->core, slot) || br_life_is_kept_by_link(engine, slot, (struct br_life){0}))
         return;
-    br_watch_abandon_exam(&engine->watch, slot); /* or the change below would pass for a refutation */
+    br_watch_abandon_confirm(&engine->watch, slot); /* or the change below would pass for a refutation */
     engine->core.view.has_answered[slot] = false;
     br_life_store(engine, slot, BR_HEARD_ALIVE, (struct br_life){0});
     br_claim_forget_capabilities(engine, slot);

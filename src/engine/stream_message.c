@@ -163,7 +163,7 @@ void br_stream_refuse_plain(struct bruit_engine *engine, struct br_stream *strea
 
 /*
  * The member has failed or moved while we dialled. Our state would not show whom it is meant for, so another cluster's
- * member at that address would merge it (look.c).
+ * member at that address would merge it (identity/look.c).
  */
 static bool has_lost_addressee(const struct br_core *core, const struct br_stream *stream)
 {

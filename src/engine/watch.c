@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "engine/engine.h"
-#include "member/large.h"
+#include "member/large_cluster.h"
 #include "module/host.h"
 
 /*

@@ -19,9 +19,9 @@
 #define BR_SEQ_WATCH_BASE_MAX 0x7fffffffu
 /* Added for a ping that is sent after a sign of a crash. Its ack cannot be a late one from before the crash. */
 #define BR_SEQ_WATCH_FRESH 0x40000000u
-/* In these bits such a ping has the number of its confirmation (detect/watch/exam.c). A late ack from an earlier
+/* In these bits such a ping has the number of its confirmation (detect/watch/confirm.c). A late ack from an earlier
  * confirmation must not count either. */
-#define BR_SEQ_WATCH_EXAM 0x0f000000u
+#define BR_SEQ_WATCH_CONFIRM 0x0f000000u
 /* Added for a ping through a relay. Its ack shows that the member lives, and not that we reach it. */
 #define BR_SEQ_WATCH_RELAYED 0x10000000u
 #define BR_SEQ_CENSUS_FIRST 0xe0000000u
@@ -31,7 +31,7 @@
 
 _Static_assert(BR_SEQ_PATH_FIRST - BR_SEQ_WATCH_BASE_MAX > UINT32_C(1) << 30,
                "no slot reaches the path's range");
-_Static_assert(BR_SEQ_CENSUS_FIRST - BR_SEQ_WATCH_FRESH - BR_SEQ_WATCH_RELAYED - BR_SEQ_WATCH_EXAM -
+_Static_assert(BR_SEQ_CENSUS_FIRST - BR_SEQ_WATCH_FRESH - BR_SEQ_WATCH_RELAYED - BR_SEQ_WATCH_CONFIRM -
                        BR_SEQ_WATCH_BASE_MAX > UINT32_C(1) << 24,
                "no slot reaches the range of the census");
 _Static_assert(BR_SEQ_GREETING % BR_SEQ_STRIDE != 0, "no probe has the number of a greeting");

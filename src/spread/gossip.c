@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/num.h"
 #include "base/time.h"
-#include "member/large.h"
+#include "member/large_cluster.h"
 #include "member/process.h"
 #include "member/traits.h"
 
@@ -456,7 +456,7 @@ static int put_accusation(struct br_gossip *g, enum br_rumour_kind kind, uint32_
     size_t size = accusation_size(br_roster_name_text(roster, name).size, from.size, incarnation);
     if (br_core_watches(g->core))
         size += BR_CAUSE_SIZE + (kind == BR_RUMOUR_DEAD ? (size_t)BR_LIFE_SIZE : 0);
-    /* Members that watch pass verdicts on as lists, with receipts (detect/watch/verdicts.c). */
+    /* Members that watch pass verdicts on as lists, with receipts (detect/watch/failure_log.c). */
     bool is_in_lists = kind == BR_RUMOUR_DEAD && news.from != name && br_is_mass_failure(g->core) &&
                        br_all_have_trait(g->core, BRUIT_TRAIT_LINKS, 0);
     uint16_t sent = is_in_lists ? br_queue_all_but_a_round(transmit_limit(g), g->core->config.gossip_nodes) : 0;

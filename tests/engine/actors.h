@@ -225,7 +225,7 @@ static inline void silence(struct actor *a, int dial_result)
     a->dial_result = dial_result;
 }
 
-static inline void let_witnesses_find(enum br_testimony finding)
+static inline void let_witnesses_find(enum br_prober_finding finding)
 {
     for (unsigned i = 0; i < actor_count; i++)
         actors[i].finding = (uint8_t)finding;

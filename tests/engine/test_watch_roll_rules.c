@@ -29,7 +29,7 @@ static unsigned pinged(void)
 static void provoke_call(int dial_result, int link_error)
 {
     lose_subject(dial_result, link_error);
-    for (int steps = 0; engine->watch.roll.stage == BR_ROLL_CALL_IDLE; steps++) {
+    for (int steps = 0; engine->watch.roll.stage == BR_QUORUM_IDLE; steps++) {
         assert_true(steps < 100);
         (void)pinged();
         play(10 * MS);
@@ -54,7 +54,7 @@ static void test_above_128_members_a_sample_that_answers_spares_the_call_of_all(
     play(WINDOW / 2);
     assert_in_range(pinged(), 20, 45);
     assert_int_equal(notes_of(BR_NOTE_CALL, NULL), 0);
-    assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_MAJORITY);
+    assert_int_equal(engine->watch.roll.stage, BR_QUORUM_MAJORITY);
 }
 
 static void test_up_to_128_members_all_are_called(void **state)
@@ -275,7 +275,7 @@ static void test_a_member_that_knows_of_the_partition_follows_no_call(void **sta
     play(2 * (WINDOW + STEP));
     say(asker, (struct br_note){.kind = BR_NOTE_CALL, .flag = 1});
     play(STEP);
-    assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_IDLE);
+    assert_int_equal(engine->watch.roll.stage, BR_QUORUM_IDLE);
 }
 
 static void test_refutations_alone_end_a_cut(void **state)
@@ -289,12 +289,12 @@ static void test_refutations_alone_end_a_cut(void **state)
     for (unsigned back = 1, i = 0; back < 4; i++) {
         if (&actors[i] == asker)
             continue;
-        assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_IDLE);
+        assert_int_equal(engine->watch.roll.stage, BR_QUORUM_IDLE);
         actors[i].acks = ++back == 4;
         announce(&actors[i], 5, LIFE);
         play(0);
     }
-    assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_ALL);
+    assert_int_equal(engine->watch.roll.stage, BR_QUORUM_ALL);
     for (unsigned i = 0; i < 4; i++)
         actors[i].acks = true;
     play(5 * STEP);
@@ -394,7 +394,7 @@ static void test_a_majority_asks_only_the_present_and_keeps_its_marks_for_one_an
     (void)state;
     begin(MEMBERS);
     cut_off(3);
-    while (engine->watch.roll.stage != BR_ROLL_CALL_MAJORITY)
+    while (engine->watch.roll.stage != BR_QUORUM_MAJORITY)
         play(10 * MS);
     bruit_time started = engine->watch.roll.started;
     play(STEP);
@@ -403,9 +403,9 @@ static void test_a_majority_asks_only_the_present_and_keeps_its_marks_for_one_an
     for (struct actor *a = actors; a < actors + MEMBERS; a++)
         assert_int_equal(a->counts[BR_NOTE_ASK] > 0, a->acks);
     play(started + WINDOW + WINDOW / 2 - w->now);
-    assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_MAJORITY);
+    assert_int_equal(engine->watch.roll.stage, BR_QUORUM_MAJORITY);
     play(STEP);
-    assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_IDLE);
+    assert_int_equal(engine->watch.roll.stage, BR_QUORUM_IDLE);
 }
 
 static void test_witnesses_that_have_reported_stay_when_a_majority_replaces_the_others(void **state)
@@ -419,12 +419,12 @@ static void test_witnesses_that_have_reported_stay_when_a_majority_replaces_the_
         witness++;
     witness->finding = BR_FOUND_NOTHING_YET;
     play(WINDOW / 2 + 2 * STEP);
-    assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_MAJORITY);
+    assert_int_equal(engine->watch.roll.stage, BR_QUORUM_MAJORITY);
     unsigned asked;
     (void)notes_of(BR_NOTE_ASK, NULL);
     play(3 * STEP);
     assert_int_equal(witness->counts[BR_NOTE_ASK], 3);
-    assert_true(notes_of(BR_NOTE_ASK, &asked) == 3 * BR_WITNESSES && asked == BR_WITNESSES);
+    assert_true(notes_of(BR_NOTE_ASK, &asked) == 3 * BR_PROBERS && asked == BR_PROBERS);
 }
 
 /* ---- relays and connections ---- */

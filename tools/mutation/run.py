@@ -2,7 +2,7 @@
 
     tools/mutate --seed 7                         100 bugs, in some twenty minutes
     tools/mutate --bugs 10 --rooms module/topic   a few in one room
-    tools/mutate --files src/module/kv/owned.c    only in the files that you have rewritten
+    tools/mutate --files src/module/kv/ephemeral.c    only in the files that you have rewritten
     tools/mutate --seed 7 --list                  only shows them
     tools/mutate --seed 7 --only 12,40            tries these two of the hundred again
 

@@ -28,7 +28,7 @@ enum br_note_kind { BR_NOTE_ASK, BR_NOTE_REPORT, BR_NOTE_CALL, BR_NOTE_VERDICTS,
 #define BR_COUNT_HASHES_MAX 512
 
 /* What an indirect prober has found. */
-enum br_testimony {
+enum br_prober_finding {
     BR_FOUND_NO_REPORT,
     BR_FOUND_NOTHING_YET,
     BR_FOUND_SILENT,

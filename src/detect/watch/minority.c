@@ -1,6 +1,6 @@
 /*
  * What a member does in a minority: when it lists the members that it cannot reach as failed, and when it repeats
- * the quorum check. That check is the *roll call* in identifiers (roll_call.c); who does not answer it is
+ * the quorum check. That check is the *roll call* in identifiers (quorum_check.c); who does not answer it is
  * *absent*.
  *
  * Timer: `roll.fail_at`, from the check that has found no majority until the absent fail.
@@ -62,7 +62,7 @@ void br_watch_review_cut(struct br_watch *w)
 {
     const struct br_view *view = &w->core->view;
     uint32_t absent = 0, dismissed = 0;
-    if (!br_roll_call_is_cut_off(w) || w->roll.marks != NULL)
+    if (!br_quorum_is_cut_off(w) || w->roll.marks != NULL)
         return;
     for (uint32_t place = 0; place < view->count; place++) {
         uint32_t slot = view->order[place];
@@ -73,5 +73,5 @@ void br_watch_review_cut(struct br_watch *w)
     if (!br_is_majority(br_view_live_count(view) - absent, br_view_live_count(view) - dismissed))
         return;
     w->roll.rest_until = 0;
-    br_roll_call_begin(w, true);
+    br_quorum_begin(w, true);
 }

@@ -65,17 +65,17 @@ void br_watch_init(struct br_watch *w, struct br_core *core, struct br_links *li
     br_rng_init(&w->rng, core->config.seed, "watch");
     w->seq = br_seq_watch_base((uint32_t)br_rng_u64(&w->rng));
     w->last_number = (uint32_t)br_rng_u64(&w->rng);
-    br_token_bucket_init(&w->asks, ASKS_PER_SECOND, BR_EXAMS_MAX, core->now);
+    br_token_bucket_init(&w->asks, ASKS_PER_SECOND, BR_CONFIRMS_MAX, core->now);
     br_ring_init(&w->acts, &core->alloc, sizeof(struct br_watch_act), WATCH_ACTS_MAX);
     br_ring_init(&w->sends, &core->alloc, sizeof(struct br_send), WATCH_SENDS_MAX);
-    br_verdicts_init(w);
+    br_failures_init(w);
     br_restarts_init(w);
 }
 
 void br_watch_fini(struct br_watch *w)
 {
-    br_verdicts_fini(w);
-    br_roll_call_stop(w);
+    br_failures_fini(w);
+    br_quorum_stop(w);
     br_alloc_free(&w->core->alloc, w->exams, w->exam_capacity * sizeof *w->exams);
     br_ring_fini(&w->restarts);
     br_ring_fini(&w->acts);
@@ -102,8 +102,8 @@ void br_watch_stop(struct br_watch *w, bool restarts)
     BR_ASSERT(!br_watch_is_on(w));
     if (restarts)
         announce_to_all(w);
-    br_exams_abandon(w);
-    br_roll_call_stop(w);
+    br_confirm_abandon(w);
+    br_quorum_stop(w);
     br_links_end_all(w->links, BR_LINK_WATCH, restarts);
     w->successors[0] = w->successors[1] = 0;
     w->deadline = BRUIT_NEVER;
@@ -200,7 +200,7 @@ static void relink(struct br_watch *w)
         br_watch_set_timer(w, &w->second_at, SECOND_LINK_DELAY);
     if (w->core->config.watch == BRUIT_WATCH_FAST && next[0] != 0 && w->beat_at == BRUIT_NEVER)
         br_watch_set_timer(w, &w->beat_at, br_rng_time_below(&w->rng, BEAT_INTERVAL));
-    br_verdicts_retarget(w);
+    br_failures_retarget(w);
 }
 
 static bool is_listed_as_crashed(const struct br_watch *w, uint32_t slot)
@@ -213,8 +213,8 @@ void br_watch_member_changed(struct br_watch *w, uint32_t slot)
 {
     if (!br_watch_is_on(w) || slot == w->core->self)
         return;
-    br_exam_member_changed(w, slot);
-    br_roll_call_forget(w, slot);
+    br_confirm_member_changed(w, slot);
+    br_quorum_forget(w, slot);
     br_restarts_member_changed(w, slot);
     if (is_listed_as_crashed(w, slot))
         w->core->view.has_answered[slot] = false;
@@ -274,13 +274,13 @@ static void ping_the_missed(struct br_watch *w)
     for (unsigned i = 0; i < RECALL_DRAWS; i++) {
         /* In a minority we ping the absent in turn. We fail them within seconds, and a random choice might miss
          * one that is back. */
-        uint32_t place = br_roll_call_is_cut_off(w) ? w->recall_turn++ : br_rng_below(&w->rng, view->count);
+        uint32_t place = br_quorum_is_cut_off(w) ? w->recall_turn++ : br_rng_below(&w->rng, view->count);
         uint32_t slot = view->order[place % view->count];
         if (is_missed(w, slot))
             br_watch_ping(w, slot);
     }
     w->recall_at = BRUIT_NEVER;
-    if (w->core->now < w->recall_until || br_roll_call_is_cut_off(w))
+    if (w->core->now < w->recall_until || br_quorum_is_cut_off(w))
         br_watch_set_timer(w, &w->recall_at, RECALL_INTERVAL);
 }
 
@@ -311,7 +311,7 @@ bool br_watch_doubts_alive(struct br_watch *w, uint32_t slot, uint32_t relay)
 static void examine(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why)
 {
     if (br_watch_is_on(w) && br_watch_takes_part(w, slot) && (evidence != 0 || !br_watch_is_absent(w, slot)))
-        (void)br_exam_begin(w, slot, since, evidence, why); /* without room, SWIM decides */
+        (void)br_confirm_begin(w, slot, since, evidence, why); /* without room, SWIM decides */
 }
 
 void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why)
@@ -365,10 +365,10 @@ uint32_t br_watch_ack(struct br_watch *w, uint32_t seq)
         return slot;
     if (slot == w->beaten)
         w->beaten = 0;
-    br_exam_acked(w, slot, is_relayed ? seq - BR_SEQ_WATCH_RELAYED : seq);
+    br_confirm_acked(w, slot, is_relayed ? seq - BR_SEQ_WATCH_RELAYED : seq);
     if (is_fresh && is_listed_as_crashed(w, slot))
         w->core->view.has_answered[slot] = true;
-    br_roll_call_ack(w, slot, is_relayed);
+    br_quorum_ack(w, slot, is_relayed);
     if (is_missed(w, slot) && w->core->now >= w->sync_after &&
         br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = slot}))
         w->sync_after = br_time_add(w->core->now, RECALL_INTERVAL);
@@ -379,10 +379,10 @@ void br_watch_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int
 {
     BR_ASSERT(w->dials > 0);
     w->dials--;
-    if (number == BR_ROLL_CALL_DIAL)
-        br_roll_call_dial_ended(w, slot, error, was_open);
+    if (number == BR_QUORUM_DIAL)
+        br_quorum_dial_ended(w, slot, error, was_open);
     else
-        br_exam_dial_ended(w, slot, number, error, was_open);
+        br_confirm_dial_ended(w, slot, number, error, was_open);
 }
 
 /* We answer to the sender's known address, and probe only known members. So a forged note cannot make us send to
@@ -399,15 +399,15 @@ bool br_watch_note(struct br_watch *w, const struct br_note *note)
         return false;
     }
     if (note->kind == BR_NOTE_ASK && subject != 0)
-        br_exam_ask(w, from, subject, note);
+        br_confirm_ask(w, from, subject, note);
     if (note->kind == BR_NOTE_REPORT && subject != 0)
-        br_exam_report(w, from, subject, note);
+        br_confirm_report(w, from, subject, note);
     if (note->kind == BR_NOTE_CALL)
-        br_roll_call_heard(w, from, note->flag == 1, note->number & BR_CALL_SHARES);
+        br_quorum_heard(w, from, note->flag == 1, note->number & BR_CALL_SHARES);
     if (note->kind == BR_NOTE_COUNT)
-        br_roll_call_counted(w, note);
+        br_quorum_counted(w, note);
     if (note->kind == BR_NOTE_RECEIPT)
-        br_verdicts_received(w, from, note->number);
+        br_failures_received(w, from, note->number);
     if (note->kind != BR_NOTE_VERDICTS)
         return false;
     br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
@@ -435,10 +435,10 @@ void br_watch_tick(struct br_watch *w)
         beat(w);
     if (w->recall_at <= now)
         ping_the_missed(w);
-    bruit_time next = br_roll_call_tick(w);
-    next = br_time_min(next, br_exams_tick(w));
+    bruit_time next = br_quorum_tick(w);
+    next = br_time_min(next, br_confirm_tick(w));
     next = br_time_min(next, br_restarts_tick(w));
-    next = br_time_min(next, br_time_min(br_verdicts_tick(w), w->second_at));
+    next = br_time_min(next, br_time_min(br_failures_tick(w), w->second_at));
     next = br_time_min(next, br_time_min(w->relink_at, br_time_min(w->beat_at, w->recall_at)));
     w->deadline = br_time_min(w->deadline, next);
 }
@@ -514,7 +514,7 @@ void br_watch_ping_as(struct br_watch *w, uint32_t slot, uint32_t seq)
 bool br_watch_next_send(struct br_watch *w, struct br_send *out)
 {
     const struct br_view *view = &w->core->view;
-    bool has_one = br_verdicts_next_send(w, out);
+    bool has_one = br_failures_next_send(w, out);
     for (const struct br_send *first; !has_one && (first = br_ring_front(&w->sends)) != NULL;) {
         *out = *first;
         has_one =
@@ -541,9 +541,9 @@ void br_watch_write(struct br_watch *w, const struct br_send *send, struct br_wr
         note.addr = br_core_addr(core, send->about);
     }
     if (note.kind == BR_NOTE_VERDICTS)
-        br_verdicts_write(w, send->seq, writer, room);
+        br_failures_write(w, send->seq, writer, room);
     else if (note.kind == BR_NOTE_COUNT)
-        br_roll_count_write(w, &note, writer, room);
+        br_quorum_count_write(w, &note, writer, room);
     else
         br_note_encode(writer, &note);
 }

@@ -34,18 +34,18 @@ static void verify_watch_ring(const struct br_watch *w)
               w->beat_at != BRUIT_NEVER);
 }
 
-static void verify_exam(const struct br_watch *w, const struct br_exam *exam)
+static void verify_exam(const struct br_watch *w, const struct br_confirm *exam)
 {
     BR_ASSERT(exam->slot != w->core->self);
     BR_ASSERT(br_view_is_live(&w->core->view, exam->slot));
-    BR_ASSERT(exam->number != BR_ROLL_CALL_DIAL);
+    BR_ASSERT(exam->number != BR_QUORUM_DIAL);
     BR_ASSERT(w->deadline <= exam->step_at);
     BR_ASSERT(exam->ends > exam->started);
     BR_ASSERT(exam->silent_since <= w->core->now);
     BR_ASSERT(exam->is_dialling || !exam->is_open);
     BR_ASSERT(exam->refused_at == 0 || exam->evidence & BRUIT_EVIDENCE_REFUSED);
     BR_ASSERT(exam->is_ours || exam->asked_at == 0);
-    BR_ASSERT(exam->witness_count <= (exam->asked_at == 0 ? 0 : BR_WITNESSES));
+    BR_ASSERT(exam->witness_count <= (exam->asked_at == 0 ? 0 : BR_PROBERS));
     BR_ASSERT(exam->asker_count <= BR_ASKERS_MAX);
     for (unsigned i = 0; i < exam->witness_count; i++) {
         BR_ASSERT(exam->witnesses[i].slot != exam->slot);
@@ -56,20 +56,20 @@ static void verify_exam(const struct br_watch *w, const struct br_exam *exam)
     }
     for (unsigned i = 1; i < exam->asker_count; i++)
         BR_ASSERT(exam->askers[i - 1].slot != exam->askers[i].slot);
-    for (const struct br_exam *other = w->exams; other < exam; other++)
+    for (const struct br_confirm *other = w->exams; other < exam; other++)
         BR_ASSERT(other->slot != exam->slot);
 }
 
 static void verify_roll_call(const struct br_watch *w)
 {
-    const struct br_roll_call *roll = &w->roll;
+    const struct br_quorum_check *roll = &w->roll;
     const struct br_view *view = &w->core->view;
-    BR_ASSERT((roll->stage == BR_ROLL_CALL_IDLE) == (roll->step_at == BRUIT_NEVER));
-    BR_ASSERT((roll->stage == BR_ROLL_CALL_IDLE) == (roll->marks == NULL));
+    BR_ASSERT((roll->stage == BR_QUORUM_IDLE) == (roll->step_at == BRUIT_NEVER));
+    BR_ASSERT((roll->stage == BR_QUORUM_IDLE) == (roll->marks == NULL));
     BR_ASSERT(roll->marks == NULL || roll->cursor <= roll->mark_capacity);
-    BR_ASSERT(roll->stage != BR_ROLL_CALL_MAJORITY || !br_roll_call_is_cut_off(w));
-    BR_ASSERT(!br_roll_call_is_cut_off(w) || w->recall_at != BRUIT_NEVER);
-    for (uint32_t place = 0; place < view->count && !br_roll_call_is_cut_off(w); place++)
+    BR_ASSERT(roll->stage != BR_QUORUM_MAJORITY || !br_quorum_is_cut_off(w));
+    BR_ASSERT(!br_quorum_is_cut_off(w) || w->recall_at != BRUIT_NEVER);
+    for (uint32_t place = 0; place < view->count && !br_quorum_is_cut_off(w); place++)
         BR_ASSERT(!br_view_is_live(view, view->order[place]) || !br_watch_is_absent(w, view->order[place]));
 }
 

@@ -8,16 +8,16 @@
  * check, the *roll call*, to learn whether it is in the minority of a partition, or *cut off*. Members that do not
  * answer that check are *absent*. A *verdict* declares a member failed.
  *
- *     ring.c        whom we watch; hints; pings that find a healed partition; what is sent
- *     exam.c        confirms a failure, as watcher and as indirect prober
- *     witnesses.c   chooses and asks the indirect probers
- *     judge.c       what the evidence proves
- *     verdicts.c    passes failures on until they are received
- *     roll_call.c   the quorum check
- *     minority.c    what a member does without a majority
- *     restarts.c    waits for announced restarts
- *     message.c     the bytes
- *     verify.c      the whole-structure check
+ *     ring.c             whom we watch; hints; pings that find a healed partition; what is sent
+ *     confirm.c          confirms a failure, as watcher and as indirect prober
+ *     indirect_probes.c  chooses and asks the indirect probers
+ *     evidence.c         what the evidence proves
+ *     failure_log.c      passes failures on until they are received
+ *     quorum_check.c     the quorum check
+ *     minority.c         what a member does without a majority
+ *     restarts.c         waits for announced restarts
+ *     message.c          the bytes
+ *     verify.c           the whole-structure check
  *
  * Nothing here changes the state of a member. After each input, the engine carries out br_watch_next_act().
  * At rest there is no timer, except for the ping of BRUIT_WATCH_FAST.
@@ -31,15 +31,15 @@
 #include "link/link.h"
 #include "member/send.h"
 
-#define BR_WITNESSES 5
+#define BR_PROBERS 5
 /* For how many watchers at a time we probe one member. A member has four watchers. */
 #define BR_ASKERS_MAX 6
-#define BR_EXAMS_MAX 256
+#define BR_CONFIRMS_MAX 256
 /* The window follows the round trips of so many probes. With fewer, it would often forget a distant zone. */
 #define BR_ROUND_TRIPS_KEPT 8
 #define BR_WATCH_DIALS_MAX 160 /* open at once; processes commonly have 1,024 descriptors */
 
-struct br_exam {
+struct br_confirm {
     bruit_time started; /* reset when we turn from indirect prober into watcher */
     bruit_time silent_since; /* not counting the time in which we were stalled */
     bruit_time lead;         /* added to the window, if the hint came before any silence was noticed */
@@ -53,13 +53,13 @@ struct br_exam {
     uint32_t steps;
     uint32_t relay_place; /* of the next relay, in the order of the view */
     uint32_t roll; /* the number of the quorum check after which the witnesses were chosen */
-    struct br_witness {
+    struct br_watch_prober {
         bruit_time asked_at; /* for the first time */
         bruit_time reported_at;
         bruit_time silence;
         uint32_t slot;
         uint8_t finding;
-    } witnesses[BR_WITNESSES];
+    } witnesses[BR_PROBERS];
     struct br_asker {
         uint32_t slot;
         uint32_t number;
@@ -77,24 +77,24 @@ struct br_exam {
     bool doubts_old_word; /* we or an asker have a sign of a crash: only the ack of a later ping counts */
 };
 
-enum br_roll_call_stage {
-    BR_ROLL_CALL_IDLE,
-    BR_ROLL_CALL_SAMPLE,
-    BR_ROLL_CALL_ALL,
-    BR_ROLL_CALL_MAJORITY,
-    BR_ROLL_CALL_SHARE,
-    BR_ROLL_CALL_LISTEN,
-    BR_ROLL_CALL_CHECK,
+enum br_quorum_stage {
+    BR_QUORUM_IDLE,
+    BR_QUORUM_SAMPLE,
+    BR_QUORUM_ALL,
+    BR_QUORUM_MAJORITY,
+    BR_QUORUM_SHARE,
+    BR_QUORUM_LISTEN,
+    BR_QUORUM_CHECK,
 };
 
-struct br_roll_call {
+struct br_quorum_check {
     bruit_time started;
     bruit_time step_at;
     bruit_time open_until;     /* until then, answers through relays are waited for */
     bruit_time deferred_until; /* until then, we leave the quorum check to `caller` */
     bruit_time rest_until;     /* no new check before this */
     bruit_time fail_at;        /* in a minority: when the absent fail; else BRUIT_NEVER */
-    uint8_t *marks; /* by slot: roll.h */
+    uint8_t *marks; /* by slot: quorum.h */
     uint32_t mark_capacity;
     uint32_t caller; /* the member that we defer to; of several, the last one that was no suspect */
     uint32_t number;
@@ -103,23 +103,23 @@ struct br_roll_call {
     uint32_t dial_cursor; /* the same for connections */
     uint32_t relay;       /* the member that has relayed last */
     uint32_t first_relay; /* `relay` at the beginning of this round of turns */
-    uint8_t stage;        /* enum br_roll_call_stage */
+    uint8_t stage;        /* enum br_quorum_stage */
     bool is_follower;     /* we check only to learn whether we are in the minority */
     bool is_leader;       /* we check for our whole side of a large cluster */
 };
 
-#define BR_VERDICT_TARGETS 3 /* both successors, and a random member */
+#define BR_FAILURE_TARGETS 3 /* both successors, and a random member */
 
-struct br_verdict_log {
-    struct br_ring entries; /* verdicts.c */
+struct br_failure_log {
+    struct br_ring entries; /* failure_log.c */
     bruit_time resend_at;
     uint32_t first; /* the number of the first entry */
-    struct br_verdict_target {
+    struct br_failure_target {
         uint32_t slot;
         uint32_t received; /* it has the entries before this number */
         uint8_t tries;
         bool is_owed;
-    } targets[BR_VERDICT_TARGETS];
+    } targets[BR_FAILURE_TARGETS];
 };
 
 enum br_watch_act_kind {
@@ -172,12 +172,12 @@ struct br_watch {
     bruit_time sync_after;
     bruit_time crash_until; /* a link was closed: until then, a refused connection also counts as a crash */
 
-    struct br_exam *exams;
+    struct br_confirm *exams;
     uint32_t exam_count;
     uint32_t exam_capacity;
     struct br_token_bucket asks; /* limits the indirect probes that others may ask of us */
-    struct br_roll_call roll;
-    struct br_verdict_log log;
+    struct br_quorum_check roll;
+    struct br_failure_log log;
     struct br_ring restarts; /* restarts.c */
 
     struct br_ring acts;  /* struct br_watch_act */
@@ -213,7 +213,7 @@ bruit_time br_watch_window_for(const struct br_watch *w, unsigned doublings);
 
 void br_watch_member_changed(struct br_watch *w, uint32_t slot);
 /* Link monitoring, ours or another member's, has declared this member failed. We pass that on. */
-void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_bytes accuser);
+void br_watch_failure_taken(struct br_watch *w, uint32_t slot, struct bruit_bytes accuser);
 
 /* Pings another member, unless the queue is full. Its ack comes to br_watch_ack(). */
 void br_watch_ping(struct br_watch *w, uint32_t slot);
@@ -232,7 +232,7 @@ void br_watch_probe_failed(struct br_watch *w, uint32_t slot);
 /* Another address claims the name of this member, which may have moved. */
 void br_watch_name_claimed(struct br_watch *w, uint32_t slot);
 /* Ends the confirmation for this member, if there is one, without a finding. */
-void br_watch_abandon_exam(struct br_watch *w, uint32_t slot);
+void br_watch_abandon_confirm(struct br_watch *w, uint32_t slot);
 /* Hints: a watch link has ended without a bye. The member's kernel has closed it, or it broke after `age`. */
 void br_watch_link_closed(struct br_watch *w, uint32_t slot);
 void br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age);

@@ -5,7 +5,7 @@
  */
 #include "base/check.h"
 #include "engine/engine.h"
-#include "member/large.h"
+#include "member/large_cluster.h"
 
 /* A round pings this many members, or a fifth of a large cluster. So five rounds reach all. */
 #define CENSUS_PINGS_MIN 64

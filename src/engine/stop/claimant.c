@@ -10,7 +10,7 @@
 #include "base/time.h"
 #include "engine/engine.h"
 
-/* A process that waits for its name repeats its claim at least every 10 s (name.c). */
+/* A process that waits for its name repeats its claim at least every 10 s (identity/name.c). */
 #define CLAIM_LASTS (15 * BRUIT_SECOND)
 
 void br_claimant_note(struct bruit_engine *engine, uint32_t slot, const struct bruit_addr *addr)

@@ -4,9 +4,10 @@
  * Each process draws a new actor at its first write. So no disk, whether it is a backup, a copy or the original,
  * can give a dot twice.
  *
- * A running machine that is copied or rolled back keeps its actor in memory. But it resumes later than its memory says,
- * so its time *jumps*: the engine was stalled, or the wall clock moves against the engine's. The next write then draws
- * a new actor too. A machine whose clocks are rolled back with it sees nothing; fork.c repairs what it can of that.
+ * A running machine that is copied or rolled back keeps its actor in memory. But it resumes later than its memory
+ * says, so its time *jumps*: the engine was stalled, or the wall clock moves against the engine's. The next write
+ * then draws a new actor too. A machine whose clocks are rolled back with it sees nothing; actor_forks.c repairs
+ * what it can of that.
  *
  * No actor is ever forgotten. One without siblings is *idle*. When many are, their dots move to the archive. It costs
  * nine bytes for each and travels only where it differs. That changes nothing about what the context covers, so any

@@ -175,7 +175,7 @@ static bool is_hidden_for_another(const struct br_kv *kv, uint32_t slot)
     const struct br_kv_sibling *value = br_kv_store_sibling(&kv->store, slot);
     return value->key != BR_KV_NONE && value->life == BR_KV_OWNED && value->is_expired &&
            !br_bytes_equal(br_kv_store_owner(&kv->store, slot), br_kv_own_name(kv)) &&
-           !br_kv_owned_is_outlived(kv, slot);
+           !br_kv_ephemeral_is_outlived(kv, slot);
 }
 
 uint64_t br_kv_count_hidden(const struct bruit_engine *engine)
@@ -469,7 +469,7 @@ static int write_local(struct bruit_engine *engine, struct bruit_bytes key, stru
         return status;
     }
     kv->writes++;
-    br_kv_handover_on_write(kv);
+    br_kv_flush_on_write(kv);
     return 0;
 }
 

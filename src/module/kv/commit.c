@@ -50,7 +50,7 @@ static void tell_owned_values(struct br_kv *kv, const struct change *change, uin
     for (uint32_t i = 0; i < change->before.incoming_count; i++) {
         uint32_t at = br_kv_store_find_dot(&kv->store, key, change->before.incoming[i]);
         if (at != BR_KV_NONE && br_kv_store_sibling(&kv->store, at)->life == BR_KV_OWNED)
-            br_kv_owned_on_value(kv, at);
+            br_kv_ephemeral_on_value(kv, at);
     }
 }
 
@@ -71,10 +71,10 @@ static int commit_change(struct br_kv *kv, struct change *change, struct br_kv_m
         br_kv_disk_save_context(&kv->disk);
     if (merged->added > 0 && kv->store.owned_count > 0)
         tell_owned_values(kv, change, merged->key);
-    br_kv_handover_on_change(kv, change->key);
+    br_kv_flush_on_change(kv, change->key);
     br_kv_notify_watchers(kv);
     br_kv_sync_wake(kv);
-    br_kv_silence_on_change(kv);
+    br_kv_loss_on_change(kv);
     return 0;
 }
 
@@ -124,7 +124,7 @@ static struct bruit_bytes copy_part(struct br_writer *w, struct bruit_bytes part
     return br_bytes(w->start + start, part.size);
 }
 
-/* Works on a copy of `put`, which may point into the values that fork.c frees when it renames them. */
+/* Works on a copy of `put`, which may point into the values that actor_forks.c frees when it renames them. */
 static int commit_put_over_fork(struct br_kv *kv, const struct br_kv_put *put, uint32_t request)
 {
     BR_ASSERT(put->replaces_count <= BR_KV_SIBLINGS_MAX);
@@ -153,7 +153,7 @@ int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put, uint32_t requ
     br_kv_start(kv);
     br_kv_catchup_mark_disk(kv);
     if (put->owner_life.is_writer)
-        br_kv_owned_on_serving(kv);
+        br_kv_ephemeral_on_serving(kv);
     if (!br_kv_actor_prepare_write(kv))
         return BRUIT_EFULL;
     return br_kv_has_forked_value(kv, put->key) ? commit_put_over_fork(kv, put, request)
@@ -209,7 +209,7 @@ int br_kv_apply_write(struct br_kv *kv, const struct br_kv_write *write, struct 
         status = br_kv_commit_write(kv, write, merged);
     if (status == 0 && merged->is_news) {
         br_kv_fork_on_news(kv, write);
-        br_kv_owned_on_write(kv, write, true);
+        br_kv_ephemeral_on_write(kv, write, true);
     }
     return status;
 }
@@ -234,7 +234,7 @@ int br_kv_apply_key(struct br_kv *kv, const struct br_kv_state *state, bool forw
         next++;
         see_stamp(kv, write->hlc);
         br_kv_fork_on_news(kv, write);
-        br_kv_owned_on_write(kv, write, forward);
+        br_kv_ephemeral_on_write(kv, write, forward);
         if (forward) /* we fetched the value, so the others have yet to hear of it */
             br_kv_announce_write(kv, write->dot, state->key, write->value.size);
     }

@@ -1,26 +1,26 @@
 /*
  * The state of the key-value module. Each part has a header in this folder with its own state and functions:
  *
- *     store/          the causal map, a CRDT: no time, network or disk
- *     disk/           keeps the store on the disk, and reports what is durable
- *     replication/    messages to and from other members (replication.h)
- *     commit.c        every change of a key, ours or a peer's
- *     waits.c         writes and acknowledgements that wait for the disk
- *     request.c       our writes that the program waits for: durable here, held by k members
- *     disks.c         how many members have a disk
- *     actors.c        our actor ID, and the archiving of idle actors
- *     fork.c          actors that have given a dot twice
- *     withheld.c      the keys that a source has left out of each comparison
- *     load.c          reads the records after a restart
- *     upgrade.c       the one check of an old disk of release 0.1 or 0.2
- *     expiry.c        deletes expired values and tombstones
- *     owned.c         ephemeral keys: hides the values of owners that are gone, and deletes them later
- *     health.c        whether we are behind or full, and which peer is full
- *     clock_skew.c    which peer has a wrong clock
- *     module.c        options and hooks
- *     reserved.c      the keys of module/service, which includes only reserved.h
- *     verify.c        the whole-structure check
- *     api.c           the functions of <bruit/kv.h>
+ *     store/           the causal map, a CRDT: no time, network or disk
+ *     disk/            keeps the store on the disk, and reports what is durable
+ *     replication/     messages to and from other members (replication.h)
+ *     commit.c         every change of a key, ours or a peer's
+ *     disk_waits.c     writes and acknowledgements that wait for the disk
+ *     request.c        our writes that the program waits for: durable here, held by k members
+ *     disk_members.c   how many members have a disk
+ *     actors.c         our actor ID, and the archiving of idle actors
+ *     actor_forks.c    actors that have given a dot twice
+ *     withheld_keys.c  the keys that a source has left out of each comparison
+ *     load.c           reads the records after a restart
+ *     upgrade.c        the one check of an old disk of release 0.1 or 0.2
+ *     expiry.c         deletes expired values and tombstones
+ *     ephemeral.c      ephemeral keys: hides the values of owners that are gone, and deletes them later
+ *     health.c         whether we are behind or full, and which peer is full
+ *     clock_skew.c     which peer has a wrong clock
+ *     module.c         options and hooks
+ *     reserved.c       the keys of module/service, which includes only reserved.h
+ *     verify.c         the whole-structure check
+ *     api.c            the functions of <bruit/kv.h>
  *
  * One rule applies everywhere: no other member sees our write before it is durable here. A crash would otherwise
  * leave gaps in the writes of our actor that nothing ever fills. br_kv_is_exposed() is false for such a write.
@@ -33,24 +33,24 @@
 #ifndef BR_MODULE_KV_CORE_H
 #define BR_MODULE_KV_CORE_H
 
-#include "module/kv/health.h"
 #include "module/host.h"
+#include "module/kv/actor_forks.h"
 #include "module/kv/actors.h"
 #include "module/kv/budget.h"
 #include "module/kv/commit.h"
 #include "module/kv/disk.h"
-#include "module/kv/disks.h"
+#include "module/kv/disk_members.h"
+#include "module/kv/disk_waits.h"
+#include "module/kv/ephemeral.h"
 #include "module/kv/expiry.h"
 #include "module/kv/flood.h"
-#include "module/kv/fork.h"
-#include "module/kv/handover.h"
-#include "module/kv/owned.h"
+#include "module/kv/gossip_loss.h"
+#include "module/kv/health.h"
 #include "module/kv/replication.h"
 #include "module/kv/request.h"
 #include "module/kv/reserved.h"
-#include "module/kv/silence.h"
+#include "module/kv/shutdown.h"
 #include "module/kv/upgrade.h"
-#include "module/kv/waits.h"
 
 #include <bruit/kv.h>
 
@@ -66,7 +66,7 @@ struct br_kv {
     struct br_kv_waits waits;
     struct br_kv_actors actors;
     struct br_kv_upgrade upgrade;
-    struct br_kv_owned owned;
+    struct br_kv_ephemeral owned;
     struct br_kv_requests requests;
     struct br_kv_gossip gossip;
     struct br_kv_log log;
@@ -74,12 +74,12 @@ struct br_kv {
     struct br_kv_flood flood;
     struct br_kv_feeds feeds;
     struct br_kv_sync sync;
-    struct br_kv_silence silence;
+    struct br_kv_loss silence;
     struct br_kv_catchup catchup;
     struct br_kv_server server;
     struct br_kv_budget budget;
     struct br_kv_health health;
-    struct br_kv_handover handover;
+    struct br_kv_flush handover;
 
     uint32_t life;   /* random; lets a peer notice that this process has restarted */
     bool is_started; /* there was a write or a message: too late to configure or load */

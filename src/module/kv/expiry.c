@@ -1,5 +1,5 @@
 /*
- * Lifetimes: expired values and old tombstones. The alarms of owned values go to owned.c.
+ * Lifetimes: expired values and old tombstones. The alarms of owned values go to ephemeral.c.
  *
  * Each member hides an expired value at once, by its own clock, and tells its watchers. To remove it for good, it is
  * deleted like by a program. The delete names only this value, so a newer one remains. First the writer deletes it.
@@ -113,7 +113,7 @@ static void on_alarm(struct br_kv *kv, uint32_t sibling)
 {
     BR_ASSERT(sibling != BR_KV_NONE);
     if (br_kv_store_sibling(&kv->store, sibling)->life == BR_KV_OWNED)
-        br_kv_owned_on_alarm(kv, sibling);
+        br_kv_ephemeral_on_alarm(kv, sibling);
     else
         on_ttl_alarm(kv, sibling);
 }

@@ -114,7 +114,7 @@ static int load_gone(struct br_kv *kv, uint32_t index, struct br_reader *r)
     if (kv->disk.deltas <= index)
         kv->disk.deltas = index + 1; /* new records must not overwrite this one */
     if (index == BR_KV_LIVES_RECORD && count > 0 && dots[0].actor == BR_KV_ATTRIBUTE_ACTOR) {
-        br_kv_owned_set_migrating(kv, true);
+        br_kv_ephemeral_set_migrating(kv, true);
         return 0;
     }
     bool is_mark = count == 1 && dots[0].actor == BR_KV_ATTRIBUTE_ACTOR;
@@ -161,7 +161,7 @@ static int load_record(struct br_kv *kv, struct bruit_bytes key, struct bruit_by
     else if (key.size == 3 && key.data[0] == 'w')
         status = load_bucket(kv, br_load_u16(key.data + 1), &r);
     else if (br_bytes_equal(key, br_bytes_text("r")))
-        status = br_kv_owned_load(kv, value);
+        status = br_kv_ephemeral_load(kv, value);
     else if (key.size == 1 && (key.data[0] == 'a' || key.data[0] == 'f' || key.data[0] == 'o'))
         status = br_kv_upgrade_load(kv, key.data[0], value);
     return status;

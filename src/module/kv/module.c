@@ -70,7 +70,7 @@ void br_kv_start(struct br_kv *kv)
     if (BR_LIKELY(kv->is_started))
         return;
     kv->is_started = true;
-    br_kv_owned_start(kv);
+    br_kv_ephemeral_start(kv);
     br_kv_upgrade_start(kv);
     br_kv_actors_archive(kv);
 }
@@ -80,26 +80,26 @@ void br_kv_start(struct br_kv *kv)
 static void kv_on_member(void *self, bruit_node node, uint32_t changes)
 {
     struct br_kv *kv = self;
-    br_kv_owned_on_members(kv);
+    br_kv_ephemeral_on_members(kv);
     if (node == bruit_member_self(bruit_host_engine(kv->host)))
         return;
     if (changes & BRUIT_CHANGE_JOINED)
         br_kv_drop_unheard_broadcasts(kv);
     br_kv_catchup_on_member(kv, node, changes);
     if (changes & (BRUIT_CHANGE_SUSPECTED | BRUIT_CHANGE_FAILED) && br_host_has_module(kv->host, node))
-        br_kv_owned_on_separation(kv);
+        br_kv_ephemeral_on_separation(kv);
     br_kv_flood_on_members(kv);
     br_kv_sync_member(kv, node, changes);
     br_kv_health_on_member(kv, node, changes);
     if (changes & BRUIT_CHANGE_JOINED)
-        br_kv_handover_on_newcomer(kv);
+        br_kv_flush_on_newcomer(kv);
 }
 
 static void kv_on_process(void *self, bruit_node node)
 {
-    br_kv_owned_on_members(self);
+    br_kv_ephemeral_on_members(self);
     br_kv_flood_on_members(self);
-    br_kv_handover_on_process(self, node);
+    br_kv_flush_on_process(self, node);
 }
 
 static void kv_on_joined(void *self, uint32_t contacted, uint32_t flags)
@@ -113,16 +113,16 @@ static void kv_on_stall(void *self, bruit_time gap)
     br_kv_actor_on_stall(self, gap);
     br_kv_catchup_on_stall(self, gap);
     if (gap >= STALL_MIN && br_kv_next_peer(self, 0) != 0)
-        br_kv_owned_on_separation(self);
+        br_kv_ephemeral_on_separation(self);
     if (gap >= STALL_MIN)
-        br_kv_owned_on_stall(self, gap);
+        br_kv_ephemeral_on_stall(self, gap);
 }
 
 static void kv_on_restart(void *self)
 {
     struct br_kv *kv = self;
     br_kv_start(kv);
-    br_kv_owned_on_restart(kv);
+    br_kv_ephemeral_on_restart(kv);
     bool may_lack_announcement = kv->disk.has_dropped_op || br_kv_disk_is_failed(&kv->disk);
     if (may_lack_announcement && bruit_is_stopping(bruit_host_engine(kv->host)))
         br_host_note_disk_failed(kv->host);
@@ -132,7 +132,7 @@ static void kv_on_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_kv *kv = self;
     if (kind == BRUIT_STOP_LEAVE)
-        br_kv_owned_on_leave(kv);
+        br_kv_ephemeral_on_leave(kv);
     br_kv_on_stop(kv, kind);
 }
 
@@ -143,7 +143,7 @@ static void on_disk_news(struct br_kv *kv, struct br_kv_disk_news news)
         br_kv_upgrade_save(kv);
     }
     if (news.is_back || news.is_down)
-        br_kv_owned_save(kv);
+        br_kv_ephemeral_save(kv);
     br_kv_waits_settle(kv, news.error);
 }
 
@@ -169,7 +169,7 @@ static bruit_time kv_deadline(const void *self)
     next = br_time_min(next, br_time_min(br_kv_expiry_deadline(kv), kv->gossip.expire_at));
     next = br_time_min(next, br_time_min(kv->feeds.due_at, br_kv_log_deadline(kv)));
     next = br_time_min(next, br_time_min(br_kv_health_deadline(kv), br_kv_catchup_deadline(kv)));
-    next = br_time_min(next, br_time_min(br_kv_owned_deadline(kv), br_kv_silence_deadline(kv)));
+    next = br_time_min(next, br_time_min(br_kv_ephemeral_deadline(kv), br_kv_loss_deadline(kv)));
     next = br_time_min(next, br_time_min(kv->notify_at, kv->disk.restart_due_at));
     next = br_time_min(next, br_kv_flood_deadline(kv));
     return next <= br_kv_now(kv) ? 0 : next;
@@ -199,7 +199,7 @@ static void kv_on_time(void *self)
         on_disk_news(kv, news);
     if (kv->disk.restart_due_at <= br_kv_now(kv)) {
         kv->disk.restart_due_at = BRUIT_NEVER;
-        br_kv_owned_save(kv);
+        br_kv_ephemeral_save(kv);
     }
     if (br_kv_actors_have_grown(kv))
         br_kv_actors_archive(kv);
@@ -207,12 +207,12 @@ static void kv_on_time(void *self)
         br_kv_requests_tick(kv);
     if (kv->notify_at <= br_kv_now(kv))
         br_kv_notify_watchers(kv);
-    br_kv_owned_tick(kv);
+    br_kv_ephemeral_tick(kv);
     br_kv_expiry_tick(kv);
     br_kv_serve_tick(kv);
     br_kv_catchup_tick(kv);
     br_kv_sync_tick(kv);
-    br_kv_silence_tick(kv);
+    br_kv_loss_tick(kv);
     br_kv_log_expire(kv);
     br_kv_expire_broadcasts(kv);
     br_kv_flood_tick(kv);
@@ -349,11 +349,11 @@ static int kv_init(void *self, struct bruit_host *host)
     bruit_kv_options_default(&kv->options);
     br_kv_disk_init(&kv->disk, host, &kv->store, &kv->clock);
     br_kv_waits_init(kv);
-    br_kv_owned_init(kv);
+    br_kv_ephemeral_init(kv);
     br_kv_sync_init(kv);
-    br_kv_silence_init(kv);
+    br_kv_loss_init(kv);
     br_host_set_on_silence(host, br_kv_on_silence);
-    br_host_set_on_force_leave(host, br_kv_owned_on_force_leave);
+    br_host_set_on_force_leave(host, br_kv_ephemeral_on_force_leave);
     br_kv_catchup_init(kv);
     br_kv_flood_init(kv);
     br_kv_log_init(kv);
@@ -380,7 +380,7 @@ static void kv_fini(void *self)
     BR_ASSERT_SLOW(br_kv_store_is_consistent(&kv->store));
     br_kv_requests_fini(kv);
     br_kv_serve_fini(kv);
-    br_kv_handover_fini(kv);
+    br_kv_flush_fini(kv);
     br_kv_sync_fini(kv);
     br_kv_catchup_fini(kv);
     br_kv_flood_fini(kv);

@@ -1,28 +1,28 @@
 /*
  * How writes travel between members. docs/spec/wire/kv.md has the formats.
  *
- *     replication/message.c     peers, sending, and dispatching what arrives
- *     replication/link.c        large messages travel on links where the peer has them
- *     replication/gossip.c      single writes: broadcast, or announced and fetched; acknowledgements
- *     replication/publish.c     chooses the way of our write by the load
- *     replication/flood.c       under load: batches of all writers along a spanning tree (flood.h)
- *     replication/spanning_tree.c  under load: the shape of that tree
- *     replication/feed.c        under load, beside older releases: offers our bursts, and pulls those of others
- *     replication/log.c         under load: keeps the writes of the last seconds for both
- *     replication/schedule.c    comparison with a peer: when, and with which one
- *     replication/search.c      comparison with a peer: finds one that answers
- *     replication/silence.c     repairs soon after a partition too short to fail a member (silence.h)
- *     replication/catchup.c     catching up after a start: when the store is synced, and when complete
- *     replication/sources.c     catching up: with whom the store compares
- *     replication/marks.c       catching up: records on the disk that the store is incomplete
- *     replication/obstacles.c   what holds an empty store back, and how it says why
- *     replication/doubt.c       signs of a store that we could not compare with
- *     replication/sync.c        comparison with a peer: asks the questions
- *     replication/sync_reply.c  comparison with a peer: handles the answers, and pushes what the peer lacks
- *     replication/sync_archive.c  comparison with a peer: the archives
- *     replication/mirror.c      comparison with a peer: fetches a part of the missing keys from other peers
- *     replication/handover.c    graceful shutdown: flushes our writes to a peer that stays (handover.h)
- *     replication/serve.c       comparison with a peer: answers its questions
+ *     replication/message.c         peers, sending, and dispatching what arrives
+ *     replication/link.c            large messages travel on links where the peer has them
+ *     replication/gossip.c          single writes: broadcast, or announced and fetched; acknowledgements
+ *     replication/publish.c         chooses the way of our write by the load
+ *     replication/flood.c           under load: batches of all writers along a spanning tree (flood.h)
+ *     replication/spanning_tree.c   under load: the shape of that tree
+ *     replication/bursts.c          under load, beside older releases: offers our bursts, and pulls those of others
+ *     replication/log.c             under load: keeps the writes of the last seconds for both
+ *     replication/schedule.c        comparison with a peer: when, and with which one
+ *     replication/ping.c            comparison with a peer: finds one that answers
+ *     replication/gossip_loss.c     repairs soon after a partition too short to fail a member (gossip_loss.h)
+ *     replication/catchup.c         catching up after a start: when the store is synced, and when complete
+ *     replication/sources.c         catching up: with whom the store compares
+ *     replication/disk_marks.c      catching up: records on the disk that the store is incomplete
+ *     replication/held_back.c       what holds an empty store back, and how it says why
+ *     replication/missing_stores.c  signs of a store that we could not compare with
+ *     replication/sync.c            comparison with a peer: asks the questions
+ *     replication/sync_reply.c      comparison with a peer: handles the answers, and pushes what the peer lacks
+ *     replication/sync_archive.c    comparison with a peer: the archives
+ *     replication/parallel_fetch.c  comparison with a peer: fetches a part of the missing keys from other peers
+ *     replication/shutdown.c        graceful shutdown: flushes our writes to a peer that stays (shutdown.h)
+ *     replication/serve.c           comparison with a peer: answers its questions
  *
  * A *comparison* is one session of anti-entropy, and *catching up* is the initial sync. A *source* is a complete
  * peer that a store catches up from. A *meeting* is the comparison that is due with a peer that has joined or
@@ -31,12 +31,12 @@
 #ifndef BR_MODULE_KV_REPLICATION_H
 #define BR_MODULE_KV_REPLICATION_H
 
-#include "base/ring.h"
 #include "base/buf.h"
+#include "base/ring.h"
 #include "module/broadcast_log.h"
-#include "module/kv/fork.h"
+#include "module/kv/actor_forks.h"
 #include "module/kv/store/map.h"
-#include "module/kv/withheld.h"
+#include "module/kv/withheld_keys.h"
 
 #include <bruit/kv.h>
 
@@ -242,7 +242,7 @@ void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item);
 /* Counts a new write of any member. Returns whether gossip has no room for it. */
 bool br_kv_count_load(struct br_kv *kv, struct bruit_bytes item);
 
-/* ---- feed.c ---- */
+/* ---- bursts.c ---- */
 
 struct br_kv_feeds {
     struct br_kv_feed *items; /* owned; one for each actor with a current burst */
@@ -454,7 +454,7 @@ bool br_kv_archive_read_answer(struct br_kv *kv, struct br_reader *r);
 /* Should the comparison go on to the keys now? */
 bool br_kv_archive_is_late(const struct br_kv *kv);
 
-/* ---- search.c ---- */
+/* ---- ping.c ---- */
 
 void br_kv_ping(struct br_kv *kv, bruit_node to);
 /* Our whole answer to a ping. */
@@ -466,7 +466,7 @@ void br_kv_search_peer(struct br_kv *kv);
  * omit. */
 void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, struct br_reader *r);
 
-/* ---- catchup.c, sources.c and marks.c ---- */
+/* ---- catchup.c, sources.c and disk_marks.c ---- */
 
 struct br_kv_catchup {
     bool is_active;
@@ -537,7 +537,7 @@ bool br_kv_catchup_has_caught_up_with(const struct br_kv *kv, bruit_node peer);
 bruit_time br_kv_catchup_deadline(const struct br_kv *kv);
 void br_kv_catchup_tick(struct br_kv *kv);
 
-/* ---- obstacles.c ---- */
+/* ---- held_back.c ---- */
 
 /* The time between rounds of pings while a store is held back. That may last for hours, so it is longer than
  * usual. */
@@ -560,7 +560,7 @@ bruit_time br_kv_obstacle_next_warning(const struct br_kv *kv);
 /* Logs the reason, if that is due. */
 void br_kv_obstacle_warn(struct br_kv *kv);
 
-/* ---- doubt.c ---- */
+/* ---- missing_stores.c ---- */
 
 /* The member has failed before we had its keys. */
 void br_kv_doubt_note_lost(struct br_kv *kv, bruit_node node);
@@ -576,7 +576,7 @@ uint8_t br_kv_doubt_flags(const struct br_kv *kv);
 /* A peer has sent these flags. Does the store that it misses keep ours incomplete too? */
 bool br_kv_shares_doubt(const struct br_kv *kv, uint8_t flags);
 
-/* ---- mirror.c ---- */
+/* ---- parallel_fetch.c ---- */
 
 /* Chooses mirrors for the current comparison, if we lack many of the peer's keys. */
 void br_kv_mirrors_choose(struct br_kv *kv);

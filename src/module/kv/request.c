@@ -344,7 +344,7 @@ void br_kv_request_acked(struct br_kv *kv, uint64_t ack, struct br_kv_dot dot, b
     }
     if (r->held < r->wanted)
         return;
-    br_kv_handover_on_ack(kv, dot);
+    br_kv_flush_on_ack(kv, dot);
     report_result(kv, r, 0);
 }
 

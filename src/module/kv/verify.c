@@ -15,7 +15,7 @@ static void verify_kv_timers(const struct br_kv *kv)
     const bruit_time timers[] = {br_kv_sync_deadline(kv),    br_kv_serve_deadline(kv),  kv->requests.due_at,
                                  br_kv_expiry_deadline(kv),  br_kv_log_deadline(kv),    kv->gossip.expire_at,
                                  br_kv_catchup_deadline(kv), br_kv_health_deadline(kv), kv->feeds.due_at,
-                                 br_kv_owned_deadline(kv),   br_kv_disk_deadline(&kv->disk), kv->notify_at};
+                                 br_kv_ephemeral_deadline(kv),   br_kv_disk_deadline(&kv->disk), kv->notify_at};
     for (size_t i = 0; i < sizeof timers / sizeof timers[0]; i++)
         BR_ASSERT(is_kv_woken_by(kv, timers[i]));
     BR_ASSERT(kv->gossip.expiring == kv->gossip.newest || kv->gossip.expire_at != BRUIT_NEVER);
@@ -147,7 +147,7 @@ static void verify_kv_limits(const struct br_kv *kv)
 
 static void verify_kv_handover(const struct br_kv *kv)
 {
-    const struct br_kv_handover *h = &kv->handover;
+    const struct br_kv_flush *h = &kv->handover;
     BR_ASSERT(h->is_on == kv->is_leaving);
     BR_ASSERT(h->unconfirmed == 0 || h->unsettled_at != 0);
 }
@@ -167,7 +167,7 @@ size_t br_kv_verify(const struct br_kv *kv)
     verify_kv_health(kv);
     verify_kv_limits(kv);
     verify_kv_handover(kv);
-    br_kv_owned_verify(kv);
+    br_kv_ephemeral_verify(kv);
     br_kv_requests_verify(kv);
     br_kv_flood_verify(kv);
     br_kv_feeds_verify(kv);

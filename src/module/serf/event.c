@@ -14,14 +14,14 @@
 #include "base/text.h"
 #include "base/time.h"
 #include "codec/serf.h"
+#include "module/broadcast_log.h"
 #include "module/host.h"
-#include "module/serf/heir.h"
+#include "module/serf/event_flush.h"
 #include "module/serf/lamport.h"
 #include "module/serf/outbox.h"
 #include "module/serf/parts.h"
 #include "module/serf/recent.h"
 #include "module/serf/unseen_events.h"
-#include "module/broadcast_log.h"
 
 #include <bruit/event.h>
 #include <bruit/tls.h>
@@ -59,7 +59,7 @@ struct events {
     bruit_time newest_at; /* when we last got an event, ours or another's; 0: never */
     bruit_time spread_until;
     struct br_unseen unseen;
-    struct br_heir_search heir;
+    struct br_flush_search heir;
 };
 
 static struct events *events_of(const struct bruit_engine *engine)
@@ -385,7 +385,7 @@ static void event_hand_over(void *self, struct bruit_handover *out)
     struct events *e = self;
     uint64_t unsent = br_outbox_count(&e->outbox), unconfirmed = 0;
     bool is_owed = e->newest_at > out->spread_until && !e->heir.is_found;
-    bool has_hope = is_owed && br_heir_is_possible(&e->heir, e->host);
+    bool has_hope = is_owed && br_flush_is_possible(&e->heir, e->host);
     if (is_owed)
         unconfirmed = e->unheard > 0 ? e->unheard : has_hope || (out->has_unreached && bruit_host_owes_others(e->host));
     br_unseen_excuse(&e->unseen, out->spread_until, e->recall.oldest);
@@ -395,12 +395,12 @@ static void event_hand_over(void *self, struct bruit_handover *out)
     out->what = "user events";
     unconfirmed = unsent > unconfirmed ? unsent : unconfirmed;
     bruit_host_note_held(e->host, unconfirmed > 0 ? unconfirmed : is_owed, out->what);
-    if (out->has_unreached || e->heir.is_found || e->heir.refuser_count > 0 || br_heir_is_possible(&e->heir, e->host))
+    if (out->has_unreached || e->heir.is_found || e->heir.refuser_count > 0 || br_flush_is_possible(&e->heir, e->host))
         out->count = unconfirmed;
     out->progress = unsent + e->heir.passed_count;
     out->is_waiting = unsent > 0 && br_host_does_anybody_stay(e->host);
     if (has_hope && br_outbox_held(&e->outbox) == 0)
-        out->is_waiting |= br_heir_seek(&e->heir, e->host, e->clock.time);
+        out->is_waiting |= br_flush_seek(&e->heir, e->host, e->clock.time);
 }
 
 /* ------------------------------------------------------------------ time */
@@ -465,7 +465,7 @@ static int event_export_section(void *self, struct bruit_document *document, con
     if (strcmp(key, "Events") == 0)
         return write_events(e, document);
     if (strcmp(key, "Stopping") == 0)
-        return br_heir_export(e->host, document);
+        return br_flush_export(e->host, document);
     return br_lamport_export(&e->clock, document);
 }
 
@@ -517,7 +517,7 @@ static void event_merge_sections(void *self, const struct bruit_document *docume
     note_listed(e, times); /* first, or our events might count as lost although the peer lists them */
     br_unseen_advance(&e->unseen, e->host, e->clock.time);
     br_unseen_on_sync(&e->unseen, e->host);
-    br_heir_merge(&e->heir, e->host, document, theirs, e->unseen.count > 0 || lacks_owed_events(e, times));
+    br_flush_merge(&e->heir, e->host, document, theirs, e->unseen.count > 0 || lacks_owed_events(e, times));
     if (theirs >= e->clock.time || e->heir.is_found)
         e->unheard = 0;
     while (br_serf_next_slot(&times, &slot)) {

@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "base/time.h"
-#include "module/serf/heir.h"
+#include "module/serf/event_flush.h"
 #include "module/serf/recent.h"
 
 #include <bruit/trace.h>
@@ -61,7 +61,7 @@ static void sync_for_unseen(struct br_unseen *unseen, struct bruit_host *host)
     struct bruit_member member;
     bruit_node node = 0;
     unseen->checked = unseen->clock;
-    if (has_old_unseen(unseen) && (node = br_heir_pick(&(struct br_heir_search){0}, host)) != 0 &&
+    if (has_old_unseen(unseen) && (node = br_flush_pick(&(struct br_flush_search){0}, host)) != 0 &&
         bruit_member_get(bruit_host_engine(host), node, &member) == 0)
         (void)bruit_host_reconnect(host, &member.addr); /* without memory: at the next step */
 }

@@ -7,13 +7,13 @@
  *
  * The seal is the hash of the key XOR the writer's actor. So a record that another member copies or restores is void.
  *
- *     own.c      our services, and the repair of our records
- *     read.c     the services of all members, and which of them changed
- *     presence.c whether the services of a member count: failures, restarts, and partitions
- *     cut.c      when a partition begins and ends, and whom it hides
- *     tied.c     services that end with the process of their member
- *     module.c   hooks, and the removal of records whose member is gone
- *     verify.c   the whole-structure check
+ *     own.c        our services, and the repair of our records
+ *     read.c       the services of all members, and which of them changed
+ *     presence.c   whether the services of a member count: failures, restarts, and partitions
+ *     partition.c  when a partition begins and ends, and whom it hides
+ *     tied.c       services that end with the process of their member
+ *     module.c     hooks, and the removal of records whose member is gone
+ *     verify.c     the whole-structure check
  *
  * In identifiers, a *cut* is a partition, a *life* is a run ID, and a *tied* service is bound to its member's
  * process.
@@ -155,13 +155,13 @@ struct br_absence *br_service_note_absence(struct br_services *services, struct 
 enum bruit_presence br_service_presence(const struct br_services *services,
                                         const struct bruit_status_member *member);
 
-/* cut.c */
-bool br_service_is_hidden_by_cut(const struct br_services *services, const struct bruit_status_member *member);
-void br_service_follow_cut(struct br_services *services);
+/* partition.c */
+bool br_service_partition_hides(const struct br_services *services, const struct bruit_status_member *member);
+void br_service_follow_partition(struct br_services *services);
 /* Ends the healing time of a partition early when all members are in reach, and none has failed. */
 void br_service_follow_return(struct br_services *services);
 /* Ends a partition whose time is over. */
-void br_service_review_cut(struct br_services *services);
+void br_service_review_partition(struct br_services *services);
 
 /* tied.c */
 bool br_service_is_tied(struct bruit_bytes record);

@@ -2,7 +2,7 @@
  * Whether the services of a member count. The first row that applies decides:
  *
  *     the member                                                   its services
- *     is out of reach in a partition (cut.c), and has not crashed  are unknown
+ *     is out of reach in a partition (partition.c), and has not crashed  are unknown
  *     has crashed or announced a restart, less than the grace ago  keep their state; tied ones are critical (tied.c)
  *     has failed or left                                           are critical, or gone
  *     is live, was critical, and an earlier run's record is left   are critical
@@ -157,7 +157,7 @@ static void review_absence(struct br_services *services, struct br_absence *abse
 
 void br_service_review_presence(struct br_services *services)
 {
-    br_service_review_cut(services);
+    br_service_review_partition(services);
     services->review_at = services->cut_since == BRUIT_NEVER ? BRUIT_NEVER : services->cut_until;
     for (uint32_t i = services->absence_count; i-- > 0;)
         review_absence(services, &services->absences[i]);
@@ -222,7 +222,7 @@ void br_service_follow_member(struct br_services *services, bruit_node node, uin
     if (bruit_member_get(bruit_host_engine(services->host), node, &member) != 0)
         return;
     if (member.is_self && changes & BRUIT_CHANGE_EVIDENCE)
-        br_service_follow_cut(services);
+        br_service_follow_partition(services);
     else if (!member.is_self && changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT))
         on_member_gone(services, &member);
     else if (!member.is_self && changes & BRUIT_CHANGE_JOINED)
@@ -260,7 +260,7 @@ enum bruit_presence br_service_presence(const struct br_services *services, cons
 {
     BR_ASSERT(member->status != BRUIT_STATUS_LEFT);
     const struct br_absence *absence = br_service_find_absence(services, member->name);
-    if (br_service_is_hidden_by_cut(services, member))
+    if (br_service_partition_hides(services, member))
         return BRUIT_OUT_OF_REACH;
     if (absence != NULL)
         return absence->grace_until != 0 ? BRUIT_PRESENT : BRUIT_ABSENT;

@@ -64,7 +64,7 @@ static void run_topic_timer(struct br_topic *t, enum br_topic_timer timer)
     case BR_TOPIC_TIMER_REVIEW: br_topic_review_due(t); break;
     case BR_TOPIC_TIMER_ANNOUNCE: br_topic_announce(t); break;
     case BR_TOPIC_TIMER_EXPIRE:
-        br_topic_verdicts_expire(t);
+        br_topic_validations_expire(t);
         br_topic_log_expire(t);
         break;
     case BR_TOPIC_TIMER_FORGET: br_topic_feeds_forget(t); break;

@@ -96,7 +96,7 @@ static bool begin_partial(struct br_topic *t, struct br_topic_feed *feed, const 
     if (!br_topic_feed_admit(t, feed))
         return false;
     if (((waits || piece->size > BR_TOPIC_PIECE_SIZE) && !br_topic_has_room(t, piece->size)) ||
-        (waits && !br_topic_reserve_verdict(t, feed)) ||
+        (waits && !br_topic_reserve_validation(t, feed)) ||
         (feed->partial = br_topic_entry_new(t, feed, piece->size)) == NULL) {
         br_topic_hold(t, feed, piece->size);
         return false;

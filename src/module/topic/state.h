@@ -14,13 +14,13 @@
  *     feed.c           admits and forgets feeds
  *     forgotten.c      what remains of forgotten feeds
  *     receive.c        takes announcements (*haves*) and pieces
- *     verdict.c        messages that wait for the program's validation
+ *     validation.c     messages that wait for the program's validation
  *     log.c            kept messages and back-pressure
  *     read.c           readers
  *     tree.c           chooses parents; gaps
  *     send.c           what each neighbour is owed
- *     stop.c           graceful shutdown: flushes our messages
- *     counts.c         graceful shutdown: our final counts, in datagrams
+ *     shutdown.c       graceful shutdown: flushes our messages
+ *     final_counts.c   graceful shutdown: our final counts, in datagrams
  *     stopped_peers.c  gaps for what is lost with a neighbour that shuts down
  *     report.c         lists and counters
  *     verify.c         the whole-structure check
@@ -309,7 +309,7 @@ struct br_topic {
         bool replays;   /* some cursor has asked for old messages, so none are skipped */
     } bare;
 
-    /* verdict.c */
+    /* validation.c */
     struct br_ring tickets; /* struct br_topic_entry *, or NULL once it is judged */
     uint64_t ticket_first;
     uint64_t ticket_next; /* the first one that the program has not seen */
@@ -471,16 +471,16 @@ void br_topic_taken(struct br_topic *t, struct br_topic_entry *entry, bool is_la
 void br_topic_describe(const struct br_topic *t, const struct br_topic_entry *entry,
                        struct bruit_topic_message *out);
 
-/* ---- verdict.c ---- */
+/* ---- validation.c ---- */
 
 bool br_topic_is_checked(const struct br_topic *t, struct bruit_bytes name);
 /* Makes room for one more message that waits. */
-bool br_topic_reserve_verdict(struct br_topic *t, struct br_topic_feed *feed);
+bool br_topic_reserve_validation(struct br_topic *t, struct br_topic_feed *feed);
 /* A message is whole: delivers it, or lets it wait. */
 void br_topic_complete(struct br_topic *t, struct br_topic_entry *entry);
 /* Frees the partial message and those that wait. */
 void br_topic_drop_pending(struct br_topic *t, struct br_topic_feed *feed);
-void br_topic_verdicts_expire(struct br_topic *t);
+void br_topic_validations_expire(struct br_topic *t);
 
 /* ---- feed.c ---- */
 
@@ -582,7 +582,7 @@ void br_topic_choose_neighbours(struct br_topic *t);
 void br_topic_member_changed(struct br_topic *t, bruit_node node, uint32_t changes);
 void br_topic_set_lacks(struct br_topic *t, bruit_node node, bool lacks);
 
-/* ---- stop.c ---- */
+/* ---- shutdown.c ---- */
 
 /* The hooks. */
 void br_topic_on_stop(void *self, enum bruit_stop_kind kind);
@@ -610,7 +610,7 @@ void br_topic_note_warning(struct br_topic *t, bruit_node sender, bool stands);
 /* Reports a gap for the messages that a stopped neighbour has announced and no member has received. */
 void br_topic_review_lasts(struct br_topic *t);
 
-/* ---- counts.c ---- */
+/* ---- final_counts.c ---- */
 
 /* Sends the counts that are due, and withdraws those of feeds that are flushed. br_topic_hand_over() calls it each
  * time. */

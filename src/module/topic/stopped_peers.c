@@ -1,9 +1,9 @@
 /*
  * Reports the messages that are lost with a neighbour that shuts down (docs/spec/wire/topics.md, "Stopping").
  *
- * That neighbour, the *sender*, tells us the *last* message of each feed of which it may hold the only copy (stop.c).
- * If it is gone before any member has that much, we report the rest as a gap. If it has warned that not all of its
- * counts may arrive (counts.c), and has not withdrawn that, we report a gap of unknown size.
+ * That neighbour, the *sender*, tells us the *last* message of each feed of which it may hold the only copy
+ * (shutdown.c). If it is gone before any member has that much, we report the rest as a gap. If it has warned that
+ * not all of its counts may arrive (final_counts.c), and has not withdrawn that, we report a gap of unknown size.
  */
 #include "base/check.h"
 #include "base/time.h"

@@ -1,4 +1,5 @@
-/* When owned values hide, show and are deleted (module/kv/owned.c), at their exact times. The peers are the owners. */
+/* When owned values hide, show and are deleted (module/kv/ephemeral.c), at their exact times. The peers are the
+ * owners. */
 #include "module/kv/puppets.h"
 #include "module/kv_hidden.h"
 
@@ -319,7 +320,7 @@ static void test_a_hidden_value_costs_one_write_of_the_disk_and_no_timer_until_i
     uint64_t writes = disk_writes();
     world_run(w, 10 * GRACE);
     assert_int_equal(disk_writes(), writes);
-    assert_true(br_kv_owned_deadline(br_kv_of(engine)) == BRUIT_NEVER);
+    assert_true(br_kv_ephemeral_deadline(br_kv_of(engine)) == BRUIT_NEVER);
 }
 
 static uint8_t ask_whether_settled(void)
@@ -387,7 +388,7 @@ static void test_a_migration_gets_a_whole_grace_after_our_name_was_held(void **s
     w->config.push_pull_interval = 0;
     begin(1);
     uint32_t earlier_life = br_kv_life_of_owner(br_kv_of(engine), bruit_text("n0")).number ^ 1;
-    br_kv_owned_set_migrating(br_kv_of(engine), true);
+    br_kv_ephemeral_set_migrating(br_kv_of(engine), true);
     receive_owned("n0", 1, earlier_life);
     world_settle(w, 0);
     world_run(w, 5 * S);

@@ -191,7 +191,7 @@ static void test_a_new_actor_does_not_confirm_earlier_writes(void **state)
     struct br_kv_dot last = {kv->store.actor, 1};
     assert_int_equal(br_kv_context_reserve(theirs, &last, 1), BR_KV_ACCEPTED);
     (void)br_kv_context_add(theirs, last); /* returns the place of the actor */
-    br_kv_handover_on_context(kv, theirs);
+    br_kv_flush_on_context(kv, theirs);
     assert_true(kv->handover.unconfirmed > 0);
     world_free(w);
 }

@@ -107,12 +107,12 @@ void __wrap_br_probe_stream_result(struct br_probe *p, uint32_t seq, bool ok, br
     __real_br_probe_stream_result(p, seq, ok && bug != IGNORES_REFUTATION, now);
 }
 
-bruit_time __real_br_exams_tick(struct br_watch *w);
-bruit_time __wrap_br_exams_tick(struct br_watch *w);
-bruit_time __wrap_br_exams_tick(struct br_watch *w)
+bruit_time __real_br_confirm_tick(struct br_watch *w);
+bruit_time __wrap_br_confirm_tick(struct br_watch *w);
+bruit_time __wrap_br_confirm_tick(struct br_watch *w)
 {
     static unsigned calls;
-    bruit_time next = __real_br_exams_tick(w);
+    bruit_time next = __real_br_confirm_tick(w);
     return bug == SPINS && calls++ < 30000 ? 0 : next;
 }
 

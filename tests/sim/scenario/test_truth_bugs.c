@@ -153,10 +153,10 @@ PLANT(bool, br_is_majority, uint32_t reached, uint32_t total)
     return planted_bug == ALWAYS_IN_MAJORITY || __real_br_is_majority(reached, total);
 }
 
-PLANT(void, br_exam_report, struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note)
+PLANT(void, br_confirm_report, struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note)
 {
     if (planted_bug != TRUSTS_ONE_WATCHER) {
-        __real_br_exam_report(w, from, subject, note);
+        __real_br_confirm_report(w, from, subject, note);
         return;
     }
     uint8_t cause = br_cause_make(BRUIT_CAUSE_UNREACHABLE, 0);
@@ -207,26 +207,26 @@ PLANT(const struct bruit_instance *, bruit_service_find, struct bruit_engine *en
     return &wrong;
 }
 
-PLANT(void, br_kv_owned_on_write, struct br_kv *kv, const struct br_kv_write *write, bool is_fresh)
+PLANT(void, br_kv_ephemeral_on_write, struct br_kv *kv, const struct br_kv_write *write, bool is_fresh)
 {
     if (planted_bug != KEEPS_EARLIER_LIFE)
-        __real_br_kv_owned_on_write(kv, write, is_fresh);
+        __real_br_kv_ephemeral_on_write(kv, write, is_fresh);
 }
 
-PLANT(int, br_kv_owned_load, struct br_kv *kv, struct bruit_bytes value)
+PLANT(int, br_kv_ephemeral_load, struct br_kv *kv, struct bruit_bytes value)
 {
-    return planted_bug == IGNORES_ITS_NOTE ? 0 : __real_br_kv_owned_load(kv, value);
+    return planted_bug == IGNORES_ITS_NOTE ? 0 : __real_br_kv_ephemeral_load(kv, value);
 }
 
-PLANT(bruit_time, br_kv_owned_deadline, const struct br_kv *kv)
+PLANT(bruit_time, br_kv_ephemeral_deadline, const struct br_kv *kv)
 {
-    return planted_bug == NEVER_EXPIRES ? BRUIT_NEVER : __real_br_kv_owned_deadline(kv);
+    return planted_bug == NEVER_EXPIRES ? BRUIT_NEVER : __real_br_kv_ephemeral_deadline(kv);
 }
 
-PLANT(void, br_kv_owned_tick, struct br_kv *kv)
+PLANT(void, br_kv_ephemeral_tick, struct br_kv *kv)
 {
     if (planted_bug != NEVER_EXPIRES)
-        __real_br_kv_owned_tick(kv);
+        __real_br_kv_ephemeral_tick(kv);
 }
 
 PLANT(uint32_t, br_host_goodbye_life, const struct bruit_host *host, bruit_node node)
@@ -244,20 +244,20 @@ PLANT(bool, br_host_runs_0_4, const struct bruit_host *host, bruit_node node)
     return planted_bug != SUCCESSOR_DELETES && __real_br_host_runs_0_4(host, node);
 }
 
-PLANT(void, br_kv_owned_start, struct br_kv *kv)
+PLANT(void, br_kv_ephemeral_start, struct br_kv *kv)
 {
     if (planted_bug == HIDES_EARLY || planted_bug == HIDES_LATE)
         kv->options.owner_grace = (planted_bug == HIDES_EARLY ? 27 : 33) * BRUIT_SECOND;
     kv->owned.is_continued |= planted_bug == KEEPS_EARLIER_LIFE;
-    __real_br_kv_owned_start(kv);
+    __real_br_kv_ephemeral_start(kv);
     if (planted_bug == OPENING_USES_UP)
-        br_kv_owned_on_serving(kv);
+        br_kv_ephemeral_on_serving(kv);
 }
 
-PLANT(void, br_kv_owned_on_serving, struct br_kv *kv)
+PLANT(void, br_kv_ephemeral_on_serving, struct br_kv *kv)
 {
     if (planted_bug != ONLY_SYNC_USES_UP)
-        __real_br_kv_owned_on_serving(kv);
+        __real_br_kv_ephemeral_on_serving(kv);
 }
 
 PLANT(int, br_native_kv_get, const struct bruit_engine *engine, struct bruit_bytes key, uint32_t sibling,

@@ -13,7 +13,8 @@
  *     it is alone without a doubt, and neither the program nor the engine has anybody left to ask
  *     it is alone without a doubt, and all members that it knew have left; if its disk says so, its seeds get 2 s
  *
- * doubt.c says what a doubt is, sources.c with whom the store compares, and marks.c what its disk says of all this.
+ * missing_stores.c says what a doubt is, sources.c with whom the store compares, and disk_marks.c what its disk says
+ * of all this.
  *
  * The program waits until the store is complete, or *gives up*. A store that has given up serves, still catches up,
  * and tells its peers so. It gives up as soon as more waiting is unlikely to bring anything:
@@ -23,7 +24,7 @@
  *     BR_KV_GIVE_UP has passed without progress, not counting the time in which we were stalled, or our name was
  *         held at another address
  *
- * An empty store does not give up while it is *held back*; obstacles.c says when that is.
+ * An empty store does not give up while it is *held back*; held_back.c says when that is.
  *
  * *Progress* is keys that arrive, or the first answer of a synced peer. For a store without a source, it is also a
  * peer that still waits for its own. That peer has a source, and so waits for no other newcomer: two stores cannot

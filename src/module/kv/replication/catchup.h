@@ -1,4 +1,5 @@
-/* What the three files of catching up share: catchup.c, sources.c and marks.c. replication.h has what others call. */
+/* What the three files of catching up share: catchup.c, sources.c and disk_marks.c. replication.h has what others
+ * call. */
 #ifndef BR_MODULE_KV_REPLICATION_CATCHUP_H
 #define BR_MODULE_KV_REPLICATION_CATCHUP_H
 
@@ -17,7 +18,7 @@ bool br_kv_knows_others(const struct br_kv *kv);
 bool br_kv_takes_census(const struct br_kv *kv);
 bool br_kv_has_source(const struct br_kv *kv);
 
-/* ---- marks.c ---- */
+/* ---- disk_marks.c ---- */
 
 void br_kv_unmark_if_complete(struct br_kv *kv);
 bool br_kv_should_be_marked_last(const struct br_kv *kv);

@@ -259,7 +259,7 @@ static void send_flood_batch(struct br_kv *kv, struct br_kv_target *target)
 {
     size_t size;
     if (target->awaited != 0 || !bruit_host_link_is_up(kv->host, target->node) ||
-        (kv->is_leaving && !br_kv_handover_lets_fetch(kv, target->node)))
+        (kv->is_leaving && !br_kv_flush_lets_fetch(kv, target->node)))
         return;
     uint64_t end = br_kv_log_measure(kv, target->node, target->position, target->batch_size, &size);
     struct br_writer w = br_kv_scratch_writer(kv, 2 * BR_KV_BEGIN_MAX + size);
@@ -391,7 +391,7 @@ void br_kv_on_flood(struct br_kv *kv, bruit_node from, struct br_reader *r)
         f->due_at = br_kv_now(kv);
     while (!r->failed && br_reader_left(r) > 0)
         merge_flooded_write(kv, from, r);
-    br_kv_silence_on_news(kv);
+    br_kv_loss_on_news(kv);
     br_writer_init(&w, receipt, sizeof receipt);
     br_kv_begin_extension(&w, BR_KV_FLOOD_RECEIPT, br_kv_own_name(kv));
     br_kv_write_number(&w, end);

@@ -229,7 +229,7 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
         return;
     }
     uint64_t identity = kv_identity_of(kv, plain);
-    br_kv_silence_on_echo(kv, write.dot, false);
+    br_kv_loss_on_echo(kv, write.dot, false);
     if (tell.ack == 0 && is_echo(kv, write.dot.counter, identity))
         return;
     int status = br_kv_apply_write(kv, &write, &merged);
@@ -243,7 +243,7 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
     if (status != 0 || !merged.is_news || comes_in_batch)
         return;
     (void)br_kv_count_load(kv, plain); /* the load decides how we send our own writes */
-    br_kv_silence_on_news(kv);
+    br_kv_loss_on_news(kv);
     if (tell.ack == 0)
         broadcast_write(kv, write.dot.counter, identity, message); /* the bytes as they came; best effort */
     else if (br_kv_fits_datagram(kv, plain))
@@ -295,7 +295,7 @@ void br_kv_on_announce(struct br_kv *kv, struct br_reader *r)
         return;
     }
     br_kv_health_on_dot(kv, a.dot);
-    br_kv_silence_on_echo(kv, a.dot, false);
+    br_kv_loss_on_echo(kv, a.dot, false);
     if (br_kv_context_covers(&kv->store.context, a.dot))
         (void)is_echo(kv, a.dot.counter, a.dot.actor); /* only for its effect on our broadcast */
     else if (from != 0 && !br_kv_holds_question(kv, from, br_kv_now(kv)) && !is_fetched(kv, a.dot))

@@ -1,6 +1,6 @@
 /*
  * The log: the encoded writes of the last seconds, ours and those that have come in batches. Floods (flood.c) and
- * feeds (feed.c) serve each peer from it at that peer's speed, so a slow one delays nobody. A peer that falls out of
+ * feeds (bursts.c) serve each peer from it at that peer's speed, so a slow one delays nobody. A peer that falls out of
  * the log sees a gap and repairs it with a comparison.
  */
 #include "base/check.h"
@@ -194,7 +194,7 @@ void br_kv_on_pull(struct br_kv *kv, bruit_node from, struct br_reader *r)
     br_kv_read_position(r, &pull);
     if (r->failed)
         return;
-    br_kv_silence_on_echo(kv, pull.after, true);
+    br_kv_loss_on_echo(kv, pull.after, true);
     /* After a long pause of this process, the log has writes that were replaced long ago. */
     br_kv_log_expire(kv);
     struct batch batch = {.to = from, .last = pull.after, .size_wanted = allowed_size(kv, pull.extent)};

@@ -208,7 +208,7 @@ void br_kv_expire_broadcasts(struct br_kv *kv)
 
 /*
  * The joining process would take these broadcasts for fresh writes, and keep ephemeral keys that were meant for
- * its predecessor (owned.c). Its first comparison brings the writes anyway. If we return from a minority, we keep
+ * its predecessor (ephemeral.c). Its first comparison brings the writes anyway. If we return from a minority, we keep
  * the broadcasts, because the whole cluster has yet to hear them.
  */
 void br_kv_drop_unheard_broadcasts(struct br_kv *kv)
@@ -257,7 +257,7 @@ static void on_extension(struct br_kv *kv, bruit_node sender, struct br_reader *
     switch (from == 0 ? 0 : br_read_u8(r)) {
     case BR_KV_OFFER: br_kv_on_offer(kv, from, r); break;
     case BR_KV_PULL:
-        if (br_kv_handover_lets_fetch(kv, from))
+        if (br_kv_flush_lets_fetch(kv, from))
             br_kv_on_pull(kv, from, r);
         break;
     case BR_KV_BATCH: br_kv_on_batch(kv, from, r); break;

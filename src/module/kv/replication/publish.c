@@ -38,7 +38,7 @@ void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item)
     bool is_logged = br_kv_log_append(kv, dot, bytes); /* gossiped writes too, so that a feed has no gaps */
     if (!is_logged && br_kv_next_peer(kv, 0) == 0)
         return;
-    br_kv_silence_on_publish(kv, dot);
+    br_kv_loss_on_publish(kv, dot);
     if (!is_burst || !is_logged || !br_kv_feed_write(kv, dot, item))
         br_kv_gossip_write(kv, dot, item);
 }

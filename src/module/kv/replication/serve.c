@@ -104,7 +104,7 @@ static void answer_digest(struct br_kv *kv, bruit_node from, const struct br_kv_
     uint8_t flags = BR_KV_ANSWER | BR_KV_LAST | br_kv_upgrade_flags(kv) | br_kv_catchup_flags(kv);
     if (session->flags & BR_KV_STOPPING && kv->is_leaving)
         flags &= (uint8_t)~BR_KV_LAST;
-    br_kv_handover_on_question(kv, session->flags & BR_KV_STOPPING, theirs.context);
+    br_kv_flush_on_question(kv, session->flags & BR_KV_STOPPING, theirs.context);
     size_t context_size = is_short ? 0 : br_kv_context_size_max(context);
     struct br_writer w = br_kv_scratch_writer(kv, BR_KV_BEGIN_MAX + BR_KV_DIGEST_MAX + context_size);
     br_kv_begin_session(kv, &w, is_short ? BR_KV_DIGEST : BR_KV_CONTEXT, (uint32_t)session->id, flags);
@@ -251,7 +251,8 @@ _Static_assert(BR_KV_BEGIN_MAX + BR_KV_KEY_MAX + 128 + (20 + SIBLING_MOST) * BR_
                    BRUIT_STREAM_MESSAGE_MAX,
                "the largest key fits a message");
 
-/* The peer has found that a key differs, but has the same dots as we have. They may name other writes (fork.c). */
+/* The peer has found that a key differs, but has the same dots as we have. They may name other writes
+ * (actor_forks.c). */
 static void add_twins(const struct br_kv *kv, struct br_kv_key_delta *delta, const struct br_kv_want *want)
 {
     const struct br_kv_store *s = &kv->store;
@@ -371,7 +372,7 @@ static void answer_question(struct br_kv *kv, bruit_node from, struct bruit_byte
     case BR_KV_BRANCHES: answer_branches(kv, from, (uint32_t)session.id, is_bulk, &r); break;
     case BR_KV_ARCHIVE: answer_archive(kv, from, (uint32_t)session.id, is_bulk, &r); break;
     case BR_KV_WANT:
-        if (br_kv_handover_lets_fetch(kv, from))
+        if (br_kv_flush_lets_fetch(kv, from))
             answer_want(kv, from, (uint32_t)session.id, is_bulk, &r);
         break;
     default: r.failed = true;

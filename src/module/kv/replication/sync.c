@@ -14,7 +14,7 @@
  *     any              no answer, a wrong one, or the time limit  IDLE
  *
  * READY lasts while the budget is used up, our disk is behind, values of the peer are still arriving, or only mirrors
- * have work left (mirror.c). The peer has one open question at a time, each with a new number. Answers to older
+ * have work left (parallel_fetch.c). The peer has one open question at a time, each with a new number. Answers to older
  * questions are ignored, and a question without an answer is repeated a few times.
  *
  * Why merging the contexts is correct: the peer sends its context at the beginning. Later, each of its keys is found
@@ -274,7 +274,7 @@ static void on_context(struct br_kv *kv, uint8_t flags, struct br_reader *r)
         finish_sync(kv, false, "peer's context cannot be read");
         return;
     }
-    br_kv_handover_on_context(kv, &sync->theirs);
+    br_kv_flush_on_context(kv, &sync->theirs);
     if (yield_to_newcomer(kv, flags))
         return;
     sync->peer_flags = flags;
@@ -307,7 +307,7 @@ static void on_digest(struct br_kv *kv, uint8_t flags, struct br_reader *r)
     else /* the peer has all our actors, so the check drops nothing */
         (void)br_kv_upgrade_check(kv, flags, &kv->store.context);
     if (is_equal)
-        br_kv_handover_on_context(kv, NULL);
+        br_kv_flush_on_context(kv, NULL);
     finish_sync(kv, is_equal, is_equal ? "equal" : "the peer's state is outdated");
 }
 
@@ -381,7 +381,7 @@ void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_k
         (void)br_kv_sync_read_keys(kv, r, false, session->id == 0 && !(session->flags & BR_KV_PUSH));
         return;
     }
-    if (br_kv_handover_take_answer(kv, kind, session, from, r))
+    if (br_kv_flush_take_answer(kv, kind, session, from, r))
         return;
     if (kind == BR_KV_LEAVES && session->id == 0) {
         br_kv_on_pong(kv, from, session->flags, r);
@@ -568,7 +568,7 @@ static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome)
                      sync->wanted_count == 0;
     br_kv_catchup_on_compared(kv, is_complete, is_walked);
     if (is_complete || is_walked)
-        br_kv_owned_on_compared(kv);
+        br_kv_ephemeral_on_compared(kv);
     sync->count += is_complete;
     sync->is_in_use |= kv->store.context.actor_count > 0 || kv->store.context.archive.count > 0;
     sync->result = is_complete ? BRUIT_KV_EQUAL : BRUIT_KV_BEHIND;

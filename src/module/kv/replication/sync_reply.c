@@ -2,8 +2,9 @@
  * Handles the answers of a peer during a comparison (sync.c asks the questions). Leaves and branches show where to
  * look further and which keys differ. Keys are merged, and data that the peer lacks is sent to it.
  *
- * If the peer does not show a key that we have, it lacks the writes that its context does not cover. About the others
- * it is asked: only the peer can tell whether it has deleted them, or holds other writes under those dots (fork.c).
+ * If the peer does not show a key that we have, it lacks the writes that its context does not cover. About the
+ * others it is asked: only the peer can tell whether it has deleted them, or holds other writes under those dots
+ * (actor_forks.c).
  */
 #include "base/check.h"
 #include "module/kv/core.h"

@@ -71,9 +71,9 @@ static uint32_t find_dot_place(const struct br_kv_merge *m, struct br_kv_dot dot
 }
 
 /*
- * Decides about a write whose dot we hold. If it comes as a tombstone, the peer has seen it replaced. Two values with
- * one dot come from a copied machine. The module gives both new dots first (module/kv/fork.c); without that, the later
- * timestamp stays.
+ * Decides about a write whose dot we hold. If it comes as a tombstone, the peer has seen it replaced. Two values
+ * with one dot come from a copied machine. The module gives both new dots first (module/kv/actor_forks.c); without
+ * that, the later timestamp stays.
  */
 static enum br_kv_fate fate_of_held(struct br_kv_merge *m, const struct br_kv_write *write, uint32_t place,
                                     uint32_t slot)

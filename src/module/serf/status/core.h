@@ -1,12 +1,12 @@
 /*
  * What the files of the status module share: its state, and what each of them does for the others.
  *
- *     module.c  what the engine finds out, timers, leaving; the module's table
- *     removals.c  force-leaves
- *     intent.c  join and leave intents: from messages, from push/pulls, and our own
- *     api.c     the functions of <bruit/status.h> that only read
- *     unrefuted.c  brings back live members that are said to have left
- *     verify.c  the whole-structure check
+ *     module.c        what the engine finds out, timers, leaving; the module's table
+ *     force_leave.c   force-leaves
+ *     intent.c        join and leave intents: from messages, from push/pulls, and our own
+ *     api.c           the functions of <bruit/status.h> that only read
+ *     stale_leaves.c  brings back live members that are said to have left
+ *     verify.c        the whole-structure check
  *
  * bruit's own rules for partitions and remembered members are in module/partition/; partition.h declares their hooks.
  *
@@ -28,13 +28,13 @@
 #include <bruit/status.h>
 
 /* Force-leaves under way at once; a further one is refused. Nothing special about 16. */
-#define BR_STATUS_REMOVALS_MAX 16
+#define BR_FORCE_LEAVES_MAX 16
 
 /* Type byte, a map of four keys and the longest name: 1+1 + 6+9 + 5+5 + 5+3+255 + 6+1, rounded up. */
 #define BR_STATUS_INTENT_SIZE_MAX 320
 
 /* A force-leave whose intent is being gossiped. */
-struct br_status_removal {
+struct br_force_leave {
     bruit_handle handle;
     bruit_time deadline;
     uint32_t request; /* 0: free */
@@ -53,7 +53,7 @@ struct br_status {
     struct br_intents intents;
     struct br_intents pruned; /* for tombstone_timeout; `time` is the member's last incarnation */
     struct br_namelist left; /* the left list of the document that is being merged */
-    struct br_status_removal removals[BR_STATUS_REMOVALS_MAX];
+    struct br_force_leave removals[BR_FORCE_LEAVES_MAX];
     uint32_t request_last;
     uint32_t removal_count;
     uint32_t prune_count; /* entries whose prune_at is set */
@@ -61,7 +61,7 @@ struct br_status {
     bruit_time goodbye_deadline;
     bruit_time reap_at;
     bruit_time reconnect_at;
-    bruit_time remind_at; /* unrefuted.c */
+    bruit_time remind_at; /* stale_leaves.c */
     bool leaving;    /* the instance's state, not our member status (section 5.10) */
     bool is_behind;  /* there was no memory to add some member of the engine to the table */
     bool has_untold; /* some entry may have changes that the program has not got as events */
@@ -105,24 +105,24 @@ void br_status_report_leave(struct br_status *s, uint32_t entry, bool forced);
 /* Is no other member alive or leaving? */
 bool br_status_knows_nobody(const struct br_status *s);
 
-/* ---- removals.c ---- */
+/* ---- force_leave.c ---- */
 
-void br_removals_broadcast_done(struct br_status *s, bruit_handle handle);
+void br_force_leaves_broadcast_done(struct br_status *s, bruit_handle handle);
 /* Ends the waits of all force-leaves at the next tick. */
-void br_removals_expire(struct br_status *s);
-bruit_time br_removals_deadline(const struct br_status *s);
-void br_removals_tick(struct br_status *s);
+void br_force_leaves_expire(struct br_status *s);
+bruit_time br_force_leaves_deadline(const struct br_status *s);
+void br_force_leaves_tick(struct br_status *s);
 
-/* ---- unrefuted.c ---- */
+/* ---- stale_leaves.c ---- */
 
 /* A member has joined after a leave intent with its name, which may be that of an earlier process. */
-void br_unrefuted_member_joined(struct br_status *s, uint32_t entry);
+void br_stale_leave_member_joined(struct br_status *s, uint32_t entry);
 /* A member has begun to leave. */
-void br_unrefuted_review_later(struct br_status *s);
+void br_stale_leave_review_later(struct br_status *s);
 /* At `remind_at`. */
-void br_unrefuted_review(struct br_status *s);
+void br_stale_leave_review(struct br_status *s);
 /* A member that is not in the table, for example after a prune, has acked a probe. */
-void br_unrefuted_member_answered(struct br_status *s, bruit_node node);
+void br_stale_leave_member_answered(struct br_status *s, bruit_node node);
 
 /* ---- verify.c ---- */
 

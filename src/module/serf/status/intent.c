@@ -128,7 +128,7 @@ void br_status_set_leaving(struct br_status *s, uint32_t entry)
     br_roll_set_status(&s->roll, entry, BRUIT_STATUS_LEAVING);
     br_reach_review_soon(s);
     s->roll.entries[entry].leave_time = bruit_host_now(s->host);
-    br_unrefuted_review_later(s);
+    br_stale_leave_review_later(s);
     br_stored_note(s, entry);
 }
 

@@ -12,9 +12,9 @@
  *               which there was no memory when they joined, and events for which there was no room
  *   reconnect   every reconnect_interval: with some probability, one state exchange with a failed member
  *   prune       erases a leaving member, broadcast_timeout + leave_propagate_delay after that was asked for
- *   remind      tells a live member that it is said to have left (unrefuted.c)
+ *   remind      tells a live member that it is said to have left (stale_leaves.c)
  *   goodbye     ends the wait for our own leave intent to be told: shortly after it was, or after broadcast_timeout
- *   removals    the same for the intent of each force-leave (removals.c)
+ *   removals    the same for the intent of each force-leave (force_leave.c)
  *
  * Unlike Serf, we wait for a prune with a timer, where Serf sleeps while it holds the lock on its members; and the
  * numbers of kept intents and of former members are bounded.
@@ -221,7 +221,7 @@ static void apply_recent_intent(struct br_status *s, uint32_t entry)
     s->roll.entries[entry].is_time_synced = !intent->is_leave; /* a kept join may come from a sync */
     if (intent->is_leave) {
         br_status_set_leaving(s, entry);
-        br_unrefuted_member_joined(s, entry);
+        br_stale_leave_member_joined(s, entry);
     }
 }
 
@@ -351,7 +351,7 @@ static void expire_waits(struct br_status *s)
 {
     if (s->goodbye != 0)
         s->goodbye_deadline = bruit_host_now(s->host);
-    br_removals_expire(s);
+    br_force_leaves_expire(s);
 }
 
 static void status_on_member(void *self, bruit_node node, uint32_t changes)
@@ -391,7 +391,7 @@ static void status_on_ack(void *self, bruit_node node, bruit_time rtt, struct br
     (void)rtt;
     (void)payload;
     if (entry == BR_ROLL_NONE) {
-        br_unrefuted_member_answered(s, node);
+        br_stale_leave_member_answered(s, node);
         return;
     }
     s->roll.entries[entry].is_unconfirmed = false;
@@ -450,7 +450,7 @@ static void on_broadcast_done(void *self, bruit_handle handle, int status)
     if (handle == s->goodbye)
         s->goodbye_deadline =
             br_time_min(s->goodbye_deadline, br_time_add(bruit_host_now(s->host), INTENT_LEAD));
-    br_removals_broadcast_done(s, handle);
+    br_force_leaves_broadcast_done(s, handle);
 }
 
 /* ------------------------------------------------------------------ time */
@@ -462,7 +462,7 @@ static bruit_time status_deadline(const void *self)
     next = br_time_min(next, br_time_min(s->reach.review_at, s->remind_at));
     next = br_time_min(next, br_time_min(br_rejoin_deadline(s), s->stored.save_at));
     next = br_time_min(next, br_time_min(br_status_listing_deadline(s), s->tally.sample_at));
-    next = br_time_min(next, br_removals_deadline(s));
+    next = br_time_min(next, br_force_leaves_deadline(s));
     for (uint32_t i = 0; i < s->roll.used && s->prune_count > 0; i++)
         if (s->roll.entries[i].used)
             next = br_time_min(next, s->roll.entries[i].prune_at);
@@ -557,10 +557,10 @@ static void status_on_time(void *self)
     bruit_time now = bruit_host_now(s->host);
     if (is_due(&s->goodbye_deadline, now))
         end_goodbye(s);
-    br_removals_tick(s);
+    br_force_leaves_tick(s);
     prune_due(s, now);
     if (is_due(&s->remind_at, now))
-        br_unrefuted_review(s);
+        br_stale_leave_review(s);
     if (is_due(&s->reap_at, now))
         reap(s);
     if (is_due(&s->reconnect_at, now))
@@ -617,7 +617,7 @@ static int status_init(void *self, struct bruit_host *host)
     br_namelist_init(&s->left, alloc, key);
     s->goodbye_deadline = s->reap_at = s->reconnect_at = s->reach.review_at = BRUIT_NEVER;
     s->remind_at = s->stored.save_at = s->tally.sample_at = BRUIT_NEVER;
-    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
+    for (size_t i = 0; i < BR_FORCE_LEAVES_MAX; i++)
         s->removals[i].deadline = BRUIT_NEVER;
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
                                                         .on_process = br_status_on_process,

@@ -54,7 +54,7 @@ size_t br_status_verify(const struct br_status *s)
         prunes += e->prune_at != BRUIT_NEVER;
     }
     uint32_t removals = 0;
-    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
+    for (size_t i = 0; i < BR_FORCE_LEAVES_MAX; i++)
         removals += s->removals[i].request != 0;
     BR_ASSERT(removals == s->removal_count);
     BR_ASSERT(memcmp(counts, s->roll.count, sizeof counts) == 0);

@@ -2,8 +2,8 @@
  * The sizes from which members divide the work of a partition among them
  * (docs/internals/decisions/0120-a-lost-zone.md).
  */
-#ifndef BR_MEMBER_LARGE_H
-#define BR_MEMBER_LARGE_H
+#ifndef BR_MEMBER_LARGE_CLUSTER_H
+#define BR_MEMBER_LARGE_CLUSTER_H
 
 #include "member/core.h"
 

@@ -1,5 +1,5 @@
 /*
- * Whom a watcher asks to confirm a failure (exam.c). Indirect probers, the *witnesses*, ping and dial the member
+ * Whom a watcher asks to confirm a failure (confirm.c). Indirect probers, the *witnesses*, ping and dial the member
  * and report what they find. *Relays* only forward a ping.
  */
 #include "base/check.h"
@@ -14,7 +14,7 @@
  * would cause a flood. */
 #define RELAYS_IN_HASTE 192
 
-static const struct br_witness *find_witness(const struct br_exam *exam, uint32_t slot)
+static const struct br_watch_prober *find_witness(const struct br_confirm *exam, uint32_t slot)
 {
     for (unsigned i = 0; i < exam->witness_count; i++)
         if (exam->witnesses[i].slot == slot)
@@ -22,14 +22,14 @@ static const struct br_witness *find_witness(const struct br_exam *exam, uint32_
     return NULL;
 }
 
-static bool is_witness(const struct br_exam *exam, uint32_t slot)
+static bool is_witness(const struct br_confirm *exam, uint32_t slot)
 {
     return find_witness(exam, slot) != NULL;
 }
 
 struct witness_choice {
     const struct br_watch *watch;
-    const struct br_exam *exam;
+    const struct br_confirm *exam;
 };
 
 static bool fits_witness(const void *context, uint32_t slot)
@@ -37,54 +37,55 @@ static bool fits_witness(const void *context, uint32_t slot)
     const struct witness_choice *choice = context;
     const struct br_watch *w = choice->watch;
     return slot != choice->exam->slot && !is_witness(choice->exam, slot) && br_watch_takes_part(w, slot) &&
-           br_roll_call_admits_witness(w, slot);
+           br_quorum_admits_prober(w, slot);
 }
 
 static bool fits_witness_and_has_answered(const void *context, uint32_t slot)
 {
     const struct witness_choice *choice = context;
-    return br_roll_call_has_direct_answer(choice->watch, slot) && fits_witness(context, slot);
+    return br_quorum_has_direct_answer(choice->watch, slot) && fits_witness(context, slot);
 }
 
-static void add_witnesses(struct br_watch *w, struct br_exam *exam, const struct br_exam *before, br_pick_fits fits)
+static void add_witnesses(struct br_watch *w, struct br_confirm *exam, const struct br_confirm *before,
+                          br_pick_fits fits)
 {
-    uint32_t slots[BR_WITNESSES], wanted = BR_WITNESSES - (uint32_t)exam->witness_count;
+    uint32_t slots[BR_PROBERS], wanted = BR_PROBERS - (uint32_t)exam->witness_count;
     if (wanted == 0)
         return;
     uint32_t count = br_pick(&w->core->view, &w->rng, wanted, fits, &(struct witness_choice){w, exam}, slots);
     for (uint32_t i = 0; i < count; i++) {
-        const struct br_witness *earlier = find_witness(before, slots[i]);
+        const struct br_watch_prober *earlier = find_witness(before, slots[i]);
         exam->witnesses[exam->witness_count++] =
-            (struct br_witness){.slot = slots[i], .asked_at = earlier != NULL ? earlier->asked_at : w->core->now};
+            (struct br_watch_prober){.slot = slots[i], .asked_at = earlier != NULL ? earlier->asked_at : w->core->now};
     }
 }
 
 /* Keeps the witnesses that still report, and replaces the others. */
-static void choose_witnesses(struct br_watch *w, struct br_exam *exam)
+static void choose_witnesses(struct br_watch *w, struct br_confirm *exam)
 {
-    const struct br_exam before = *exam;
+    const struct br_confirm before = *exam;
     uint8_t kept = 0;
     for (unsigned i = 0; i < exam->witness_count; i++)
         if (exam->witnesses[i].finding != BR_FOUND_NO_REPORT &&
-            exam->witnesses[i].reported_at >= br_exam_reports_due(w))
+            exam->witnesses[i].reported_at >= br_confirm_reports_due(w))
             exam->witnesses[kept++] = exam->witnesses[i];
     exam->witness_count = kept;
-    if (br_is_large_cluster(w->core) && w->roll.stage == BR_ROLL_CALL_MAJORITY) /* unsampled ones may be dead */
+    if (br_is_large_cluster(w->core) && w->roll.stage == BR_QUORUM_MAJORITY) /* unsampled ones may be dead */
         add_witnesses(w, exam, &before, fits_witness_and_has_answered);
     add_witnesses(w, exam, &before, fits_witness);
     exam->asked_at = br_time_max(w->core->now, 1);
-    exam->roll = w->roll.stage == BR_ROLL_CALL_MAJORITY ? w->roll.number : 0;
+    exam->roll = w->roll.stage == BR_QUORUM_MAJORITY ? w->roll.number : 0;
 }
 
 /*
  * How many relays to ask at this step. The window of `fast` has few steps, and after a quorum check only one may
  * be left. If there is time, the first step asks none, because the witnesses nearly always settle the matter.
  */
-static uint32_t relays_due(const struct br_watch *w, const struct br_exam *exam)
+static uint32_t relays_due(const struct br_watch *w, const struct br_confirm *exam)
 {
     uint32_t wanted = w->core->view.count < RELAYS_WANTED ? w->core->view.count : RELAYS_WANTED;
     uint32_t left = wanted > exam->relay_place ? wanted - exam->relay_place : 0;
-    bruit_time steps = br_time_since(w->core->now + 1, br_exam_relays_due(w, exam)) / w->step + 1;
+    bruit_time steps = br_time_since(w->core->now + 1, br_confirm_relays_due(w, exam)) / w->step + 1;
     if (exam->steps == 1 && steps > 1)
         return 0;
     uint32_t due = (uint32_t)((left + steps - 1) / steps), most = RELAYS_IN_HASTE / w->exam_count;
@@ -100,22 +101,22 @@ static uint32_t relays_due(const struct br_watch *w, const struct br_exam *exam)
  * A witness pings by itself. But one that reports a whole window of silence may only be repeating its member list,
  * which may date from a partition that has healed. So it relays too.
  */
-void br_exam_ask_relays(struct br_watch *w, struct br_exam *exam)
+void br_confirm_ask_relays(struct br_watch *w, struct br_confirm *exam)
 {
     const struct br_view *view = &w->core->view;
     uint32_t due = relays_due(w, exam);
     for (uint32_t seen = 0, asked = 0; seen < view->count && asked < due; seen++) {
         uint32_t slot = view->order[exam->relay_place++ % view->count];
-        const struct br_witness *witness = find_witness(exam, slot);
+        const struct br_watch_prober *witness = find_witness(exam, slot);
         if (slot == w->core->self || !br_view_is_live(view, slot) || slot == exam->slot ||
-            (witness != NULL && witness->silence < w->window_min) || !br_roll_call_admits_witness(w, slot))
+            (witness != NULL && witness->silence < w->window_min) || !br_quorum_admits_prober(w, slot))
             continue;
-        br_watch_ping_through(w, exam->slot, slot, br_exam_seq(w, exam));
+        br_watch_ping_through(w, exam->slot, slot, br_confirm_seq(w, exam));
         asked++;
     }
 }
 
-static void send_ask(struct br_watch *w, const struct br_exam *exam, uint32_t witness)
+static void send_ask(struct br_watch *w, const struct br_confirm *exam, uint32_t witness)
 {
     bool has_sign_of_crash = exam->refused_at != 0 || exam->evidence & BRUIT_EVIDENCE_CLOSED;
     br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
@@ -125,10 +126,10 @@ static void send_ask(struct br_watch *w, const struct br_exam *exam, uint32_t wi
                                       .token = br_note_token(BR_NOTE_ASK, has_sign_of_crash)});
 }
 
-void br_exam_ask_witnesses(struct br_watch *w, struct br_exam *exam)
+void br_confirm_ask_probers(struct br_watch *w, struct br_confirm *exam)
 {
     BR_ASSERT(exam->is_ours);
-    if (exam->asked_at == 0 || (w->roll.stage == BR_ROLL_CALL_MAJORITY && exam->roll != w->roll.number))
+    if (exam->asked_at == 0 || (w->roll.stage == BR_QUORUM_MAJORITY && exam->roll != w->roll.number))
         choose_witnesses(w, exam);
     for (unsigned i = 0; i < exam->witness_count; i++)
         if (br_watch_takes_part(w, exam->witnesses[i].slot))
@@ -139,7 +140,7 @@ void br_exam_ask_witnesses(struct br_watch *w, struct br_exam *exam)
  * In a partial partition, gossip may never bring the suspicion to the suspect, which then cannot refute it. So we
  * tell a witness that reaches the suspect, and ask it once more: at the next ack it passes the suspicion on.
  */
-void br_exam_pass_suspicion_through(struct br_watch *w, const struct br_exam *exam, uint32_t witness)
+void br_confirm_pass_suspicion_through(struct br_watch *w, const struct br_confirm *exam, uint32_t witness)
 {
     BR_ASSERT(is_witness(exam, witness));
     if (w->core->view.state[exam->slot] == BRUIT_SUSPECT && br_watch_takes_part(w, witness) &&

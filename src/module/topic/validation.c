@@ -21,7 +21,7 @@ bool br_topic_is_checked(const struct br_topic *t, struct bruit_bytes name)
     return false;
 }
 
-bool br_topic_reserve_verdict(struct br_topic *t, struct br_topic_feed *feed)
+bool br_topic_reserve_validation(struct br_topic *t, struct br_topic_feed *feed)
 {
     return br_ring_reserve(&feed->waiting, 1) == 0 && br_ring_reserve(&t->tickets, t->pending + 1) == 0;
 }
@@ -143,7 +143,7 @@ static void apply_verdict(struct br_topic *t, struct br_topic_entry *entry, enum
     br_topic_review(t, feed);
 }
 
-void br_topic_verdicts_expire(struct br_topic *t)
+void br_topic_validations_expire(struct br_topic *t)
 {
     struct br_topic_entry *oldest;
     while ((oldest = br_topic_entry_at(&t->tickets, 0)) != NULL &&

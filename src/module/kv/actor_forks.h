@@ -1,6 +1,6 @@
-/* Finds actors that have given one dot to two writes, and keeps both writes. fork.c explains the rules. */
-#ifndef BR_MODULE_KV_FORK_H
-#define BR_MODULE_KV_FORK_H
+/* Finds actors that have given one dot to two writes, and keeps both writes. actor_forks.c explains the rules. */
+#ifndef BR_MODULE_KV_ACTOR_FORKS_H
+#define BR_MODULE_KV_ACTOR_FORKS_H
 
 #include "module/kv/store/map.h"
 

@@ -40,18 +40,18 @@
 
 enum handover_mark { HANDOVER_STOPS_TOO = 1, HANDOVER_WAS_HEIR = 2, HANDOVER_IS_AWAY = 4 };
 
-void br_kv_handover_fini(struct br_kv *kv)
+void br_kv_flush_fini(struct br_kv *kv)
 {
-    struct br_kv_handover *h = &kv->handover;
+    struct br_kv_flush *h = &kv->handover;
     br_alloc_free(kv->alloc, h->owed, h->owed_count * sizeof *h->owed);
     br_alloc_free(kv->alloc, h->marks, h->mark_capacity);
 }
 
 /* ---- before a stop ---- */
 
-void br_kv_handover_on_write(struct br_kv *kv)
+void br_kv_flush_on_write(struct br_kv *kv)
 {
-    struct br_kv_handover *h = &kv->handover;
+    struct br_kv_flush *h = &kv->handover;
     h->has_many_actors = h->unconfirmed > 0 && (h->has_many_actors || h->written.actor != kv->store.actor);
     h->written = (struct br_kv_dot){.actor = kv->store.actor, .counter = kv->store.counter};
     h->unconfirmed++;
@@ -72,9 +72,9 @@ static bool doubts_receipts(const struct br_kv *kv)
     return bruit_is_cut_off(bruit_host_engine(kv->host));
 }
 
-void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *theirs)
+void br_kv_flush_on_context(struct br_kv *kv, const struct br_kv_context *theirs)
 {
-    struct br_kv_handover *h = &kv->handover;
+    struct br_kv_flush *h = &kv->handover;
     if (doubts_receipts(kv) || (theirs != NULL && h->has_many_actors))
         return;
     uint64_t held = theirs != NULL ? br_kv_context_base(theirs, h->written.actor) : h->asked_counter;
@@ -85,9 +85,9 @@ void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *the
 
 /* `unconfirmed` is only a count. We lower it for one of the newest writes, because an older one may have been
  * subtracted already. */
-void br_kv_handover_on_ack(struct br_kv *kv, struct br_kv_dot dot)
+void br_kv_flush_on_ack(struct br_kv *kv, struct br_kv_dot dot)
 {
-    struct br_kv_handover *h = &kv->handover;
+    struct br_kv_flush *h = &kv->handover;
     if (dot.actor == h->written.actor && h->written.counter - dot.counter < h->unconfirmed &&
         !doubts_receipts(kv))
         h->unconfirmed--;
@@ -115,19 +115,19 @@ static void unsettle_store(struct br_kv *kv)
     kv->handover.unsettled_at = br_time_max(br_kv_now(kv), 1);
 }
 
-void br_kv_handover_on_change(struct br_kv *kv, struct bruit_bytes key)
+void br_kv_flush_on_change(struct br_kv *kv, struct bruit_bytes key)
 {
     if (!br_kv_is_reserved(key))
         unsettle_store(kv);
 }
 
-void br_kv_handover_on_newcomer(struct br_kv *kv)
+void br_kv_flush_on_newcomer(struct br_kv *kv)
 {
     if (may_hold_writes_of_programs(kv))
         unsettle_store(kv);
 }
 
-void br_kv_handover_on_question(struct br_kv *kv, bool is_stopping, uint64_t context)
+void br_kv_flush_on_question(struct br_kv *kv, bool is_stopping, uint64_t context)
 {
     if (context == br_kv_context_digest(&kv->store.context) && !doubts_receipts(kv))
         kv->handover.unconfirmed = 0;
@@ -149,7 +149,7 @@ static bool may_disk_be_unspread(const struct br_kv *kv)
 void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_kv *kv = self;
-    struct br_kv_handover *h = &kv->handover;
+    struct br_kv_flush *h = &kv->handover;
     const struct br_kv_context *context = &kv->store.context;
     kv->is_leaving = h->is_on = true;
     h->is_restart = kind == BRUIT_STOP_RESTART;
@@ -246,7 +246,7 @@ static uint64_t count_unseen_of(const struct br_kv *kv, const struct peer_contex
 
 static uint64_t count_unseen(const struct br_kv *kv, const struct peer_context *theirs)
 {
-    const struct br_kv_handover *h = &kv->handover;
+    const struct br_kv_flush *h = &kv->handover;
     uint64_t missing = h->owed == NULL ? count_unseen_of(kv, theirs, h->written) : 0; /* without memory */
     for (uint32_t i = 0; i < h->owed_count; i++)
         missing += count_unseen_of(kv, theirs, h->owed[i]);
@@ -255,7 +255,7 @@ static uint64_t count_unseen(const struct br_kv *kv, const struct peer_context *
 
 /* ---- asking ---- */
 
-static bool has_handover_mark(const struct br_kv_handover *h, bruit_node node, enum handover_mark mark)
+static bool has_handover_mark(const struct br_kv_flush *h, bruit_node node, enum handover_mark mark)
 {
     return node < h->mark_capacity && (h->marks[node] & mark) != 0;
 }
@@ -264,7 +264,7 @@ static bool has_handover_mark(const struct br_kv_handover *h, bruit_node node, e
  * false without memory. */
 static bool set_handover_mark(struct br_kv *kv, bruit_node node, enum handover_mark mark)
 {
-    struct br_kv_handover *h = &kv->handover;
+    struct br_kv_flush *h = &kv->handover;
     uint8_t *marks = br_array_reserve(kv->alloc, h->marks, &h->mark_capacity, node + 1, 1);
     if (marks == NULL)
         return false;
@@ -276,13 +276,13 @@ static bool set_handover_mark(struct br_kv *kv, bruit_node node, enum handover_m
 
 /* After an announced restart, the peer's new process appears without a join event. It may have lost its keys, so
  * we treat it as a newcomer. */
-void br_kv_handover_on_process(struct br_kv *kv, bruit_node node)
+void br_kv_flush_on_process(struct br_kv *kv, bruit_node node)
 {
     if (br_host_is_restarting(kv->host, node)) {
         (void)set_handover_mark(kv, node, HANDOVER_IS_AWAY); /* without memory, a stop only logs our keys */
     } else if (has_handover_mark(&kv->handover, node, HANDOVER_IS_AWAY)) {
         kv->handover.marks[node] = 0;
-        br_kv_handover_on_newcomer(kv);
+        br_kv_flush_on_newcomer(kv);
     }
 }
 
@@ -310,20 +310,20 @@ static void send_digest(struct br_kv *kv, bruit_node to, uint32_t id, uint8_t fl
 
 static void ask_for_context(struct br_kv *kv, bruit_node peer)
 {
-    struct br_kv_handover *h = &kv->handover;
+    struct br_kv_flush *h = &kv->handover;
     h->next_id += h->next_id == 0;
     send_digest(kv, peer, h->next_id++, BR_KV_STOPPING | br_kv_upgrade_flags(kv), true);
 }
 
 static bool is_heir_at_work(const struct br_kv *kv)
 {
-    const struct br_kv_handover *h = &kv->handover;
+    const struct br_kv_flush *h = &kv->handover;
     return h->heir != 0 && br_time_since(h->heir_moved_at, br_kv_now(kv)) < HANDOVER_HEIR_PATIENCE;
 }
 
 static void ask_round(struct br_kv *kv)
 {
-    struct br_kv_handover *h = &kv->handover;
+    struct br_kv_flush *h = &kv->handover;
     bruit_node peers[HANDOVER_ASKED_AT_ONCE];
     if (h->heir != 0)
         ask_for_context(kv, h->heir);
@@ -338,7 +338,7 @@ static void ask_round(struct br_kv *kv)
 
 /* The number of writes that the stop reports as not flushed. Only a peer's answer tells how many writes of other
  * members it lacks. Without an answer, we count all of them as one. */
-static uint64_t count_unconfirmed(const struct br_kv_handover *h, bool owes_others, bruit_time spread_until)
+static uint64_t count_unconfirmed(const struct br_kv_flush *h, bool owes_others, bruit_time spread_until)
 {
     if (h->missing != UINT64_MAX)
         return h->missing;
@@ -378,13 +378,13 @@ static const char *describe_writes(const struct br_kv *kv)
 void br_kv_hand_over(void *self, struct bruit_handover *out)
 {
     struct br_kv *kv = self;
-    struct br_kv_handover *h = &kv->handover;
+    struct br_kv_flush *h = &kv->handover;
     bool has_disk = kv->disk.state == BR_KV_DISK_WORKING;
     bruit_node peer = 0;
     out->what = describe_writes(kv);
     out->is_waiting = kv->requests.count > 0; /* their writers wait for an answer */
     out->progress = h->progress;
-    if (h->is_restart && has_disk && br_kv_owned_is_disk_behind(kv)) {
+    if (h->is_restart && has_disk && br_kv_ephemeral_is_disk_behind(kv)) {
         out->is_waiting = true;
         out->progress += kv->disk.stored;
     }
@@ -438,7 +438,7 @@ static bool read_missing(struct br_kv *kv, enum br_kv_kind kind, bruit_node from
 
 static void pass_over_peer(struct br_kv *kv, bruit_node peer)
 {
-    struct br_kv_handover *h = &kv->handover;
+    struct br_kv_flush *h = &kv->handover;
     if (!set_handover_mark(kv, peer, HANDOVER_STOPS_TOO)) /* we ask it again */
         return;
     h->ask_at = 0;
@@ -450,7 +450,7 @@ static void pass_over_peer(struct br_kv *kv, bruit_node peer)
 
 static void follow_heir(struct br_kv *kv, const struct peer_context *theirs, uint64_t missing)
 {
-    struct br_kv_handover *h = &kv->handover;
+    struct br_kv_flush *h = &kv->handover;
     BR_ASSERT(h->heir != 0);
     bool is_compared = kv->sync.state != BR_KV_SYNC_IDLE && kv->sync.node == h->heir;
     if (theirs->archive != 0 && !shares_archive(kv, theirs) && !is_compared)
@@ -479,7 +479,7 @@ static void follow_heir(struct br_kv *kv, const struct peer_context *theirs, uin
  */
 static void let_fetch(struct br_kv *kv, bruit_node peer, const struct peer_context *theirs, uint64_t missing)
 {
-    struct br_kv_handover *h = &kv->handover;
+    struct br_kv_flush *h = &kv->handover;
     if (peer != h->heir && is_heir_at_work(kv))
         return;
     bool may_be_full = theirs->is_incomplete && h->heir != 0 && h->heir_fetches == HANDOVER_FETCHES_MAX;
@@ -497,7 +497,7 @@ static void let_fetch(struct br_kv *kv, bruit_node peer, const struct peer_conte
  * may be the last complete store, so we stay a moment for that comparison. */
 static bool awaits_newcomer(struct br_kv *kv, const struct peer_context *theirs)
 {
-    struct br_kv_handover *h = &kv->handover;
+    struct br_kv_flush *h = &kv->handover;
     if (!theirs->is_incomplete || br_kv_catchup_flags(kv) & BR_KV_UNSYNCED)
         return false;
     if (h->newcomer_until == 0)
@@ -505,10 +505,10 @@ static bool awaits_newcomer(struct br_kv *kv, const struct peer_context *theirs)
     return br_kv_now(kv) < h->newcomer_until;
 }
 
-bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_kv_session *session,
-                                bruit_node from, struct br_reader *r)
+bool br_kv_flush_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_kv_session *session,
+                             bruit_node from, struct br_reader *r)
 {
-    struct br_kv_handover *h = &kv->handover;
+    struct br_kv_flush *h = &kv->handover;
     struct peer_context theirs = {.is_incomplete = session->flags & BR_KV_UNSYNCED};
     uint64_t missing;
     if (!h->is_on || (kind != BR_KV_DIGEST && kind != BR_KV_CONTEXT) ||
@@ -530,9 +530,9 @@ bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const st
     return true;
 }
 
-bool br_kv_handover_lets_fetch(struct br_kv *kv, bruit_node peer)
+bool br_kv_flush_lets_fetch(struct br_kv *kv, bruit_node peer)
 {
-    struct br_kv_handover *h = &kv->handover;
+    struct br_kv_flush *h = &kv->handover;
     if (has_keys_of_programs(kv))
         unsettle_store(kv);
     if (h->is_done || peer != h->heir)

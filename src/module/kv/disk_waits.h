@@ -1,6 +1,6 @@
 /* What waits until a record is durable: our writes, and our acknowledgements of the writes of others. */
-#ifndef BR_MODULE_KV_WAITS_H
-#define BR_MODULE_KV_WAITS_H
+#ifndef BR_MODULE_KV_DISK_WAITS_H
+#define BR_MODULE_KV_DISK_WAITS_H
 
 #include "base/buf.h"
 #include "base/ring.h"

@@ -1,9 +1,9 @@
 /*
- * What the files of the quorum check, the *roll call* in identifiers, do for each other. roll_call.c has the
+ * What the files of the quorum check, the *roll call* in identifiers, do for each other. quorum_check.c has the
  * stages.
  */
-#ifndef BR_DETECT_WATCH_ROLL_H
-#define BR_DETECT_WATCH_ROLL_H
+#ifndef BR_DETECT_WATCH_QUORUM_H
+#define BR_DETECT_WATCH_QUORUM_H
 
 #include "detect/watch/parts.h"
 
@@ -22,29 +22,29 @@ enum mark {
     PRESENT,
 };
 
-/* ---- roll_call.c ---- */
+/* ---- quorum_check.c ---- */
 
-bool br_roll_call_is_silent(const struct br_watch *w, uint32_t slot);
+bool br_quorum_is_silent(const struct br_watch *w, uint32_t slot);
 /* Is this another live member, for which the quorum check has a mark? */
-bool br_roll_call_includes(const struct br_watch *w, uint32_t slot);
+bool br_quorum_includes(const struct br_watch *w, uint32_t slot);
 
-/* ---- roll_sample.c ---- */
+/* ---- quorum_sample.c ---- */
 
 enum br_sample { BR_SAMPLE_UNCLEAR, BR_SAMPLE_MAJORITY, BR_SAMPLE_MINORITY };
 
 /* Marks the members of this pass as called. */
-void br_roll_sample_draw(struct br_watch *w);
-enum br_sample br_roll_sample_judge(const struct br_watch *w);
+void br_quorum_sample_draw(struct br_watch *w);
+enum br_sample br_quorum_sample_judge(const struct br_watch *w);
 /* Leaves to us only the absent members between us and the next one on the ring that has answered. That member
  * confirms the failures behind it. */
-void br_roll_sample_keep_own(struct br_watch *w);
+void br_quorum_sample_keep_own(struct br_watch *w);
 
-/* ---- roll_count.c ---- */
+/* ---- quorum_count.c ---- */
 
 /* Sends the count to the next members, in about `batch` datagrams. Returns false if all had it already. */
-bool br_roll_count_send(struct br_watch *w, uint32_t batch);
+bool br_quorum_count_send(struct br_watch *w, uint32_t batch);
 /* Takes one part of the count. Returns true if all have come; some of the absent are then marked for our own
  * pings. */
-bool br_roll_count_take(struct br_watch *w, const struct br_note *note);
+bool br_quorum_count_take(struct br_watch *w, const struct br_note *note);
 
 #endif

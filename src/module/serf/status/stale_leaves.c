@@ -23,7 +23,7 @@ static void tell_of_its_leave(struct br_status *s, const struct bruit_member *me
 }
 
 /* We repeat the intent with its original time, because the member may really be leaving. */
-void br_unrefuted_member_joined(struct br_status *s, uint32_t entry)
+void br_stale_leave_member_joined(struct br_status *s, uint32_t entry)
 {
     const struct br_roll_entry *e = &s->roll.entries[entry];
     struct bruit_member member;
@@ -32,13 +32,13 @@ void br_unrefuted_member_joined(struct br_status *s, uint32_t entry)
         tell_of_its_leave(s, &member, e->status_time);
 }
 
-void br_unrefuted_review_later(struct br_status *s)
+void br_stale_leave_review_later(struct br_status *s)
 {
     if (s->remind_at == BRUIT_NEVER && br_status_leave_duration(s) != 0)
         s->remind_at = br_time_add(bruit_host_now(s->host), br_status_leave_duration(s));
 }
 
-void br_unrefuted_review(struct br_status *s)
+void br_stale_leave_review(struct br_status *s)
 {
     struct bruit_member member;
     for (bruit_node node = 0; (node = br_host_next_live(s->host, node, &member)) != 0;) {
@@ -49,13 +49,13 @@ void br_unrefuted_review(struct br_status *s)
             continue;
         if (e == NULL || br_time_since(e->leave_time, bruit_host_now(s->host)) >= br_status_leave_duration(s))
             tell_of_its_leave(s, &member, s->clock.time);
-        br_unrefuted_review_later(s);
+        br_stale_leave_review_later(s);
     }
 }
 
 /* We list the member again without waiting for its refutation, because a member without the status module sends
  * none. */
-void br_unrefuted_member_answered(struct br_status *s, bruit_node node)
+void br_stale_leave_member_answered(struct br_status *s, bruit_node node)
 {
     struct bruit_member member;
     BR_ASSERT(br_roll_of_node(&s->roll, node) == BR_ROLL_NONE);

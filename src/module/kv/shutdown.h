@@ -2,8 +2,8 @@
  * The store's part of a graceful shutdown: we flush our writes until a peer that stays has all that we have seen.
  * In identifiers, *handover* is that flush, and the *heir* is the receiving peer.
  */
-#ifndef BR_MODULE_KV_HANDOVER_H
-#define BR_MODULE_KV_HANDOVER_H
+#ifndef BR_MODULE_KV_SHUTDOWN_H
+#define BR_MODULE_KV_SHUTDOWN_H
 
 #include "codec/kv.h"
 #include "module/kv/store/context.h"
@@ -12,7 +12,7 @@
 
 struct br_kv;
 
-struct br_kv_handover {
+struct br_kv_flush {
     /* At all times. */
     struct br_kv_dot written; /* the program's last write */
     uint64_t unconfirmed;     /* the program's writes since a peer last had all of them */
@@ -55,32 +55,32 @@ struct br_kv_handover {
     bruit_time pause; /* between rounds of questions */
 };
 
-void br_kv_handover_fini(struct br_kv *kv);
+void br_kv_flush_fini(struct br_kv *kv);
 
 /* The hooks on_stop and hand_over. */
 void br_kv_on_stop(void *self, enum bruit_stop_kind kind);
 void br_kv_hand_over(void *self, struct bruit_handover *out);
 
 /* The program has written. */
-void br_kv_handover_on_write(struct br_kv *kv);
+void br_kv_flush_on_write(struct br_kv *kv);
 /* A comparison has shown the context of a peer. NULL: it equals ours at the start of the comparison. */
-void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *theirs);
+void br_kv_flush_on_context(struct br_kv *kv, const struct br_kv_context *theirs);
 /* A write of a peer, or of ours, has changed this key. */
-void br_kv_handover_on_change(struct br_kv *kv, struct bruit_bytes key);
+void br_kv_flush_on_change(struct br_kv *kv, struct bruit_bytes key);
 /* A peer has confirmed this write of ours, which asked for `ack`. */
-void br_kv_handover_on_ack(struct br_kv *kv, struct br_kv_dot dot);
+void br_kv_flush_on_ack(struct br_kv *kv, struct br_kv_dot dot);
 /* A member has joined or restarted. It may lack any write, so for a while a stop must not assume that ours have
  * spread. */
-void br_kv_handover_on_newcomer(struct br_kv *kv);
-void br_kv_handover_on_process(struct br_kv *kv, bruit_node node);
+void br_kv_flush_on_newcomer(struct br_kv *kv);
+void br_kv_flush_on_process(struct br_kv *kv, bruit_node node);
 /* A peer has asked for our context, and has told the digest of its own. */
-void br_kv_handover_on_question(struct br_kv *kv, bool is_stopping, uint64_t context);
+void br_kv_flush_on_question(struct br_kv *kv, bool is_stopping, uint64_t context);
 /* Takes an answer if it belongs to a question of the flush, and returns whether it did. `r` stands behind the
  * peer's life. */
-bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_kv_session *session,
-                                bruit_node from, struct br_reader *r);
+bool br_kv_flush_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_kv_session *session,
+                             bruit_node from, struct br_reader *r);
 /* May this peer fetch values from us? During a flush the others wait, so that the receiving peer gets our
  * bandwidth. */
-bool br_kv_handover_lets_fetch(struct br_kv *kv, bruit_node peer);
+bool br_kv_flush_lets_fetch(struct br_kv *kv, bruit_node peer);
 
 #endif

@@ -115,7 +115,7 @@ static enum sight sight_with_live_owner(const struct br_kv *kv, uint32_t sibling
     return br_host_lacks_module(kv->host, owner) ? SIGHT_HIDDEN : SIGHT_UNCHANGED;
 }
 
-bool br_kv_owned_is_outlived(const struct br_kv *kv, uint32_t sibling)
+bool br_kv_ephemeral_is_outlived(const struct br_kv *kv, uint32_t sibling)
 {
     bruit_node owner = find_live_owner(kv, br_kv_store_owner(&kv->store, sibling));
     return owner != 0 && sight_with_live_owner(kv, sibling, owner) == SIGHT_HIDDEN;
@@ -264,7 +264,7 @@ static bool may_have_missed_return(const struct br_kv *kv, struct bruit_bytes ow
            (find_live_owner(kv, owner) == 0 && bruit_status_is_in_doubt(engine_of(kv), owner));
 }
 
-void br_kv_owned_on_alarm(struct br_kv *kv, uint32_t sibling)
+void br_kv_ephemeral_on_alarm(struct br_kv *kv, uint32_t sibling)
 {
     (void)judge_value(kv, sibling); /* the member list may be ahead of the walk */
     uint32_t absence = absence_of(kv, sibling);
@@ -278,7 +278,7 @@ void br_kv_owned_on_alarm(struct br_kv *kv, uint32_t sibling)
 }
 
 /* We set BR_KV_LEFT as for a leave message. If the disk has no room for the delete now, the alarm then repeats it. */
-void br_kv_owned_on_force_leave(void *self, struct bruit_bytes name)
+void br_kv_ephemeral_on_force_leave(void *self, struct bruit_bytes name)
 {
     struct br_kv *kv = self;
     uint32_t cursor = 0;
@@ -330,7 +330,7 @@ static bool is_in_charge(const struct br_kv *kv)
 
 /* While we migrate, we drop BRUIT_TRAIT_FILTERING. Readers then show all values with our name, and we treat those
  * of any run ID as ours. */
-void br_kv_owned_set_migrating(struct br_kv *kv, bool is_migrating)
+void br_kv_ephemeral_set_migrating(struct br_kv *kv, bool is_migrating)
 {
     if (br_host_set_trait(kv->host, BRUIT_TRAIT_FILTERING, !is_migrating) == 0 || is_migrating)
         kv->owned.migrates_until = is_migrating ? BRUIT_NEVER : 0;
@@ -385,7 +385,7 @@ static bool tend_own_value(struct br_kv *kv, uint32_t sibling, enum peers peers)
  * owner_grace after the last rewrite, so that readers have the new values before they filter by run ID. */
 static void review_migration(struct br_kv *kv)
 {
-    struct br_kv_owned *o = &kv->owned;
+    struct br_kv_ephemeral *o = &kv->owned;
     if (o->migrates_until == 0 || oldest_peers(kv) == PEERS_DROP_LIVES) {
         prolong_migration(kv);
         return;
@@ -396,10 +396,10 @@ static void review_migration(struct br_kv *kv)
     else if (o->migrates_until == BRUIT_NEVER)
         o->migrates_until = br_time_add(br_kv_now(kv), kv->options.owner_grace);
     else if (o->migrates_until <= br_kv_now(kv))
-        br_kv_owned_set_migrating(kv, false);
+        br_kv_ephemeral_set_migrating(kv, false);
 }
 
-bool br_kv_owned_is_settled(const struct br_kv *kv)
+bool br_kv_ephemeral_is_settled(const struct br_kv *kv)
 {
     /* If we have no run ID, we say yes at once. Readers could not tell our new values from the old, and would hide
      * both. */
@@ -411,7 +411,7 @@ bool br_kv_owned_is_settled(const struct br_kv *kv)
  * cases. The first is that our initial sync brings it. The second is that our own member wrote it and we did not
  * have it; but after an announced restart, our disk may just have missed that write.
  */
-void br_kv_owned_on_write(struct br_kv *kv, const struct br_kv_write *write, bool is_fresh)
+void br_kv_ephemeral_on_write(struct br_kv *kv, const struct br_kv_write *write, bool is_fresh)
 {
     BR_ASSERT(kv->is_started);
     uint32_t key = write->life == BR_KV_OWNED ? br_kv_store_find(&kv->store, write->key) : BR_KV_NONE;
@@ -436,10 +436,10 @@ static void review_first_sync(struct br_kv *kv)
         return;
     kv->owned.awaits_first_sync = false;
     if (kv->owned.record == BR_KV_RESTART_WRITTEN)
-        br_kv_owned_save(kv);
+        br_kv_ephemeral_save(kv);
 }
 
-void br_kv_owned_on_compared(struct br_kv *kv)
+void br_kv_ephemeral_on_compared(struct br_kv *kv)
 {
     kv->owned.has_compared = true;
     review_first_sync(kv);
@@ -447,17 +447,17 @@ void br_kv_owned_on_compared(struct br_kv *kv)
 
 /* Ends the initial sync of a store that is not catching up. Otherwise the comparison after a partition would count
  * as that sync, and we would end the values that others have written for us meanwhile. */
-void br_kv_owned_on_separation(struct br_kv *kv)
+void br_kv_ephemeral_on_separation(struct br_kv *kv)
 {
     if (!kv->catchup.is_active)
-        br_kv_owned_on_compared(kv);
+        br_kv_ephemeral_on_compared(kv);
 }
 
 /* ------------------------------------------------------------------ the record "r" */
 
 /* In this record, release 0.3 stores the time before which its values have ended. After a downgrade it reads our
  * run ID as a time in 1970, and so keeps all values. */
-int br_kv_owned_load(struct br_kv *kv, struct bruit_bytes value)
+int br_kv_ephemeral_load(struct br_kv *kv, struct bruit_bytes value)
 {
     if (value.size != 9 || value.data[0] != BR_KV_VERSION)
         return BRUIT_EFORMAT;
@@ -468,14 +468,14 @@ int br_kv_owned_load(struct br_kv *kv, struct bruit_bytes value)
     kv->owned.awaits_first_sync = (word & RECORD_UNSYNCED) != 0;
     br_host_continue_life(kv->host, word & RECORD_LIFE);
     if ((word & (RECORD_LIFE | RECORD_NO_LIFE)) == 0 || (word & RECORD_LIFE) != our_life(kv))
-        br_kv_owned_set_migrating(kv, true);
+        br_kv_ephemeral_set_migrating(kv, true);
     return 0;
 }
 
 /* During a migration we write no run ID, which tells the next process to continue the migration. */
-void br_kv_owned_save(struct br_kv *kv)
+void br_kv_ephemeral_save(struct br_kv *kv)
 {
-    const struct br_kv_owned *o = &kv->owned;
+    const struct br_kv_ephemeral *o = &kv->owned;
     uint8_t bytes[9] = {BR_KV_VERSION};
     uint32_t life = o->migrates_until != 0 ? 0 : our_life(kv) != 0 ? our_life(kv) : RECORD_NO_LIFE;
     bool is_unsynced = o->awaits_first_sync && (kv->catchup.is_awaited || kv->catchup.has_given_up);
@@ -486,64 +486,64 @@ void br_kv_owned_save(struct br_kv *kv)
         br_kv_disk_save_restart(&kv->disk, br_bytes(NULL, 0));
 }
 
-void br_kv_owned_on_restart(struct br_kv *kv)
+void br_kv_ephemeral_on_restart(struct br_kv *kv)
 {
     kv->owned.record = BR_KV_RESTART_WRITTEN;
-    br_kv_owned_save(kv);
+    br_kv_ephemeral_save(kv);
 }
 
-void br_kv_owned_on_leave(struct br_kv *kv)
+void br_kv_ephemeral_on_leave(struct br_kv *kv)
 {
     if (kv->owned.record == BR_KV_RESTART_NONE)
         return;
     kv->owned.record = BR_KV_RESTART_DELETED;
-    br_kv_owned_save(kv);
+    br_kv_ephemeral_save(kv);
 }
 
 /* We delete the record only now, so that a start which fails before it serves leaves the run ID to the next start. */
-void br_kv_owned_on_serving(struct br_kv *kv)
+void br_kv_ephemeral_on_serving(struct br_kv *kv)
 {
     if (kv->owned.record == BR_KV_RESTART_FOUND)
-        br_kv_owned_on_leave(kv);
+        br_kv_ephemeral_on_leave(kv);
 }
 
-bool br_kv_owned_is_disk_behind(const struct br_kv *kv)
+bool br_kv_ephemeral_is_disk_behind(const struct br_kv *kv)
 {
     return kv->store.hidden.own_count > 0 && (kv->owned.has_unsaved || kv->owned.cursor != BR_KV_NONE);
 }
 
 /* ------------------------------------------------------------------ inputs */
 
-void br_kv_owned_init(struct br_kv *kv)
+void br_kv_ephemeral_init(struct br_kv *kv)
 {
-    kv->owned = (struct br_kv_owned){.walk_at = BRUIT_NEVER, .cursor = BR_KV_NONE, .awaits_first_sync = true};
+    kv->owned = (struct br_kv_ephemeral){.walk_at = BRUIT_NEVER, .cursor = BR_KV_NONE, .awaits_first_sync = true};
 }
 
 /* Releases 0.1 and 0.2 kept their ephemeral keys over any restart, and wrote no record "r". We treat their disk
  * like one of an announced restart, or the upgrade would delete those keys. */
-void br_kv_owned_start(struct br_kv *kv)
+void br_kv_ephemeral_start(struct br_kv *kv)
 {
-    struct br_kv_owned *o = &kv->owned;
+    struct br_kv_ephemeral *o = &kv->owned;
     uint32_t cursor = 0;
     o->awake_since = br_kv_now(kv);
     o->is_continued |= kv->upgrade.old_record != NULL;
     o->awaits_first_sync &= kv->upgrade.old_record == NULL;
     if (!o->is_continued) /* a list of earlier lives may outlast the record "r" */
-        br_kv_owned_set_migrating(kv, false);
+        br_kv_ephemeral_set_migrating(kv, false);
     for (uint32_t at; (at = br_kv_store_walk_owned(&kv->store, &cursor, br_kv_own_name(kv))) != BR_KV_NONE;) {
         uint32_t life = named_life(kv, at).number;
         if (!o->is_continued && !(absence_of(kv, at) & BR_KV_ENDED))
             set_absence(kv, at, BR_KV_HIDDEN | BR_KV_ENDED);
         else if (!(absence_of(kv, at) & BR_KV_ENDED) && life != 0 && life != our_life(kv))
-            br_kv_owned_set_migrating(kv, true);
+            br_kv_ephemeral_set_migrating(kv, true);
         (void)judge_value(kv, at);
     }
-    br_kv_owned_on_members(kv);
+    br_kv_ephemeral_on_members(kv);
 }
 
 /* A peer's value comes with the peer's flags. We keep only BR_KV_HIDDEN: with the others, the peer's belief about
  * the owner could make us delete the value. */
-void br_kv_owned_on_value(struct br_kv *kv, uint32_t sibling)
+void br_kv_ephemeral_on_value(struct br_kv *kv, uint32_t sibling)
 {
     if (absence_of(kv, sibling) & ~BR_KV_HIDDEN)
         br_kv_store_note_absence(&kv->store, sibling, BR_KV_UNSAVED);
@@ -556,7 +556,7 @@ static void review_doubts(struct br_kv *kv)
     kv->owned.sure_since = has_doubt ? BRUIT_NEVER : br_time_min(kv->owned.sure_since, br_kv_now(kv));
 }
 
-void br_kv_owned_on_members(struct br_kv *kv)
+void br_kv_ephemeral_on_members(struct br_kv *kv)
 {
     review_doubts(kv);
     if (kv->store.owned_count > 0 || kv->owned.migrates_until != 0)
@@ -565,19 +565,19 @@ void br_kv_owned_on_members(struct br_kv *kv)
 
 /* A long pause may really be a jump of our clock, which would make all deletes due early. So their timers start
  * anew. */
-void br_kv_owned_on_stall(struct br_kv *kv, bruit_time gap)
+void br_kv_ephemeral_on_stall(struct br_kv *kv, bruit_time gap)
 {
     bool is_long = gap >= kv->options.owner_grace && kv->store.hidden.count > 0;
     kv->owned.awake_since = br_kv_now(kv);
     for (uint32_t slot = 0; is_long && slot < kv->store.siblings.used; slot++)
         if (is_owned_slot(kv, slot))
             clear_deletion_alarm(kv, slot);
-    br_kv_owned_on_members(kv);
+    br_kv_ephemeral_on_members(kv);
 }
 
 static void continue_walk(struct br_kv *kv)
 {
-    struct br_kv_owned *o = &kv->owned;
+    struct br_kv_ephemeral *o = &kv->owned;
     enum peers peers = oldest_peers(kv);
     for (uint32_t slots = 0, changes = 0; slots < WALK_BUDGET && changes < CHANGE_BUDGET; slots++) {
         if (kv->store.owned_count == 0 || o->cursor >= kv->store.siblings.used) {
@@ -592,20 +592,20 @@ static void continue_walk(struct br_kv *kv)
     }
 }
 
-bruit_time br_kv_owned_deadline(const struct br_kv *kv)
+bruit_time br_kv_ephemeral_deadline(const struct br_kv *kv)
 {
-    const struct br_kv_owned *o = &kv->owned;
+    const struct br_kv_ephemeral *o = &kv->owned;
     bool begins_to_serve = o->record == BR_KV_RESTART_FOUND && !kv->catchup.is_awaited;
     return begins_to_serve || o->cursor != BR_KV_NONE ? 0 : o->walk_at;
 }
 
-void br_kv_owned_tick(struct br_kv *kv)
+void br_kv_ephemeral_tick(struct br_kv *kv)
 {
-    struct br_kv_owned *o = &kv->owned;
+    struct br_kv_ephemeral *o = &kv->owned;
     review_doubts(kv);
     review_first_sync(kv);
     if (!kv->catchup.is_awaited)
-        br_kv_owned_on_serving(kv);
+        br_kv_ephemeral_on_serving(kv);
     if (o->cursor == BR_KV_NONE && o->walk_at <= br_kv_now(kv)) {
         o->cursor = 0;
         o->walk_at = BRUIT_NEVER;
@@ -617,7 +617,7 @@ void br_kv_owned_tick(struct br_kv *kv)
 }
 
 /* A value that shows has no alarm, so nothing can delete it. A hidden one has an alarm, unless a walk is to come. */
-void br_kv_owned_verify(const struct br_kv *kv)
+void br_kv_ephemeral_verify(const struct br_kv *kv)
 {
     bool awaits_walk = kv->owned.cursor != BR_KV_NONE || kv->owned.walk_at != BRUIT_NEVER;
     BR_ASSERT(!kv->owned.has_unsaved || awaits_walk);

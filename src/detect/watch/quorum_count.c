@@ -1,12 +1,12 @@
 /*
- * In a large minority, the leader of the quorum check (roll_call.c) sends its result to its side, so that the
+ * In a large minority, the leader of the quorum check (quorum_check.c) sends its result to its side, so that the
  * others need not ping everybody. This result is the *count*.
  *
  * It lists the present by a hash of their names, because no two views need have the same members or order. The hash
  * also assigns each member to one part. So a part says who is absent by itself, and parts may come in any order.
  */
 #include "base/check.h"
-#include "detect/watch/roll.h"
+#include "detect/watch/quorum.h"
 #include "member/pick.h"
 
 /* A follower pings so many of the absent. If it reaches a quarter of them, it notices that in 99 checks of 100. */
@@ -19,7 +19,7 @@ static uint32_t count_hash(const struct br_watch *w, uint32_t slot)
 
 static bool is_in_count(const struct br_watch *w, uint32_t slot)
 {
-    return slot == w->core->self || (br_roll_call_includes(w, slot) && !br_roll_call_is_silent(w, slot));
+    return slot == w->core->self || (br_quorum_includes(w, slot) && !br_quorum_is_silent(w, slot));
 }
 
 /* ---- the caller ---- */
@@ -34,10 +34,10 @@ static uint32_t parts_needed(const struct br_watch *w)
     return parts < UINT8_MAX ? (uint32_t)parts : UINT8_MAX;
 }
 
-bool br_roll_count_send(struct br_watch *w, uint32_t batch)
+bool br_quorum_count_send(struct br_watch *w, uint32_t batch)
 {
-    struct br_roll_call *roll = &w->roll;
-    BR_ASSERT(roll->stage == BR_ROLL_CALL_SHARE);
+    struct br_quorum_check *roll = &w->roll;
+    BR_ASSERT(roll->stage == BR_QUORUM_SHARE);
     uint32_t parts = parts_needed(w), sent = 0;
     for (; roll->cursor < roll->mark_capacity && sent < batch; roll->cursor++) {
         if (roll->marks[roll->cursor] < ANSWERS_BY_STREAM || !br_watch_takes_part(w, roll->cursor))
@@ -53,7 +53,7 @@ bool br_roll_count_send(struct br_watch *w, uint32_t batch)
 
 /* The receiver takes a member that a part omits for absent. So we send no part that does not fit, or after the
  * check has ended. */
-void br_roll_count_write(const struct br_watch *w, const struct br_note *note, struct br_writer *writer, size_t room)
+void br_quorum_count_write(const struct br_watch *w, const struct br_note *note, struct br_writer *writer, size_t room)
 {
     BR_ASSERT(note->number < note->flag);
     size_t start = br_writer_size(writer);
@@ -61,7 +61,7 @@ void br_roll_count_write(const struct br_watch *w, const struct br_note *note, s
     for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
         if (is_in_count(w, slot) && count_hash(w, slot) % note->flag == note->number)
             br_write_u32(writer, count_hash(w, slot));
-    if (w->roll.stage != BR_ROLL_CALL_SHARE || br_writer_size(writer) - start > room)
+    if (w->roll.stage != BR_QUORUM_SHARE || br_writer_size(writer) - start > room)
         br_writer_fail(writer);
 }
 
@@ -79,17 +79,17 @@ static bool has_hash(struct bruit_bytes hashes, uint32_t hash)
 
 static bool fits_check(const void *context, uint32_t slot)
 {
-    return br_roll_call_is_silent(context, slot);
+    return br_quorum_is_silent(context, slot);
 }
 
-bool br_roll_count_take(struct br_watch *w, const struct br_note *note)
+bool br_quorum_count_take(struct br_watch *w, const struct br_note *note)
 {
-    struct br_roll_call *roll = &w->roll;
-    BR_ASSERT(roll->stage == BR_ROLL_CALL_LISTEN);
+    struct br_quorum_check *roll = &w->roll;
+    BR_ASSERT(roll->stage == BR_QUORUM_LISTEN);
     BR_ASSERT(note->number < note->flag);
     bool is_complete = true;
     for (uint32_t slot = 1; slot < roll->mark_capacity; slot++) {
-        if (roll->marks[slot] != AWAITED || !br_roll_call_includes(w, slot))
+        if (roll->marks[slot] != AWAITED || !br_quorum_includes(w, slot))
             continue;
         if (count_hash(w, slot) % note->flag == note->number)
             roll->marks[slot] = has_hash(note->hashes, count_hash(w, slot)) ? PRESENT : PASSED_OVER;

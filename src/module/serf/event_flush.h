@@ -10,19 +10,19 @@
  * clock. So the receiver must list all recent events that we hold. An event that every member refuses would not
  * spread if we stayed either.
  */
-#ifndef BR_MODULE_SERF_HEIR_H
-#define BR_MODULE_SERF_HEIR_H
+#ifndef BR_MODULE_SERF_EVENT_FLUSH_H
+#define BR_MODULE_SERF_EVENT_FLUSH_H
 
 #include <bruit/module.h>
 
 /* Each try costs a whole sync. After so many members that stop too, we give up and report. */
-#define BR_HEIR_PASSED_MAX 32
+#define BR_FLUSH_PASSED_MAX 32
 
-struct br_heir_search {
+struct br_flush_search {
     uint64_t clock; /* the event clock that the receiver must show; 0 until the first sync */
     bruit_time ask_at;
     bruit_time pause;
-    bruit_node passed[BR_HEIR_PASSED_MAX]; /* members that stop too, or refuse events */
+    bruit_node passed[BR_FLUSH_PASSED_MAX]; /* members that stop too, or refuse events */
     uint32_t passed_count;
     uint32_t refuser_count; /* of those, the members that stay */
     bruit_node lacker;   /* the last member whose answer lacked events of ours */
@@ -32,19 +32,19 @@ struct br_heir_search {
 };
 
 /* The value of the key "Stopping": our name, or nothing unless we stop. Returns 0 or BRUIT_ENOMEM. */
-int br_heir_export(struct bruit_host *host, struct bruit_document *document);
+int br_flush_export(struct bruit_host *host, struct bruit_document *document);
 
 /* Reads the document of any sync, whose event clock is `clock`. `lacks`: it does not list all events that we owe. */
-void br_heir_merge(struct br_heir_search *search, struct bruit_host *host, const struct bruit_document *document,
-                   uint64_t clock, bool lacks);
+void br_flush_merge(struct br_flush_search *search, struct bruit_host *host, const struct bruit_document *document,
+                    uint64_t clock, bool lacks);
 
 /* Is there a member that may stay, as far as we know? */
-bool br_heir_is_possible(const struct br_heir_search *search, const struct bruit_host *host);
+bool br_flush_is_possible(const struct br_flush_search *search, const struct bruit_host *host);
 
 /* The member for the next sync; 0 if none may stay. */
-bruit_node br_heir_pick(const struct br_heir_search *search, struct bruit_host *host);
+bruit_node br_flush_pick(const struct br_flush_search *search, struct bruit_host *host);
 
 /* Begins the next sync when it is due. `clock` is our event clock. Returns false once the search is given up. */
-bool br_heir_seek(struct br_heir_search *search, struct bruit_host *host, uint64_t clock);
+bool br_flush_seek(struct br_flush_search *search, struct bruit_host *host, uint64_t clock);
 
 #endif

@@ -1,9 +1,9 @@
 /*
  * Ephemeral keys, called *owned* values in identifiers: which of them readers see, and when they are deleted.
- * owned.c has the rules.
+ * ephemeral.c has the rules.
  */
-#ifndef BR_MODULE_KV_OWNED_H
-#define BR_MODULE_KV_OWNED_H
+#ifndef BR_MODULE_KV_EPHEMERAL_H
+#define BR_MODULE_KV_EPHEMERAL_H
 
 #include "codec/kv.h"
 
@@ -17,7 +17,7 @@ enum br_kv_restart_record {
     BR_KV_RESTART_DELETED,
 };
 
-struct br_kv_owned {
+struct br_kv_ephemeral {
     bruit_time awake_since;    /* our start, or the end of our last stall */
     bruit_time sure_since;     /* we have been synced and in a majority since then; BRUIT_NEVER: we are not */
     bruit_time migrates_until; /* 0: no migration; BRUIT_NEVER: some values have yet to be written again */
@@ -30,52 +30,52 @@ struct br_kv_owned {
     bool has_unsaved;       /* a value was hidden or shown, but the disk's queue had no room to record that */
 };
 
-void br_kv_owned_init(struct br_kv *kv);
+void br_kv_ephemeral_init(struct br_kv *kv);
 /* Loads the record "r". Returns 0, or BRUIT_EFORMAT. */
-int br_kv_owned_load(struct br_kv *kv, struct bruit_bytes value);
+int br_kv_ephemeral_load(struct br_kv *kv, struct bruit_bytes value);
 /* A disk of release 0.4 may keep our values under earlier run IDs. We *migrate* them: we write them again under
  * the present one. */
-void br_kv_owned_set_migrating(struct br_kv *kv, bool is_migrating);
+void br_kv_ephemeral_set_migrating(struct br_kv *kv, bool is_migrating);
 /* All records are loaded. */
-void br_kv_owned_start(struct br_kv *kv);
-void br_kv_owned_verify(const struct br_kv *kv);
+void br_kv_ephemeral_start(struct br_kv *kv);
+void br_kv_ephemeral_verify(const struct br_kv *kv);
 
 /* The run ID to put into a value that we write for the member `owner`. */
 struct br_kv_owner_life br_kv_life_of_owner(const struct br_kv *kv, struct bruit_bytes owner);
 /* Is the owner of this value live, and known to be another process than the one that the value was written for? */
-bool br_kv_owned_is_outlived(const struct br_kv *kv, uint32_t sibling);
+bool br_kv_ephemeral_is_outlived(const struct br_kv *kv, uint32_t sibling);
 /* Have we deleted all values of our earlier processes from our store? A member of release 0.4 waits for that
  * before it shows our values again. */
-bool br_kv_owned_is_settled(const struct br_kv *kv);
+bool br_kv_ephemeral_is_settled(const struct br_kv *kv);
 
 /* The store has got this owned value, by a write of ours or of a peer. */
-void br_kv_owned_on_value(struct br_kv *kv, uint32_t sibling);
+void br_kv_ephemeral_on_value(struct br_kv *kv, uint32_t sibling);
 /* Call this afterwards for a peer's write. `is_fresh`: it came as a new write, and not by a comparison. */
-void br_kv_owned_on_write(struct br_kv *kv, const struct br_kv_write *write, bool is_fresh);
-void br_kv_owned_on_alarm(struct br_kv *kv, uint32_t sibling);
+void br_kv_ephemeral_on_write(struct br_kv *kv, const struct br_kv_write *write, bool is_fresh);
+void br_kv_ephemeral_on_alarm(struct br_kv *kv, uint32_t sibling);
 /* The state, the life or the traits of some member may have changed. */
-void br_kv_owned_on_members(struct br_kv *kv);
-void br_kv_owned_on_force_leave(void *self, struct bruit_bytes name);
-void br_kv_owned_on_stall(struct br_kv *kv, bruit_time gap);
+void br_kv_ephemeral_on_members(struct br_kv *kv);
+void br_kv_ephemeral_on_force_leave(void *self, struct bruit_bytes name);
+void br_kv_ephemeral_on_stall(struct br_kv *kv, bruit_time gap);
 /* A comparison has gone through all keys. */
-void br_kv_owned_on_compared(struct br_kv *kv);
+void br_kv_ephemeral_on_compared(struct br_kv *kv);
 /* A peer is suspect or has failed, or this process was paused while it had peers. */
-void br_kv_owned_on_separation(struct br_kv *kv);
+void br_kv_ephemeral_on_separation(struct br_kv *kv);
 
 /* This process is synced, or is about to write an ephemeral key of its own. From now on, the process after a crash
  * gets a new run ID. */
-void br_kv_owned_on_serving(struct br_kv *kv);
+void br_kv_ephemeral_on_serving(struct br_kv *kv);
 /* We announce a restart. */
-void br_kv_owned_on_restart(struct br_kv *kv);
+void br_kv_ephemeral_on_restart(struct br_kv *kv);
 /* We leave. That deletes the record "r", whichever process wrote it, so that the next process gets a new run ID. */
-void br_kv_owned_on_leave(struct br_kv *kv);
+void br_kv_ephemeral_on_leave(struct br_kv *kv);
 /* Repeats our last change of the record "r", which a failing disk may have lost. */
-void br_kv_owned_save(struct br_kv *kv);
+void br_kv_ephemeral_save(struct br_kv *kv);
 /* Have we hidden a value of an earlier process that the disk may still record as visible? After a restart, the
  * next process would show it. */
-bool br_kv_owned_is_disk_behind(const struct br_kv *kv);
+bool br_kv_ephemeral_is_disk_behind(const struct br_kv *kv);
 
-bruit_time br_kv_owned_deadline(const struct br_kv *kv);
-void br_kv_owned_tick(struct br_kv *kv);
+bruit_time br_kv_ephemeral_deadline(const struct br_kv *kv);
+void br_kv_ephemeral_tick(struct br_kv *kv);
 
 #endif

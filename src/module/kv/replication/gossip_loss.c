@@ -41,7 +41,7 @@ static bool may_add_comparison(const struct br_kv *kv)
 
 static void plan_look(struct br_kv *kv)
 {
-    struct br_kv_silence *s = &kv->silence;
+    struct br_kv_loss *s = &kv->silence;
     if (s->unheard == 0 && s->peer == 0) {
         s->look_at = BRUIT_NEVER;
         s->rounds = 0;
@@ -50,16 +50,16 @@ static void plan_look(struct br_kv *kv)
     }
 }
 
-void br_kv_silence_init(struct br_kv *kv)
+void br_kv_loss_init(struct br_kv *kv)
 {
     kv->silence.look_at = kv->silence.remind_at = BRUIT_NEVER;
 }
 
 /* ---- signs ---- */
 
-void br_kv_silence_on_publish(struct br_kv *kv, struct br_kv_dot dot)
+void br_kv_loss_on_publish(struct br_kv *kv, struct br_kv_dot dot)
 {
-    struct br_kv_silence *s = &kv->silence;
+    struct br_kv_loss *s = &kv->silence;
     if (dot.actor != s->newest.actor || dot.counter != s->newest.counter + 1) /* the bits would name other writes */
         s->unheard = s->overdue = 0;
     s->newest = dot;
@@ -68,9 +68,9 @@ void br_kv_silence_on_publish(struct br_kv *kv, struct br_kv_dot dot)
     plan_look(kv);
 }
 
-void br_kv_silence_on_echo(struct br_kv *kv, struct br_kv_dot dot, bool has_earlier)
+void br_kv_loss_on_echo(struct br_kv *kv, struct br_kv_dot dot, bool has_earlier)
 {
-    struct br_kv_silence *s = &kv->silence;
+    struct br_kv_loss *s = &kv->silence;
     if (s->unheard == 0 || dot.actor != s->newest.actor || dot.counter > s->newest.counter)
         return;
     uint64_t age = s->newest.counter - dot.counter;
@@ -81,7 +81,7 @@ void br_kv_silence_on_echo(struct br_kv *kv, struct br_kv_dot dot, bool has_earl
 }
 
 /* We are in no partition, so it is congestion that keeps our writes from coming back. Offers would add to it. */
-void br_kv_silence_on_news(struct br_kv *kv)
+void br_kv_loss_on_news(struct br_kv *kv)
 {
     if (kv->silence.rounds > 0) /* we have pinged in vain, so this is the end of a partition */
         return;
@@ -99,7 +99,7 @@ void br_kv_on_silence(void *self, bruit_node node)
     kv->silence.look_at = br_kv_now(kv);
 }
 
-void br_kv_silence_on_change(struct br_kv *kv)
+void br_kv_loss_on_change(struct br_kv *kv)
 {
     kv->silence.remind_at = after_pauses(kv, SILENCE_REST_PAUSES);
 }
@@ -115,9 +115,9 @@ static void compare_after_silence(struct br_kv *kv, bruit_node peer)
         br_kv_sync_soon(kv, peer, 0);
 }
 
-void br_kv_silence_on_pong(struct br_kv *kv, bruit_node from)
+void br_kv_loss_on_pong(struct br_kv *kv, bruit_node from)
 {
-    struct br_kv_silence *s = &kv->silence;
+    struct br_kv_loss *s = &kv->silence;
     BR_ASSERT(from != 0);
     BR_ASSERT((s->overdue & ~s->unheard) == 0);
     if (s->rounds == 0) /* it answers a ping with another purpose */
@@ -138,7 +138,7 @@ void br_kv_silence_on_pong(struct br_kv *kv, bruit_node from)
 
 static void look_for_answer(struct br_kv *kv)
 {
-    struct br_kv_silence *s = &kv->silence;
+    struct br_kv_loss *s = &kv->silence;
     bruit_node drawn = s->overdue != 0 ? br_kv_random_peer(kv) : 0;
     bool is_given_up = s->rounds >= SILENCE_ROUNDS_MAX;
     if (is_given_up || (s->overdue != 0 && drawn == 0))
@@ -163,12 +163,12 @@ static void remind_successor(struct br_kv *kv)
         br_kv_send_turn(kv, successor);
 }
 
-bruit_time br_kv_silence_deadline(const struct br_kv *kv)
+bruit_time br_kv_loss_deadline(const struct br_kv *kv)
 {
     return br_time_min(kv->silence.look_at, kv->silence.remind_at);
 }
 
-void br_kv_silence_tick(struct br_kv *kv)
+void br_kv_loss_tick(struct br_kv *kv)
 {
     if (kv->silence.look_at <= br_kv_now(kv))
         look_for_answer(kv);

@@ -2,8 +2,9 @@
  * Confirms that a member has failed: pings it at each step, dials it, and asks indirect probers to do the same. In
  * identifiers, such a confirmation is an *exam*, and an indirect prober is a *witness*.
  *
- * This file gathers the evidence, as watcher and as witness. witnesses.c asks the others, and judge.c says what the
- * evidence proves. The watcher repeats its ask at each step, and a witness answers each one, so no single loss matters.
+ * This file gathers the evidence, as watcher and as witness. indirect_probes.c asks the others, and evidence.c says
+ * what the evidence proves. The watcher repeats its ask at each step, and a witness answers each one, so no single
+ * loss matters.
  *
  * The close of a link can overtake the last datagrams of a process. So only an answer that was asked for after the
  * close outweighs it.
@@ -35,7 +36,7 @@ static const char *finding_text(unsigned finding)
     return finding < sizeof texts / sizeof texts[0] ? texts[finding] : texts[0];
 }
 
-static struct br_exam *find_exam(const struct br_watch *w, uint32_t slot)
+static struct br_confirm *find_exam(const struct br_watch *w, uint32_t slot)
 {
     for (uint32_t i = 0; i < w->exam_count && slot != 0; i++)
         if (w->exams[i].slot == slot)
@@ -43,7 +44,7 @@ static struct br_exam *find_exam(const struct br_watch *w, uint32_t slot)
     return NULL;
 }
 
-static void note_evidence(const struct br_watch *w, struct br_exam *exam, uint32_t bit)
+static void note_evidence(const struct br_watch *w, struct br_confirm *exam, uint32_t bit)
 {
     BR_ASSERT(bit != 0);
     BR_ASSERT(bit <= UINT8_MAX);
@@ -55,7 +56,7 @@ static void note_evidence(const struct br_watch *w, struct br_exam *exam, uint32
 
 /* ---- as a witness ---- */
 
-static enum br_testimony finding_of(const struct br_exam *exam)
+static enum br_prober_finding finding_of(const struct br_confirm *exam)
 {
     if (exam->is_open)
         return BR_FOUND_NOTHING_YET;
@@ -65,7 +66,7 @@ static enum br_testimony finding_of(const struct br_exam *exam)
 }
 
 static void send_report(struct br_watch *w, struct br_asker asker, uint32_t subject,
-                        enum br_testimony finding, bruit_time silence)
+                        enum br_prober_finding finding, bruit_time silence)
 {
     BR_ASSERT(finding != BR_FOUND_NO_REPORT);
     BR_ASSERT(subject != 0);
@@ -77,7 +78,7 @@ static void send_report(struct br_watch *w, struct br_asker asker, uint32_t subj
                                       .silence_ms = (uint32_t)(silence / BRUIT_MILLISECOND)});
 }
 
-static void report_to_askers(struct br_watch *w, const struct br_exam *exam, enum br_testimony finding)
+static void report_to_askers(struct br_watch *w, const struct br_confirm *exam, enum br_prober_finding finding)
 {
     for (unsigned i = 0; i < exam->asker_count; i++)
         if (br_watch_takes_part(w, exam->askers[i].slot))
@@ -85,7 +86,7 @@ static void report_to_askers(struct br_watch *w, const struct br_exam *exam, enu
                         br_time_since(exam->silent_since, w->core->now));
 }
 
-static void end_exam(struct br_watch *w, struct br_exam *exam, enum br_testimony finding)
+static void end_exam(struct br_watch *w, struct br_confirm *exam, enum br_prober_finding finding)
 {
     BR_ASSERT(exam->slot != 0);
     if (finding >= BR_FOUND_HELD)
@@ -96,26 +97,26 @@ static void end_exam(struct br_watch *w, struct br_exam *exam, enum br_testimony
     exam->slot = 0;
 }
 
-void br_exam_acked(struct br_watch *w, uint32_t slot, uint32_t seq)
+void br_confirm_acked(struct br_watch *w, uint32_t slot, uint32_t seq)
 {
-    struct br_exam *exam = find_exam(w, slot);
-    if (exam != NULL && (!exam->doubts_old_word || seq == br_exam_seq(w, exam)))
+    struct br_confirm *exam = find_exam(w, slot);
+    if (exam != NULL && (!exam->doubts_old_word || seq == br_confirm_seq(w, exam)))
         end_exam(w, exam, BR_FOUND_ALIVE);
 }
 
 /* Connections and reports with the old number no longer count. */
-static void renumber(struct br_watch *w, struct br_exam *exam)
+static void renumber(struct br_watch *w, struct br_confirm *exam)
 {
-    w->last_number += w->last_number + 1 == BR_ROLL_CALL_DIAL ? 2 : 1;
+    w->last_number += w->last_number + 1 == BR_QUORUM_DIAL ? 2 : 1;
     exam->number = w->last_number;
     exam->is_dialling = exam->is_open = false;
 }
 
 /* A change of the member normally ends the confirmation. After a closed link, the change may be a refutation, or a
  * message from before the crash. So we start again, and keep only the close as evidence. */
-void br_exam_member_changed(struct br_watch *w, uint32_t slot)
+void br_confirm_member_changed(struct br_watch *w, uint32_t slot)
 {
-    struct br_exam *exam = find_exam(w, slot);
+    struct br_confirm *exam = find_exam(w, slot);
     if (exam == NULL)
         return;
     if (!(exam->evidence & BRUIT_EVIDENCE_CLOSED) || !br_watch_takes_part(w, slot)) {
@@ -124,26 +125,26 @@ void br_exam_member_changed(struct br_watch *w, uint32_t slot)
         return;
     }
     bruit_time now = w->core->now;
-    *exam = (struct br_exam){.slot = slot,
-                             .started = now,
-                             .silent_since = now,
-                             .ends = br_time_add(now, br_time_mul(br_exam_window(w, slot), 3)),
-                             .evidence = BRUIT_EVIDENCE_CLOSED,
-                             .is_ours = true,
-                             .doubts_old_word = true};
+    *exam = (struct br_confirm){.slot = slot,
+                                .started = now,
+                                .silent_since = now,
+                                .ends = br_time_add(now, br_time_mul(br_confirm_window(w, slot), 3)),
+                                .evidence = BRUIT_EVIDENCE_CLOSED,
+                                .is_ours = true,
+                                .doubts_old_word = true};
     renumber(w, exam);
     br_watch_set_timer(w, &exam->step_at, 0);
 }
 
-void br_watch_abandon_exam(struct br_watch *w, uint32_t slot)
+void br_watch_abandon_confirm(struct br_watch *w, uint32_t slot)
 {
     BR_ASSERT(slot != 0);
-    struct br_exam *exam = find_exam(w, slot);
+    struct br_confirm *exam = find_exam(w, slot);
     if (exam != NULL)
         end_exam(w, exam, BR_FOUND_NO_REPORT);
 }
 
-void br_exams_abandon(struct br_watch *w)
+void br_confirm_abandon(struct br_watch *w)
 {
     for (uint32_t i = 0; i < w->exam_count; i++)
         if (w->exams[i].slot != 0 && !(br_watch_is_on(w) && w->exams[i].evidence & BRUIT_EVIDENCE_CLOSED))
@@ -152,15 +153,15 @@ void br_exams_abandon(struct br_watch *w)
 
 /* ---- gathering evidence ---- */
 
-static void doubt_old_word(struct br_watch *w, struct br_exam *exam)
+static void doubt_old_word(struct br_watch *w, struct br_confirm *exam)
 {
     if (exam->doubts_old_word)
         return;
     exam->doubts_old_word = true;
-    br_watch_ping_as(w, exam->slot, br_exam_seq(w, exam));
+    br_watch_ping_as(w, exam->slot, br_confirm_seq(w, exam));
 }
 
-static void dial_subject(struct br_watch *w, struct br_exam *exam)
+static void dial_subject(struct br_watch *w, struct br_confirm *exam)
 {
     BR_ASSERT(exam->slot != 0);
     if (exam->is_dialling || !br_watch_dial(w, exam->slot, exam->number))
@@ -169,21 +170,21 @@ static void dial_subject(struct br_watch *w, struct br_exam *exam)
     exam->dial_at = br_time_add(w->core->now, 3 * w->step);
 }
 
-static void ask_for_icmp(struct br_watch *w, const struct br_exam *exam)
+static void ask_for_icmp(struct br_watch *w, const struct br_confirm *exam)
 {
     if ((exam->evidence & (BRUIT_EVIDENCE_CLOSED | BRUIT_EVIDENCE_NO_PORT)) == BRUIT_EVIDENCE_CLOSED)
         br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_PING,
                                           .slot = exam->slot,
-                                          .seq = br_exam_seq(w, exam),
+                                          .seq = br_confirm_seq(w, exam),
                                           .wants_refusal = true});
 }
 
 /* Sends the first ping. The first connection follows a step later, because most members answer the ping before
  * that. */
-static struct br_exam *new_exam(struct br_watch *w, uint32_t slot, bool doubts_old_word)
+static struct br_confirm *new_exam(struct br_watch *w, uint32_t slot, bool doubts_old_word)
 {
     BR_ASSERT_SLOW(find_exam(w, slot) == NULL);
-    struct br_exam *exams = w->exam_count == BR_EXAMS_MAX
+    struct br_confirm *exams = w->exam_count == BR_CONFIRMS_MAX
                                 ? NULL
                                 : br_array_reserve(&w->core->alloc, w->exams, &w->exam_capacity,
                                                    w->exam_count + 1, sizeof *exams);
@@ -192,20 +193,20 @@ static struct br_exam *new_exam(struct br_watch *w, uint32_t slot, bool doubts_o
         return NULL;
     }
     w->exams = exams;
-    struct br_exam *exam = &exams[w->exam_count++];
+    struct br_confirm *exam = &exams[w->exam_count++];
     bruit_time now = w->core->now;
-    *exam = (struct br_exam){.slot = slot, .started = now, .silent_since = now, .doubts_old_word = doubts_old_word};
+    *exam = (struct br_confirm){.slot = slot, .started = now, .silent_since = now, .doubts_old_word = doubts_old_word};
     renumber(w, exam);
     br_watch_set_timer(w, &exam->step_at, w->step);
-    br_watch_ping_as(w, slot, br_exam_seq(w, exam));
+    br_watch_ping_as(w, slot, br_confirm_seq(w, exam));
     return exam;
 }
 
-bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why)
+bool br_confirm_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why)
 {
     BR_ASSERT(evidence == 0 || evidence == BRUIT_EVIDENCE_CLOSED);
     BR_ASSERT(br_watch_takes_part(w, slot));
-    struct br_exam *exam = find_exam(w, slot);
+    struct br_confirm *exam = find_exam(w, slot);
     bool is_new = exam == NULL;
     if (is_new && (exam = new_exam(w, slot, evidence != 0)) == NULL)
         return false;
@@ -215,7 +216,7 @@ bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t
         exam->started = w->core->now; /* the window starts anew: as a witness we asked no relays */
         exam->silent_since = br_time_min(since, w->core->now);
         exam->lead = since - exam->silent_since;
-        exam->ends = br_time_add(w->core->now + exam->lead, br_time_mul(br_exam_window(w, slot), 3));
+        exam->ends = br_time_add(w->core->now + exam->lead, br_time_mul(br_confirm_window(w, slot), 3));
     }
     exam->lead = br_time_min(exam->lead, br_time_since(exam->silent_since, since));
     if (evidence != 0) {
@@ -235,21 +236,21 @@ bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t
 
 void br_watch_no_port(struct br_watch *w, uint32_t seq)
 {
-    struct br_exam *exam = find_exam(w, br_watch_slot_of(w, seq));
+    struct br_confirm *exam = find_exam(w, br_watch_slot_of(w, seq));
     if (exam == NULL)
         return;
     note_evidence(w, exam, BRUIT_EVIDENCE_NO_PORT);
-    br_exam_judge(w, exam);
+    br_confirm_decide(w, exam);
 }
 
 void br_watch_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number)
 {
-    struct br_exam *exam = find_exam(w, slot);
+    struct br_confirm *exam = find_exam(w, slot);
     if (exam != NULL && exam->number == number)
         exam->is_open = true;
 }
 
-static void take_refusal(struct br_watch *w, struct br_exam *exam)
+static void take_refusal(struct br_watch *w, struct br_confirm *exam)
 {
     if (exam->refused_at != 0)
         return;
@@ -258,14 +259,14 @@ static void take_refusal(struct br_watch *w, struct br_exam *exam)
     report_to_askers(w, exam, BR_FOUND_REFUSED);
     if (exam->is_ours) {
         ask_for_icmp(w, exam);
-        br_exam_ask_witnesses(w, exam);
+        br_confirm_ask_probers(w, exam);
     }
 }
 
-void br_exam_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open)
+void br_confirm_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open)
 {
-    BR_ASSERT(number != BR_ROLL_CALL_DIAL);
-    struct br_exam *exam = find_exam(w, slot);
+    BR_ASSERT(number != BR_QUORUM_DIAL);
+    struct br_confirm *exam = find_exam(w, slot);
     if (exam == NULL || exam->number != number)
         return;
     exam->is_dialling = exam->is_open = false;
@@ -283,11 +284,11 @@ void br_exam_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int 
         exam->redials++;
         dial_subject(w, exam);
     }
-    br_exam_judge(w, exam);
+    br_confirm_decide(w, exam);
 }
 
 /* Returns false if this watcher has asked us before, in the same confirmation. */
-static bool add_asker(struct br_exam *exam, struct br_asker asker)
+static bool add_asker(struct br_confirm *exam, struct br_asker asker)
 {
     unsigned i = 0;
     while (i < exam->asker_count && exam->askers[i].slot != asker.slot)
@@ -305,7 +306,7 @@ static bool add_asker(struct br_exam *exam, struct br_asker asker)
  * we void them with a new number, unless the close of our own link has done so. If we are a watcher too, we do it
  * only for an open connection. Otherwise two watchers that ask each other would renumber in turn for ever.
  */
-static void take_sign_of_crash(struct br_watch *w, struct br_exam *exam, bool is_new)
+static void take_sign_of_crash(struct br_watch *w, struct br_confirm *exam, bool is_new)
 {
     bool is_outdated = is_new && (exam->is_open || (exam->steps > 0 && !exam->is_ours)) &&
                        !(exam->evidence & BRUIT_EVIDENCE_CLOSED);
@@ -336,7 +337,7 @@ static void report_from_view(struct br_watch *w, struct br_asker asker, uint32_t
         send_report(w, asker, subject, BR_FOUND_NOTHING_YET, 0);
 }
 
-void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note)
+void br_confirm_ask(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note)
 {
     BR_ASSERT(note->kind == BR_NOTE_ASK);
     const struct br_core *core = w->core;
@@ -345,7 +346,7 @@ void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const stru
         report_from_view(w, asker, subject);
         return;
     }
-    struct br_exam *exam = find_exam(w, subject);
+    struct br_confirm *exam = find_exam(w, subject);
     if (exam == NULL) {
         br_token_bucket_fill(&w->asks, core->now);
         if (w->asks.level <= 0)
@@ -366,13 +367,13 @@ void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const stru
  * for the window, we have missed a move. We declare the old process failed, and learn of the new one by a sync
  * with the witness.
  */
-static void take_report_of_move(struct br_watch *w, const struct br_exam *exam, uint32_t from,
+static void take_report_of_move(struct br_watch *w, const struct br_confirm *exam, uint32_t from,
                                 unsigned finding)
 {
     BR_ASSERT(exam->slot != 0);
     bool were_we_stalled = br_time_since(exam->step_at, w->core->now) > w->step;
     if (finding != BR_FOUND_ALIVE || !exam->is_ours || exam->is_open || were_we_stalled ||
-        br_time_since(exam->silent_since, w->core->now) < br_exam_window(w, exam->slot))
+        br_time_since(exam->silent_since, w->core->now) < br_confirm_window(w, exam->slot))
         return;
     if (br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_MOVED, .slot = exam->slot}))
         (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = from});
@@ -380,7 +381,7 @@ static void take_report_of_move(struct br_watch *w, const struct br_exam *exam, 
 
 /* Silence does not replace an earlier refusal of the same witness. report_from_view() reports a crash as a refusal
  * only for one window, and as silence afterwards. */
-static void take_finding(const struct br_watch *w, struct br_witness *witness, const struct br_note *note)
+static void take_finding(const struct br_watch *w, struct br_watch_prober *witness, const struct br_note *note)
 {
     if (witness->finding == note->flag || (witness->finding == BR_FOUND_REFUSED && note->flag == BR_FOUND_SILENT))
         return;
@@ -390,15 +391,15 @@ static void take_finding(const struct br_watch *w, struct br_witness *witness, c
     witness->finding = note->flag;
 }
 
-void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note)
+void br_confirm_report(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note)
 {
     BR_ASSERT(note->kind == BR_NOTE_REPORT);
-    struct br_exam *exam = find_exam(w, subject);
+    struct br_confirm *exam = find_exam(w, subject);
     if (exam == NULL || exam->number != note->number || note->flag == BR_FOUND_NO_REPORT ||
         note->flag > BR_FOUND_ALIVE)
         return;
     for (unsigned i = 0; i < exam->witness_count; i++) {
-        struct br_witness *witness = &exam->witnesses[i];
+        struct br_watch_prober *witness = &exam->witnesses[i];
         if (witness->slot != from)
             continue;
         exam->is_slow |= !exam->has_report && br_time_since(witness->asked_at, w->core->now) > br_watch_dial_time(w);
@@ -412,42 +413,42 @@ void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const s
         witness->reported_at = w->core->now;
         witness->silence = note->silence_ms * BRUIT_MILLISECOND;
         if (note->flag < BR_FOUND_HELD) {
-            br_exam_judge(w, exam);
+            br_confirm_decide(w, exam);
             return;
         }
         if (note->flag == BR_FOUND_ALIVE)
-            br_exam_pass_suspicion_through(w, exam, from);
+            br_confirm_pass_suspicion_through(w, exam, from);
         /* Do not pass a witness's finding on to those who asked for our own. */
         exam->asker_count = 0;
-        end_exam(w, exam, (enum br_testimony)note->flag);
+        end_exam(w, exam, (enum br_prober_finding)note->flag);
         return;
     }
 }
 
 /* ---- time ---- */
 
-static void step_exam(struct br_watch *w, struct br_exam *exam)
+static void step_exam(struct br_watch *w, struct br_confirm *exam)
 {
     BR_ASSERT(exam->step_at <= w->core->now);
     bruit_time now = w->core->now;
     bruit_time lateness = br_time_since(exam->step_at, now);
-    br_exam_drop_ended_witnesses(w, exam);
+    br_confirm_drop_ended_probers(w, exam);
     if (lateness > w->step) /* we were stalled, and could hear no answer */
         exam->silent_since = br_time_min(now, br_time_add(exam->silent_since, lateness));
     else
-        br_exam_judge(w, exam);
+        br_confirm_decide(w, exam);
     exam->step_at = br_time_add(now, w->step);
     exam->steps++;
-    br_watch_ping_as(w, exam->slot, br_exam_seq(w, exam));
+    br_watch_ping_as(w, exam->slot, br_confirm_seq(w, exam));
     if (now >= exam->dial_at)
         dial_subject(w, exam);
     if (!exam->is_ours)
         return;
     if (exam->steps < ICMP_TRIES)
         ask_for_icmp(w, exam);
-    if (!br_exam_may_skip_step(w, exam)) {
-        br_exam_ask_witnesses(w, exam);
-        br_exam_ask_relays(w, exam);
+    if (!br_confirm_may_skip_step(w, exam)) {
+        br_confirm_ask_probers(w, exam);
+        br_confirm_ask_relays(w, exam);
     }
     /*
      * We gossip a suspicion first. If any member reaches the suspect, it refutes before we declare it failed.
@@ -455,26 +456,26 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
      * the failure later.
      */
     if (exam->steps >= STEPS_BEFORE_SUSPICION && !exam->is_open &&
-        br_exam_count_witnesses(exam, BR_FOUND_SILENT, 0) > 0)
+        br_confirm_count_probers(exam, BR_FOUND_SILENT, 0) > 0)
         (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SUSPECT, .slot = exam->slot});
     if (lateness <= w->step)
-        br_exam_review_majority(w, exam);
+        br_confirm_review_majority(w, exam);
 }
 
 /* In a mass failure, only one member confirms the failure of a silent one: its nearest running predecessor on the
  * ring. */
-static bool is_left_to_neighbour(const struct br_watch *w, const struct br_exam *exam)
+static bool is_left_to_neighbour(const struct br_watch *w, const struct br_confirm *exam)
 {
     return exam->is_ours && br_is_mass_failure(w->core) && !(exam->evidence & BRUIT_EVIDENCE_CLOSED) &&
-           exam->slot != w->successors[0] && !br_roll_call_wants_exam(w, exam->slot);
+           exam->slot != w->successors[0] && !br_quorum_wants_confirm(w, exam->slot);
 }
 
-bruit_time br_exams_tick(struct br_watch *w)
+bruit_time br_confirm_tick(struct br_watch *w)
 {
     bruit_time next = BRUIT_NEVER;
     uint32_t kept = 0;
     for (uint32_t i = 0; i < w->exam_count; i++) {
-        struct br_exam *exam = &w->exams[i];
+        struct br_confirm *exam = &w->exams[i];
         /* After a pause of this process, we extend a confirmation that follows a closed link. Nothing else
          * remembers the close, so the crash would be left to the probes. */
         if (exam->evidence & BRUIT_EVIDENCE_CLOSED && br_time_since(exam->step_at, w->core->now) > w->step)

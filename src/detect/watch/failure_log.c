@@ -2,7 +2,7 @@
  * Passes failures on, beside gossip, until they are received. A *verdict* is the message that declares a member
  * failed.
  *
- * A confirmation (exam.c) ends long before a suspicion would, so a member that misses its verdict would not learn
+ * A confirmation (confirm.c) ends long before a suspicion would, so a member that misses its verdict would not learn
  * it for a long time. And gossip fails when half of its targets are unreachable. So each member that takes such a
  * verdict sends it at once to both successors and one random member, and repeats it at each step until they send a
  * receipt. The verdicts of a partition travel as one list. They expire after the window, so that they do not cross
@@ -27,7 +27,7 @@ struct logged_verdict {
     uint32_t incarnation;
 };
 
-void br_verdicts_init(struct br_watch *w)
+void br_failures_init(struct br_watch *w)
 {
     br_ring_init(&w->log.entries, &w->core->alloc, sizeof(struct logged_verdict),
                  w->core->config.members_max);
@@ -36,7 +36,7 @@ void br_verdicts_init(struct br_watch *w)
 
 static void drop_verdicts(struct br_watch *w, bruit_time until)
 {
-    struct br_verdict_log *log = &w->log;
+    struct br_failure_log *log = &w->log;
     for (const struct logged_verdict *v; (v = br_ring_front(&log->entries)) != NULL && v->expires <= until;) {
         br_roster_name_drop(w->core->roster, v->subject);
         br_roster_name_drop(w->core->roster, v->accuser);
@@ -46,20 +46,20 @@ static void drop_verdicts(struct br_watch *w, bruit_time until)
     br_ring_trim(&log->entries, 4);
 }
 
-void br_verdicts_fini(struct br_watch *w)
+void br_failures_fini(struct br_watch *w)
 {
     drop_verdicts(w, BRUIT_NEVER);
     br_ring_fini(&w->log.entries);
 }
 
 /* The place in the log of the first verdict that the target lacks. Its number may be that of an expired one. */
-static uint32_t first_lacking(const struct br_verdict_log *log, const struct br_verdict_target *target)
+static uint32_t first_lacking(const struct br_failure_log *log, const struct br_failure_target *target)
 {
     uint32_t place = target->received - log->first;
     return place <= br_ring_count(&log->entries) ? place : 0;
 }
 
-static bool lacks_verdicts(const struct br_watch *w, const struct br_verdict_target *target)
+static bool lacks_verdicts(const struct br_watch *w, const struct br_failure_target *target)
 {
     return first_lacking(&w->log, target) < br_ring_count(&w->log.entries) &&
            br_watch_takes_part(w, target->slot);
@@ -67,7 +67,7 @@ static bool lacks_verdicts(const struct br_watch *w, const struct br_verdict_tar
 
 /* When a zone is lost, many watchers declare failures one by one. We collect them until the next step, or until
  * they fill a datagram. */
-static bool is_worth_sending(const struct br_watch *w, const struct br_verdict_target *target)
+static bool is_worth_sending(const struct br_watch *w, const struct br_failure_target *target)
 {
     return !br_is_mass_failure(w->core) ||
            br_ring_count(&w->log.entries) - first_lacking(&w->log, target) >= VERDICTS_A_DATAGRAM;
@@ -75,11 +75,11 @@ static bool is_worth_sending(const struct br_watch *w, const struct br_verdict_t
 
 static void set_target(struct br_watch *w, unsigned index, uint32_t slot)
 {
-    BR_ASSERT(index < BR_VERDICT_TARGETS);
+    BR_ASSERT(index < BR_FAILURE_TARGETS);
     BR_ASSERT(slot != w->core->self);
     if (w->log.targets[index].slot != slot)
         w->log.targets[index] =
-            (struct br_verdict_target){.slot = slot, .received = w->log.first, .is_owed = true};
+            (struct br_failure_target){.slot = slot, .received = w->log.first, .is_owed = true};
 }
 
 static bool fits_target(const void *context, uint32_t slot)
@@ -88,9 +88,9 @@ static bool fits_target(const void *context, uint32_t slot)
     return br_watch_takes_part(w, slot) && slot != w->successors[0] && slot != w->successors[1];
 }
 
-void br_verdicts_retarget(struct br_watch *w)
+void br_failures_retarget(struct br_watch *w)
 {
-    const struct br_verdict_target *random = &w->log.targets[RANDOM_TARGET];
+    const struct br_failure_target *random = &w->log.targets[RANDOM_TARGET];
     uint32_t slot = 0;
     if (br_ring_count(&w->log.entries) == 0)
         return;
@@ -103,10 +103,10 @@ void br_verdicts_retarget(struct br_watch *w)
 }
 
 /* Without memory, gossip alone spreads it. */
-void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_bytes accuser)
+void br_watch_failure_taken(struct br_watch *w, uint32_t slot, struct bruit_bytes accuser)
 {
     struct br_core *core = w->core;
-    struct br_verdict_log *log = &w->log;
+    struct br_failure_log *log = &w->log;
     BR_ASSERT(br_cause_is_examined(core->view.cause[slot]));
     if (!br_watch_is_on(w) || accuser.size == 0)
         return;
@@ -125,31 +125,31 @@ void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_byte
                                        .accuser = name,
                                        .incarnation = core->view.incarnation[slot]};
     br_roster_name_hold(core->roster, verdict->subject);
-    br_verdicts_retarget(w);
-    for (unsigned i = 0; i < BR_VERDICT_TARGETS; i++)
+    br_failures_retarget(w);
+    for (unsigned i = 0; i < BR_FAILURE_TARGETS; i++)
         log->targets[i].is_owed |= log->targets[i].tries == 0 && is_worth_sending(w, &log->targets[i]);
     if (log->resend_at > br_time_add(core->now, w->step))
         br_watch_set_timer(w, &log->resend_at, w->step);
 }
 
-void br_verdicts_received(struct br_watch *w, uint32_t from, uint32_t number)
+void br_failures_received(struct br_watch *w, uint32_t from, uint32_t number)
 {
-    struct br_verdict_log *log = &w->log;
+    struct br_failure_log *log = &w->log;
     uint32_t place = number - log->first;
-    for (unsigned i = 0; i < BR_VERDICT_TARGETS; i++) {
-        struct br_verdict_target *target = &log->targets[i];
+    for (unsigned i = 0; i < BR_FAILURE_TARGETS; i++) {
+        struct br_failure_target *target = &log->targets[i];
         if (target->slot == from && place <= br_ring_count(&log->entries) &&
             place > first_lacking(log, target)) {
-            *target = (struct br_verdict_target){.slot = from, .received = number};
+            *target = (struct br_failure_target){.slot = from, .received = number};
             target->is_owed = is_worth_sending(w, target);
         }
     }
 }
 
-bool br_verdicts_next_send(struct br_watch *w, struct br_send *out)
+bool br_failures_next_send(struct br_watch *w, struct br_send *out)
 {
-    for (unsigned i = 0; i < BR_VERDICT_TARGETS && br_ring_count(&w->log.entries) > 0; i++) {
-        struct br_verdict_target *target = &w->log.targets[i];
+    for (unsigned i = 0; i < BR_FAILURE_TARGETS && br_ring_count(&w->log.entries) > 0; i++) {
+        struct br_failure_target *target = &w->log.targets[i];
         bool is_due = target->is_owed && lacks_verdicts(w, target);
         target->is_owed = false;
         if (!is_due)
@@ -165,7 +165,7 @@ bool br_verdicts_next_send(struct br_watch *w, struct br_send *out)
 }
 
 /* The number of the note is that of the first verdict that it leaves out. It skips refuted and expired ones. */
-void br_verdicts_write(struct br_watch *w, uint32_t place, struct br_writer *writer, size_t room)
+void br_failures_write(struct br_watch *w, uint32_t place, struct br_writer *writer, size_t room)
 {
     BR_ASSERT(place < br_ring_count(&w->log.entries));
     const struct br_core *core = w->core;
@@ -194,16 +194,16 @@ void br_verdicts_write(struct br_watch *w, uint32_t place, struct br_writer *wri
     br_write_u16_at(writer, start + 4, (uint16_t)number);
 }
 
-bruit_time br_verdicts_tick(struct br_watch *w)
+bruit_time br_failures_tick(struct br_watch *w)
 {
-    struct br_verdict_log *log = &w->log;
+    struct br_failure_log *log = &w->log;
     if (log->resend_at > w->core->now)
         return log->resend_at;
     drop_verdicts(w, w->core->now);
-    br_verdicts_retarget(w);
+    br_failures_retarget(w);
     const struct logged_verdict *oldest = br_ring_front(&log->entries);
     log->resend_at = oldest == NULL ? BRUIT_NEVER : oldest->expires;
-    for (unsigned i = 0; i < BR_VERDICT_TARGETS; i++) {
+    for (unsigned i = 0; i < BR_FAILURE_TARGETS; i++) {
         log->targets[i].is_owed = lacks_verdicts(w, &log->targets[i]);
         if (log->targets[i].is_owed)
             log->resend_at = br_time_min(log->resend_at, br_time_add(w->core->now, w->step));

@@ -38,7 +38,7 @@ enum {
  * show our hidden values again. Our store need not be complete for that. */
 static uint8_t settlement_for(struct br_kv *kv, bruit_node asker)
 {
-    if (!br_kv_owned_is_settled(kv) || kv->catchup.is_awaited)
+    if (!br_kv_ephemeral_is_settled(kv) || kv->catchup.is_awaited)
         return 0;
     return br_kv_catchup_has_caught_up_with(kv, asker) ? SETTLED : UNCOMPARED;
 }
@@ -107,5 +107,5 @@ void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, struct br_r
         br_kv_catchup_on_answer(kv, from, flags, members);
     else if (br_kv_sync_is_unanswered(kv) && from != kv->sync.node)
         br_kv_sync_with(kv, from);
-    br_kv_silence_on_pong(kv, from);
+    br_kv_loss_on_pong(kv, from);
 }

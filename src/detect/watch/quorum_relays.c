@@ -1,5 +1,5 @@
 /*
- * A quorum check (roll_call.c) that lacks a majority also pings the silent members through those that have
+ * A quorum check (quorum_check.c) that lacks a majority also pings the silent members through those that have
  * answered. In a partial partition, only our own paths to them may be broken.
  *
  * Such a ping costs three datagrams. So in a large cluster the silent take turns, and a round of turns lasts
@@ -18,10 +18,10 @@ static uint32_t passes_a_round(const struct br_watch *w)
 /* Returns 0 if there is none. */
 static uint32_t next_relay(struct br_watch *w)
 {
-    struct br_roll_call *roll = &w->roll;
+    struct br_quorum_check *roll = &w->roll;
     for (uint32_t i = 0; i < roll->mark_capacity; i++) {
         roll->relay = (roll->relay + 1) % roll->mark_capacity;
-        if (br_roll_call_has_direct_answer(w, roll->relay))
+        if (br_quorum_has_direct_answer(w, roll->relay))
             return roll->relay;
     }
     return 0;
@@ -36,9 +36,9 @@ static void await_relays(struct br_watch *w, bruit_time lead)
 }
 
 /* Each round begins one relay further, so that a silent member is not always pinged through the same relay. */
-void br_roll_relays_begin_pass(struct br_watch *w, uint32_t number)
+void br_quorum_relays_begin_pass(struct br_watch *w, uint32_t number)
 {
-    struct br_roll_call *roll = &w->roll;
+    struct br_quorum_check *roll = &w->roll;
     BR_ASSERT(roll->marks != NULL);
     if (number % passes_a_round(w) != 0)
         return;
@@ -48,7 +48,7 @@ void br_roll_relays_begin_pass(struct br_watch *w, uint32_t number)
         await_relays(w, 0);
 }
 
-void br_roll_relays_call(struct br_watch *w, uint32_t slot)
+void br_quorum_relays_call(struct br_watch *w, uint32_t slot)
 {
     BR_ASSERT(slot != w->core->self);
     uint32_t relay = (slot + w->roll.passes) % passes_a_round(w) == 0 ? next_relay(w) : 0;
@@ -56,7 +56,7 @@ void br_roll_relays_call(struct br_watch *w, uint32_t slot)
         br_watch_ping_through(w, slot, relay, br_watch_seq(w, slot, false));
 }
 
-void br_roll_relays_found(struct br_watch *w)
+void br_quorum_relays_found(struct br_watch *w)
 {
     await_relays(w, br_time_mul(w->step, passes_a_round(w)));
 }

@@ -27,7 +27,7 @@ static void begin_cut(struct br_services *services, bruit_time until)
  * starting as well. That includes members that have announced a restart, although they do not count as out of
  * reach.
  */
-void br_service_follow_cut(struct br_services *services)
+void br_service_follow_partition(struct br_services *services)
 {
     const struct bruit_engine *engine = bruit_host_engine(services->host);
     struct bruit_reach reach;
@@ -53,7 +53,7 @@ void br_service_follow_return(struct br_services *services)
         services->cut_until = services->review_at = bruit_host_now(services->host);
 }
 
-void br_service_review_cut(struct br_services *services)
+void br_service_review_partition(struct br_services *services)
 {
     if (services->cut_since != BRUIT_NEVER && services->cut_until <= bruit_host_now(services->host)) {
         services->cut_since = BRUIT_NEVER;
@@ -66,7 +66,7 @@ void br_service_review_cut(struct br_services *services)
  * that restarts or refuses connections, which may well run on the other side. An earlier failure is hidden only if
  * it still counts, and no indirect prober has confirmed it.
  */
-bool br_service_is_hidden_by_cut(const struct br_services *services, const struct bruit_status_member *member)
+bool br_service_partition_hides(const struct br_services *services, const struct bruit_status_member *member)
 {
     const struct bruit_engine *engine = bruit_host_engine(services->host);
     if (services->cut_since == BRUIT_NEVER || br_status_is_written_off(engine, member->name))

@@ -18,7 +18,7 @@
  * only its own evidence can show that it is cut off. In a small cluster it does so at once, as the caller may be slow.
  * minority.c has what follows once it is cut off.
  *
- * A large cluster cannot afford that (roll_sample.c, roll_count.c):
+ * A large cluster cannot afford that (quorum_sample.c, quorum_count.c):
  *
  *     IDLE -> SAMPLE -> MAJORITY                      we confirm only the failures that follow us on the ring
  *                    -> ALL -> SHARE -> cut off       one member *leads* the call, and tells the present its count
@@ -26,7 +26,7 @@
  */
 #include "base/array.h"
 #include "base/check.h"
-#include "detect/watch/roll.h"
+#include "detect/watch/quorum.h"
 #include "member/process.h"
 #include "member/reach.h"
 
@@ -48,13 +48,13 @@
 
 static bool is_calling(const struct br_watch *w)
 {
-    return w->roll.stage == BR_ROLL_CALL_SAMPLE || w->roll.stage == BR_ROLL_CALL_ALL ||
-           w->roll.stage == BR_ROLL_CALL_CHECK;
+    return w->roll.stage == BR_QUORUM_SAMPLE || w->roll.stage == BR_QUORUM_ALL ||
+           w->roll.stage == BR_QUORUM_CHECK;
 }
 
 static bool is_leading(const struct br_watch *w)
 {
-    return w->roll.is_leader && (w->roll.stage == BR_ROLL_CALL_ALL || w->roll.stage == BR_ROLL_CALL_SHARE);
+    return w->roll.is_leader && (w->roll.stage == BR_QUORUM_ALL || w->roll.stage == BR_QUORUM_SHARE);
 }
 
 static enum mark mark_of(const struct br_watch *w, uint32_t slot)
@@ -71,38 +71,38 @@ static bool is_silent(const struct br_watch *w, uint32_t slot)
 {
     if (mark_of(w, slot) != REFUSED && mark_of(w, slot) != HELD)
         return mark_of(w, slot) >= CALLED && mark_of(w, slot) <= DIALLED;
-    return w->roll.stage == BR_ROLL_CALL_SAMPLE || !br_process_is_restarting(w->core, slot);
+    return w->roll.stage == BR_QUORUM_SAMPLE || !br_process_is_restarting(w->core, slot);
 }
 
-bool br_roll_call_is_silent(const struct br_watch *w, uint32_t slot)
+bool br_quorum_is_silent(const struct br_watch *w, uint32_t slot)
 {
     return is_silent(w, slot);
 }
 
-bool br_roll_call_includes(const struct br_watch *w, uint32_t slot)
+bool br_quorum_includes(const struct br_watch *w, uint32_t slot)
 {
     const struct br_view *view = &w->core->view;
     return slot < w->roll.mark_capacity && slot != w->core->self && br_view_is_listed(view, slot) &&
            br_view_is_live(view, slot);
 }
 
-bool br_roll_call_wants_exam(const struct br_watch *w, uint32_t slot)
+bool br_quorum_wants_confirm(const struct br_watch *w, uint32_t slot)
 {
-    return w->roll.stage == BR_ROLL_CALL_MAJORITY && mark_of(w, slot) != PASSED_OVER &&
+    return w->roll.stage == BR_QUORUM_MAJORITY && mark_of(w, slot) != PASSED_OVER &&
            (is_silent(w, slot) || mark_of(w, slot) == ENDED);
 }
 
-void br_roll_call_stop(struct br_watch *w)
+void br_quorum_stop(struct br_watch *w)
 {
-    struct br_roll_call *roll = &w->roll;
+    struct br_quorum_check *roll = &w->roll;
     br_alloc_free(&w->core->alloc, roll->marks, roll->mark_capacity);
     roll->marks = NULL;
     roll->mark_capacity = 0;
-    roll->stage = BR_ROLL_CALL_IDLE;
+    roll->stage = BR_QUORUM_IDLE;
     roll->step_at = BRUIT_NEVER;
 }
 
-void br_roll_call_forget(struct br_watch *w, uint32_t slot)
+void br_quorum_forget(struct br_watch *w, uint32_t slot)
 {
     if (slot < w->roll.mark_capacity)
         w->roll.marks[slot] = UNCALLED;
@@ -110,31 +110,31 @@ void br_roll_call_forget(struct br_watch *w, uint32_t slot)
 
 /* A suspect that has just answered our check may be an indirect prober. On a slow network most members are
  * suspects most of the time, and we would find none. */
-bool br_roll_call_admits_witness(const struct br_watch *w, uint32_t slot)
+bool br_quorum_admits_prober(const struct br_watch *w, uint32_t slot)
 {
     if (br_watch_is_absent(w, slot))
         return false;
-    if (w->roll.stage == BR_ROLL_CALL_MAJORITY && mark_of(w, slot) != UNCALLED)
+    if (w->roll.stage == BR_QUORUM_MAJORITY && mark_of(w, slot) != UNCALLED)
         return mark_of(w, slot) == PRESENT;
     return w->core->view.state[slot] == BRUIT_ALIVE;
 }
 
-bool br_roll_call_has_direct_answer(const struct br_watch *w, uint32_t slot)
+bool br_quorum_has_direct_answer(const struct br_watch *w, uint32_t slot)
 {
     return mark_of(w, slot) == PRESENT;
 }
 
-bool br_roll_call_has_stream_answer(const struct br_watch *w)
+bool br_quorum_has_stream_answer(const struct br_watch *w)
 {
     return w->roll.marks != NULL && memchr(w->roll.marks, ANSWERS_BY_STREAM, w->roll.mark_capacity) != NULL;
 }
 
 /* ---- calling ---- */
 
-static void begin_passes(struct br_watch *w, enum br_roll_call_stage stage)
+static void begin_passes(struct br_watch *w, enum br_quorum_stage stage)
 {
     BR_ASSERT(w->roll.marks != NULL);
-    struct br_roll_call *roll = &w->roll;
+    struct br_quorum_check *roll = &w->roll;
     roll->stage = (uint8_t)stage;
     roll->started = w->core->now;
     roll->passes = roll->cursor = roll->dial_cursor = 0;
@@ -149,19 +149,19 @@ static bool may_all_call(const struct br_watch *w)
 static void mark_all(struct br_watch *w, enum mark mark)
 {
     for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
-        if (br_roll_call_includes(w, slot))
+        if (br_quorum_includes(w, slot))
             w->roll.marks[slot] = (uint8_t)mark;
 }
 
 static void call_all(struct br_watch *w)
 {
     mark_all(w, CALLED);
-    begin_passes(w, BR_ROLL_CALL_ALL);
+    begin_passes(w, BR_QUORUM_ALL);
 }
 
 static void tell_call(struct br_watch *w, uint32_t slot, bool is_minority)
 {
-    if (w->roll.stage == BR_ROLL_CALL_ALL && !w->roll.is_follower && br_watch_takes_part(w, slot))
+    if (w->roll.stage == BR_QUORUM_ALL && !w->roll.is_follower && br_watch_takes_part(w, slot))
         br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
                                           .slot = slot,
                                           .seq = is_leading(w) ? BR_CALL_SHARES : 0,
@@ -172,7 +172,7 @@ static void tell_call(struct br_watch *w, uint32_t slot, bool is_minority)
  * and most of them stop their own check at once. */
 static void lead_call(struct br_watch *w)
 {
-    begin_passes(w, BR_ROLL_CALL_ALL);
+    begin_passes(w, BR_QUORUM_ALL);
     w->roll.is_leader = true;
     w->roll.passes = PASSES_MIN - PASSES_AGAIN;
     for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
@@ -184,8 +184,8 @@ static void lead_call(struct br_watch *w)
 /* Returns false without memory. */
 static bool open_roll(struct br_watch *w, bool is_follower)
 {
-    struct br_roll_call *roll = &w->roll;
-    BR_ASSERT(roll->stage == BR_ROLL_CALL_IDLE);
+    struct br_quorum_check *roll = &w->roll;
+    BR_ASSERT(roll->stage == BR_QUORUM_IDLE);
     roll->marks = br_array_reserve(&w->core->alloc, NULL, &roll->mark_capacity, w->core->view.used, 1);
     if (roll->marks == NULL)
         return false;
@@ -195,13 +195,13 @@ static bool open_roll(struct br_watch *w, bool is_follower)
     return true;
 }
 
-void br_roll_call_begin(struct br_watch *w, bool is_follower)
+void br_quorum_begin(struct br_watch *w, bool is_follower)
 {
-    struct br_roll_call *roll = &w->roll;
+    struct br_quorum_check *roll = &w->roll;
     struct br_core *core = w->core;
-    is_follower |= br_roll_call_is_deferred(w) && may_all_call(w) && !br_roll_call_is_cut_off(w);
-    if (roll->stage != BR_ROLL_CALL_IDLE || core->now < roll->rest_until ||
-        (!is_follower && (br_roll_call_is_deferred(w) || br_roll_call_is_cut_off(w))))
+    is_follower |= br_quorum_is_deferred(w) && may_all_call(w) && !br_quorum_is_cut_off(w);
+    if (roll->stage != BR_QUORUM_IDLE || core->now < roll->rest_until ||
+        (!is_follower && (br_quorum_is_deferred(w) || br_quorum_is_cut_off(w))))
         return;
     if (!open_roll(w, is_follower))
         return;
@@ -209,58 +209,58 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower)
         call_all(w);
         return;
     }
-    begin_passes(w, BR_ROLL_CALL_SAMPLE);
-    br_roll_sample_draw(w);
+    begin_passes(w, BR_QUORUM_SAMPLE);
+    br_quorum_sample_draw(w);
 }
 
 /* A leader has found no majority, and we wait for its count. We drop a majority of our own sample for that,
  * because a sample can be wrong by chance. */
 static void await_count(struct br_watch *w)
 {
-    struct br_roll_call *roll = &w->roll;
-    if (roll->stage == BR_ROLL_CALL_MAJORITY && !roll->is_follower && !roll->is_leader)
-        br_roll_call_stop(w);
-    if (roll->stage != BR_ROLL_CALL_IDLE || br_roll_call_is_cut_off(w) || !open_roll(w, true))
+    struct br_quorum_check *roll = &w->roll;
+    if (roll->stage == BR_QUORUM_MAJORITY && !roll->is_follower && !roll->is_leader)
+        br_quorum_stop(w);
+    if (roll->stage != BR_QUORUM_IDLE || br_quorum_is_cut_off(w) || !open_roll(w, true))
         return;
     mark_all(w, AWAITED);
-    begin_passes(w, BR_ROLL_CALL_LISTEN);
+    begin_passes(w, BR_QUORUM_LISTEN);
     br_watch_set_timer(w, &roll->step_at, w->window);
 }
 
-void br_roll_call_counted(struct br_watch *w, const struct br_note *note)
+void br_quorum_counted(struct br_watch *w, const struct br_note *note)
 {
     BR_ASSERT(note->kind == BR_NOTE_COUNT);
     if (is_leading(w) && is_calling(w)) /* another leader has finished first */
-        br_roll_call_stop(w);
+        br_quorum_stop(w);
     await_count(w);
-    if (w->roll.stage == BR_ROLL_CALL_LISTEN && br_roll_count_take(w, note))
-        begin_passes(w, BR_ROLL_CALL_CHECK);
+    if (w->roll.stage == BR_QUORUM_LISTEN && br_quorum_count_take(w, note))
+        begin_passes(w, BR_QUORUM_CHECK);
 }
 
-void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority, bool will_share)
+void br_quorum_heard(struct br_watch *w, uint32_t caller, bool is_minority, bool will_share)
 {
     BR_ASSERT(caller != w->core->self);
-    struct br_roll_call *roll = &w->roll;
+    struct br_quorum_check *roll = &w->roll;
     const struct br_core *core = w->core;
     if (is_calling(w) && !roll->is_follower) {
         bool do_we_win = br_bytes_compare(br_core_name(core, core->self), br_core_name(core, caller)) < 0;
         /* A leader that has finished its first pass does not give way. That pass is slow, and the other member
          * would have to repeat it. */
         bool is_ahead = is_leading(w) && roll->passes > PASSES_MIN - PASSES_AGAIN;
-        if (roll->stage == BR_ROLL_CALL_ALL && (do_we_win || is_ahead || is_minority))
+        if (roll->stage == BR_QUORUM_ALL && (do_we_win || is_ahead || is_minority))
             return;
-        if (roll->stage == BR_ROLL_CALL_ALL && may_all_call(w))
+        if (roll->stage == BR_QUORUM_ALL && may_all_call(w))
             roll->is_follower = true;
         else
-            br_roll_call_stop(w);
+            br_quorum_stop(w);
     }
-    if (!br_roll_call_is_deferred(w) || core->view.state[caller] == BRUIT_ALIVE)
+    if (!br_quorum_is_deferred(w) || core->view.state[caller] == BRUIT_ALIVE)
         roll->caller = caller;
     roll->deferred_until = br_time_add(core->now, w->window + w->window / 2);
     if (is_minority && will_share)
         await_count(w);
-    else if (is_minority && !br_roll_call_is_cut_off(w))
-        br_roll_call_begin(w, true);
+    else if (is_minority && !br_quorum_is_cut_off(w))
+        br_quorum_begin(w, true);
 }
 
 static uint32_t batch_size(const struct br_watch *w)
@@ -274,12 +274,12 @@ static uint32_t batch_size(const struct br_watch *w)
 static bool ping_batch(struct br_watch *w)
 {
     BR_ASSERT(is_calling(w));
-    struct br_roll_call *roll = &w->roll;
+    struct br_quorum_check *roll = &w->roll;
     for (unsigned sent = 0; roll->cursor < roll->mark_capacity && sent < batch_size(w); roll->cursor++) {
         if (is_silent(w, roll->cursor) && roll->marks[roll->cursor] != PASSED_OVER) {
             br_watch_ping(w, roll->cursor);
             if (roll->passes >= PASSES_MIN)
-                br_roll_relays_call(w, roll->cursor);
+                br_quorum_relays_call(w, roll->cursor);
             else if (!is_leading(w)) /* A leader tells only those who answer. */
                 tell_call(w, roll->cursor, false);
             sent++;
@@ -294,7 +294,7 @@ static bool ping_batch(struct br_watch *w)
 /* Pings come first, because they are cheaper. A growing sample and a leader need longer to send them all. */
 static bool may_dial(const struct br_watch *w)
 {
-    bool pings_all_at_once = w->roll.stage == BR_ROLL_CALL_ALL && !is_leading(w);
+    bool pings_all_at_once = w->roll.stage == BR_QUORUM_ALL && !is_leading(w);
     return is_calling(w) && w->roll.passes >= (pings_all_at_once ? 1 : PASSES_MIN - 1);
 }
 
@@ -302,31 +302,31 @@ static bool may_dial(const struct br_watch *w)
 static void dial_silent(struct br_watch *w)
 {
     BR_ASSERT(is_calling(w));
-    struct br_roll_call *roll = &w->roll;
+    struct br_quorum_check *roll = &w->roll;
     for (; roll->dial_cursor < roll->mark_capacity; roll->dial_cursor++) {
         if (roll->marks[roll->dial_cursor] != CALLED && roll->marks[roll->dial_cursor] != DIALLED)
             continue;
-        if (w->dials >= BR_WATCH_DIALS_MAX / 2 || !br_watch_dial(w, roll->dial_cursor, BR_ROLL_CALL_DIAL))
+        if (w->dials >= BR_WATCH_DIALS_MAX / 2 || !br_watch_dial(w, roll->dial_cursor, BR_QUORUM_DIAL))
             return;
         roll->marks[roll->dial_cursor] = DIALLING;
     }
 }
 
-void br_roll_call_ack(struct br_watch *w, uint32_t slot, bool is_relayed)
+void br_quorum_ack(struct br_watch *w, uint32_t slot, bool is_relayed)
 {
-    if (w->roll.stage == BR_ROLL_CALL_CHECK && is_silent(w, slot)) /* the leader's count does not hold for us */
+    if (w->roll.stage == BR_QUORUM_CHECK && is_silent(w, slot)) /* the leader's count does not hold for us */
         call_all(w);
     if (is_leading(w) && is_silent(w, slot) && w->roll.passes < PASSES_MIN)
         tell_call(w, slot, false);
     if (is_relayed && is_calling(w) && is_silent(w, slot))
-        br_roll_relays_found(w);
+        br_quorum_relays_found(w);
     if (mark_of(w, slot) != UNCALLED)
         w->roll.marks[slot] = is_relayed && mark_of(w, slot) != PRESENT ? BRIDGED : PRESENT;
     else if (br_watch_is_absent(w, slot) && br_view_is_live(&w->core->view, slot))
-        br_roll_call_begin(w, true);
+        br_quorum_begin(w, true);
 }
 
-void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open)
+void br_quorum_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open)
 {
     if (mark_of(w, slot) == DIALLING)
         w->roll.marks[slot] = error == 0                ? ANSWERS_BY_STREAM
@@ -341,9 +341,9 @@ void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool 
 
 static void explain_refusals(struct br_watch *w)
 {
-    struct br_roll_call *roll = &w->roll;
+    struct br_quorum_check *roll = &w->roll;
     BR_ASSERT(is_calling(w));
-    if (roll->stage != BR_ROLL_CALL_ALL || !br_watch_has_seen_crash(w))
+    if (roll->stage != BR_QUORUM_ALL || !br_watch_has_seen_crash(w))
         return;
     for (uint32_t slot = 1; slot < roll->mark_capacity; slot++)
         if (roll->marks[slot] == REFUSED && !br_watch_is_absent(w, slot))
@@ -384,7 +384,7 @@ uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
     struct br_view *view = &w->core->view;
     for (uint32_t slot = previous + 1; slot < view->used; slot++) {
         if (!br_view_is_listed(view, slot) || !br_view_is_live(view, slot) ||
-            br_watch_is_absent(w, slot) == (br_roll_call_is_cut_off(w) && is_silent(w, slot)))
+            br_watch_is_absent(w, slot) == (br_quorum_is_cut_off(w) && is_silent(w, slot)))
             continue;
         view->cause[slot] ^= ABSENT_MARK;
         /* Finding a majority clears the absence of all members. A silent one must still answer before it counts as
@@ -392,49 +392,49 @@ uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
         view->has_answered[slot] &= !is_silent(w, slot);
         return slot;
     }
-    if (w->roll.stage == BR_ROLL_CALL_IDLE)
-        br_roll_call_stop(w);
+    if (w->roll.stage == BR_QUORUM_IDLE)
+        br_quorum_stop(w);
     return 0;
 }
 
 /* The longest time beyond the window that a confirmation would have granted one of the absent members. */
 static bruit_time longest_extra_wait(const struct br_watch *w)
 {
-    bruit_time longest = br_exams_longest_lead(w);
+    bruit_time longest = br_confirm_longest_lead(w);
     for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
         if (is_silent(w, slot) && br_watch_takes_part(w, slot))
-            longest = br_time_max(longest, br_exam_window(w, slot) - w->window);
+            longest = br_time_max(longest, br_confirm_window(w, slot) - w->window);
     return longest;
 }
 
 static void become_cut_off(struct br_watch *w, bruit_time fail_after)
 {
     BR_ASSERT(w->roll.marks != NULL);
-    struct br_roll_call *roll = &w->roll;
+    struct br_quorum_check *roll = &w->roll;
     if (!br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
         return;
-    if (!br_roll_call_is_cut_off(w))
+    if (!br_quorum_is_cut_off(w))
         br_watch_set_timer(w, &roll->fail_at, br_time_max(fail_after, longest_extra_wait(w)));
-    roll->stage = BR_ROLL_CALL_IDLE; /* br_watch_next_absence() still needs the marks, and frees them */
+    roll->stage = BR_QUORUM_IDLE; /* br_watch_next_absence() still needs the marks, and frees them */
     roll->step_at = BRUIT_NEVER;
     roll->rest_until = br_time_add(w->core->now, w->window / 2);
-    br_exams_abandon(w);
+    br_confirm_abandon(w);
     br_watch_recall(w);
 }
 
 static void become_majority(struct br_watch *w)
 {
     BR_ASSERT(w->roll.marks != NULL);
-    if (br_roll_call_is_cut_off(w) && !br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
+    if (br_quorum_is_cut_off(w) && !br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
         return;
     w->roll.fail_at = BRUIT_NEVER;
-    w->roll.stage = BR_ROLL_CALL_MAJORITY;
+    w->roll.stage = BR_QUORUM_MAJORITY;
     w->roll.cursor = w->roll.is_follower ? w->roll.mark_capacity : 0;
 }
 
 static bool is_call_over(const struct br_watch *w)
 {
-    const struct br_roll_call *roll = &w->roll;
+    const struct br_quorum_check *roll = &w->roll;
     bruit_time least = is_leading(w) ? br_time_since(PASSES_MIN * w->step, w->window) : w->window; /* less its sample */
     return roll->passes >= PASSES_MIN + (unsigned)is_leading(w) &&
            br_time_since(roll->started, w->core->now) >= least && w->core->now >= roll->open_until;
@@ -447,14 +447,14 @@ static void conclude_call(struct br_watch *w, bool is_over)
     bool is_majority = br_is_majority(present, total);
     if (!is_majority && !is_over)
         return;
-    if (!is_majority && is_leading(w) && w->roll.stage == BR_ROLL_CALL_ALL) {
-        w->roll.stage = BR_ROLL_CALL_SHARE;
+    if (!is_majority && is_leading(w) && w->roll.stage == BR_QUORUM_ALL) {
+        w->roll.stage = BR_QUORUM_SHARE;
         return;
     }
     BR_TRACE(&w->core->tracer, roll_call, .present = present, .total = total);
     if (!is_majority)
         become_cut_off(w, br_minority_absence_time(w, present, total));
-    else if (w->roll.stage == BR_ROLL_CALL_CHECK) /* our view differs from the leader's */
+    else if (w->roll.stage == BR_QUORUM_CHECK) /* our view differs from the leader's */
         call_all(w);
     else
         become_majority(w);
@@ -462,23 +462,23 @@ static void conclude_call(struct br_watch *w, bool is_over)
 
 static void end_sample_pass(struct br_watch *w)
 {
-    enum br_sample result = br_roll_sample_judge(w);
+    enum br_sample result = br_quorum_sample_judge(w);
     if (result == BR_SAMPLE_MAJORITY) {
-        br_roll_sample_keep_own(w);
+        br_quorum_sample_keep_own(w);
         become_majority(w);
     } else if (w->roll.passes >= PASSES_MIN) {
         lead_call(w);
     } else if (result == BR_SAMPLE_UNCLEAR) {
-        br_roll_sample_draw(w);
+        br_quorum_sample_draw(w);
     }
 }
 
 static void end_pass(struct br_watch *w)
 {
-    const struct br_roll_call *roll = &w->roll;
-    if (roll->stage == BR_ROLL_CALL_SAMPLE) {
+    const struct br_quorum_check *roll = &w->roll;
+    if (roll->stage == BR_QUORUM_SAMPLE) {
         end_sample_pass(w);
-    } else if (roll->stage == BR_ROLL_CALL_CHECK) {
+    } else if (roll->stage == BR_QUORUM_CHECK) {
         if (roll->passes >= PASSES_AGAIN && br_time_since(roll->started, w->core->now) >= br_watch_answer_time(w))
             conclude_call(w, true);
     } else if (roll->passes >= PASSES_MIN) {
@@ -489,7 +489,7 @@ static void end_pass(struct br_watch *w)
 
 static void share_count(struct br_watch *w)
 {
-    if (br_roll_count_send(w, batch_size(w)))
+    if (br_quorum_count_send(w, batch_size(w)))
         w->roll.step_at = br_time_add(w->core->now, CALL_BATCH_PAUSE);
     else
         conclude_call(w, true);
@@ -499,14 +499,14 @@ static void share_count(struct br_watch *w)
  * list. */
 static void examine_absent(struct br_watch *w)
 {
-    BR_ASSERT(w->roll.stage == BR_ROLL_CALL_MAJORITY);
-    struct br_roll_call *roll = &w->roll;
+    BR_ASSERT(w->roll.stage == BR_QUORUM_MAJORITY);
+    struct br_quorum_check *roll = &w->roll;
     for (; roll->cursor < roll->mark_capacity; roll->cursor++) {
         uint32_t slot = roll->cursor;
-        if (!br_roll_call_wants_exam(w, slot) || !br_watch_takes_part(w, slot))
+        if (!br_quorum_wants_confirm(w, slot) || !br_watch_takes_part(w, slot))
             continue;
-        if (w->exam_count >= BR_EXAMS_MAX / 2 ||
-            !br_exam_begin(w, slot, roll->started, 0, "it is absent from the roll call"))
+        if (w->exam_count >= BR_CONFIRMS_MAX / 2 ||
+            !br_confirm_begin(w, slot, roll->started, 0, "it is absent from the roll call"))
             return;
     }
     bool is_examining = false;
@@ -515,24 +515,24 @@ static void examine_absent(struct br_watch *w)
             w->exams[i].slot != 0 && w->exams[i].is_ours && w->exams[i].started <= roll->started + w->window;
     if (br_time_since(roll->started, w->core->now) >
         (is_examining ? 4 * w->window : w->window + w->window / 2))
-        br_roll_call_stop(w);
+        br_quorum_stop(w);
 }
 
 static void step_call(struct br_watch *w)
 {
-    BR_ASSERT(w->roll.stage != BR_ROLL_CALL_IDLE);
-    struct br_roll_call *roll = &w->roll;
+    BR_ASSERT(w->roll.stage != BR_QUORUM_IDLE);
+    struct br_quorum_check *roll = &w->roll;
     bruit_time lateness = br_time_since(roll->step_at, w->core->now);
     roll->step_at = br_time_add(w->core->now, w->step);
     if (is_calling(w) && lateness > w->step) /* we were stalled, and could hear no answer */
         roll->started = br_time_add(roll->started, lateness);
     else if (is_calling(w) && roll->cursor == 0 && roll->passes > 0)
         end_pass(w);
-    if (roll->stage == BR_ROLL_CALL_LISTEN) /* no count has come */
+    if (roll->stage == BR_QUORUM_LISTEN) /* no count has come */
         call_all(w);
-    if (roll->stage == BR_ROLL_CALL_SHARE)
+    if (roll->stage == BR_QUORUM_SHARE)
         share_count(w);
-    if (roll->stage == BR_ROLL_CALL_MAJORITY)
+    if (roll->stage == BR_QUORUM_MAJORITY)
         examine_absent(w);
     if (!is_calling(w))
         return;
@@ -541,7 +541,7 @@ static void step_call(struct br_watch *w)
         dial_silent(w);
     }
     if (roll->cursor == 0 && roll->passes >= PASSES_MIN)
-        br_roll_relays_begin_pass(w, roll->passes - PASSES_MIN);
+        br_quorum_relays_begin_pass(w, roll->passes - PASSES_MIN);
     if (ping_batch(w)) {
         roll->cursor = 0;
         roll->passes++;
@@ -551,9 +551,9 @@ static void step_call(struct br_watch *w)
     }
 }
 
-bruit_time br_roll_call_tick(struct br_watch *w)
+bruit_time br_quorum_tick(struct br_watch *w)
 {
-    struct br_roll_call *roll = &w->roll;
+    struct br_quorum_check *roll = &w->roll;
     /* The absent must fail before the step. If a check ended first, we would reset `fail_at` before the engine
      * reads its result, and br_watch_next_absence() would clear all absences. */
     if (roll->fail_at <= w->core->now)

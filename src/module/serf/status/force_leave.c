@@ -15,18 +15,18 @@ static void emit_removal(struct br_status *s, uint32_t request, int error)
         BR_TRACE(s->tracer, event_lost, .name = br_bytes(NULL, 0));
 }
 
-static void end_removal(struct br_status *s, struct br_status_removal *removal, int error)
+static void end_removal(struct br_status *s, struct br_force_leave *removal, int error)
 {
     BR_ASSERT(s->removal_count > 0);
     BR_ASSERT_SLOW(removal->request != 0);
     emit_removal(s, removal->request, error);
-    *removal = (struct br_status_removal){.deadline = BRUIT_NEVER};
+    *removal = (struct br_force_leave){.deadline = BRUIT_NEVER};
     s->removal_count--;
 }
 
-static struct br_status_removal *free_removal(struct br_status *s)
+static struct br_force_leave *free_removal(struct br_status *s)
 {
-    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
+    for (size_t i = 0; i < BR_FORCE_LEAVES_MAX; i++)
         if (s->removals[i].request == 0)
             return &s->removals[i];
     return NULL;
@@ -39,7 +39,7 @@ int bruit_force_leave(struct bruit_engine *engine, struct bruit_bytes name, bool
     if (s == NULL)
         return br_module_missing(engine, &bruit_status_module);
     bruit_host_input(s->host, now);
-    struct br_status_removal *removal = free_removal(s);
+    struct br_force_leave *removal = free_removal(s);
     if (name.size == 0 || name.size > BRUIT_NAME_MAX)
         return BRUIT_EINVAL;
     if (removal == NULL)
@@ -58,7 +58,7 @@ int bruit_force_leave(struct bruit_engine *engine, struct bruit_bytes name, bool
         emit_removal(s, *request, br_status_knows_nobody(s) ? 0 : BRUIT_ENOMEM);
         return 0;
     }
-    *removal = (struct br_status_removal){
+    *removal = (struct br_force_leave){
         .handle = handle,
         .request = *request,
         .deadline = br_time_add(bruit_host_now(s->host), s->options.broadcast_timeout)};
@@ -66,31 +66,31 @@ int bruit_force_leave(struct bruit_engine *engine, struct bruit_bytes name, bool
     return 0;
 }
 
-void br_removals_broadcast_done(struct br_status *s, bruit_handle handle)
+void br_force_leaves_broadcast_done(struct br_status *s, bruit_handle handle)
 {
-    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
+    for (size_t i = 0; i < BR_FORCE_LEAVES_MAX; i++)
         if (s->removals[i].request != 0 && s->removals[i].handle == handle)
             end_removal(s, &s->removals[i], 0);
 }
 
-void br_removals_expire(struct br_status *s)
+void br_force_leaves_expire(struct br_status *s)
 {
-    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
+    for (size_t i = 0; i < BR_FORCE_LEAVES_MAX; i++)
         if (s->removals[i].request != 0)
             s->removals[i].deadline = bruit_host_now(s->host);
 }
 
-bruit_time br_removals_deadline(const struct br_status *s)
+bruit_time br_force_leaves_deadline(const struct br_status *s)
 {
     bruit_time next = BRUIT_NEVER;
-    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX && s->removal_count > 0; i++)
+    for (size_t i = 0; i < BR_FORCE_LEAVES_MAX && s->removal_count > 0; i++)
         next = br_time_min(next, s->removals[i].deadline);
     return next;
 }
 
-void br_removals_tick(struct br_status *s)
+void br_force_leaves_tick(struct br_status *s)
 {
-    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX && s->removal_count > 0; i++)
+    for (size_t i = 0; i < BR_FORCE_LEAVES_MAX && s->removal_count > 0; i++)
         if (s->removals[i].request != 0 && s->removals[i].deadline <= bruit_host_now(s->host))
             end_removal(s, &s->removals[i], br_status_knows_nobody(s) ? 0 : BRUIT_ETIMEOUT);
 }

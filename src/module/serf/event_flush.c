@@ -1,5 +1,5 @@
-/* The flush of user events in a graceful shutdown. The *heir* is the receiving peer; see heir.h. */
-#include "module/serf/heir.h"
+/* The flush of user events in a graceful shutdown. The *heir* is the receiving peer; see event_flush.h. */
+#include "module/serf/event_flush.h"
 
 #include "base/bytes.h"
 #include "base/check.h"
@@ -14,7 +14,7 @@
  * them, and a Serf agent may still be merging at the second. */
 #define HEIR_LACKS_MAX 3
 
-int br_heir_export(struct bruit_host *host, struct bruit_document *document)
+int br_flush_export(struct bruit_host *host, struct bruit_document *document)
 {
     uint8_t buffer[BRUIT_NAME_MAX + 8];
     struct br_writer w;
@@ -26,7 +26,7 @@ int br_heir_export(struct bruit_host *host, struct bruit_document *document)
     return bruit_document_write(document, br_writer_bytes(&w));
 }
 
-static bool may_inherit_events(const struct br_heir_search *search, const struct bruit_host *host,
+static bool may_inherit_events(const struct br_flush_search *search, const struct bruit_host *host,
                                bruit_node node)
 {
     for (uint32_t i = 0; i < search->passed_count; i++)
@@ -35,16 +35,16 @@ static bool may_inherit_events(const struct br_heir_search *search, const struct
     return bruit_host_is_staying(host, node);
 }
 
-static void pass_over(struct br_heir_search *search, bruit_node node)
+static void pass_over(struct br_flush_search *search, bruit_node node)
 {
-    if (search->passed_count == BR_HEIR_PASSED_MAX)
+    if (search->passed_count == BR_FLUSH_PASSED_MAX)
         return;
     search->passed[search->passed_count++] = node;
     search->ask_at = search->pause = 0;
 }
 
 /* We ask the same member again, because only its next answer shows whether it has taken the events of this sync. */
-static void note_lack(struct br_heir_search *search, bruit_node node)
+static void note_lack(struct br_flush_search *search, bruit_node node)
 {
     search->lack_count = node == search->lacker ? search->lack_count + 1 : 1;
     search->lacker = node;
@@ -55,8 +55,8 @@ static void note_lack(struct br_heir_search *search, bruit_node node)
     pass_over(search, node);
 }
 
-void br_heir_merge(struct br_heir_search *search, struct bruit_host *host, const struct bruit_document *document,
-                   uint64_t clock, bool lacks)
+void br_flush_merge(struct br_flush_search *search, struct bruit_host *host, const struct bruit_document *document,
+                    uint64_t clock, bool lacks)
 {
     const struct bruit_engine *engine = bruit_host_engine(host);
     struct br_reader r;
@@ -80,7 +80,7 @@ void br_heir_merge(struct br_heir_search *search, struct bruit_host *host, const
         pass_over(search, node);
 }
 
-bool br_heir_is_possible(const struct br_heir_search *search, const struct bruit_host *host)
+bool br_flush_is_possible(const struct br_flush_search *search, const struct bruit_host *host)
 {
     for (bruit_node node = 0; (node = bruit_member_next(bruit_host_engine(host), node)) != 0;)
         if (may_inherit_events(search, host, node))
@@ -89,7 +89,7 @@ bool br_heir_is_possible(const struct br_heir_search *search, const struct bruit
 }
 
 /* Each member that may stay is as likely as any other. Suspects count, because they may be the only ones. */
-bruit_node br_heir_pick(const struct br_heir_search *search, struct bruit_host *host)
+bruit_node br_flush_pick(const struct br_flush_search *search, struct bruit_host *host)
 {
     bruit_node picked = 0;
     uint64_t seen = 0;
@@ -101,12 +101,12 @@ bruit_node br_heir_pick(const struct br_heir_search *search, struct bruit_host *
     return picked;
 }
 
-bool br_heir_seek(struct br_heir_search *search, struct bruit_host *host, uint64_t clock)
+bool br_flush_seek(struct br_flush_search *search, struct bruit_host *host, uint64_t clock)
 {
     BR_ASSERT(!search->is_found);
-    if (search->passed_count == BR_HEIR_PASSED_MAX)
+    if (search->passed_count == BR_FLUSH_PASSED_MAX)
         return false;
-    bruit_node node = bruit_host_now(host) < search->ask_at ? 0 : br_heir_pick(search, host);
+    bruit_node node = bruit_host_now(host) < search->ask_at ? 0 : br_flush_pick(search, host);
     if (node == 0)
         return true;
     if (search->clock == 0) /* later events come from members that have heard that we stop */

@@ -1,6 +1,6 @@
 /* How many members of the cluster have a disk, for writes that wait for k holders. */
-#ifndef BR_MODULE_KV_DISKS_H
-#define BR_MODULE_KV_DISKS_H
+#ifndef BR_MODULE_KV_DISK_MEMBERS_H
+#define BR_MODULE_KV_DISK_MEMBERS_H
 
 #include <bruit/kv.h>
 
