@@ -45,6 +45,8 @@
  * or enough for a pass in 0.64 s. */
 #define LEADER_BATCH_MIN 16
 #define LEADER_BATCHES_MAX 64
+/* If so many members answer only a repeated ping, the leader's host may limit its packets, and it sends 1,600. */
+#define LATE_ANSWERS_MAX 32
 
 static bool is_calling(const struct br_watch *w)
 {
@@ -192,6 +194,7 @@ static bool open_roll(struct br_watch *w, bool is_follower)
     roll->number += roll->number == UINT32_MAX ? 2 : 1;
     roll->is_follower = is_follower;
     roll->is_leader = false;
+    roll->late_answers = 0;
     return true;
 }
 
@@ -213,6 +216,13 @@ void br_quorum_begin(struct br_watch *w, bool is_follower)
     br_quorum_sample_draw(w);
 }
 
+/* At its lowest pace, a leader needs about a window for each 1,024 members. If we gave up sooner, our whole side would
+ * ping everybody. */
+static bruit_time patience_with_leader(const struct br_watch *w)
+{
+    return br_time_mul(w->window, 1 + br_view_live_count(&w->core->view) / (LEADER_BATCH_MIN * LEADER_BATCHES_MAX));
+}
+
 /* A leader has found no majority, and we wait for its count. We drop a majority of our own sample for that,
  * because a sample can be wrong by chance. */
 static void await_count(struct br_watch *w)
@@ -224,7 +234,7 @@ static void await_count(struct br_watch *w)
         return;
     mark_all(w, AWAITED);
     begin_passes(w, BR_QUORUM_LISTEN);
-    br_watch_set_timer(w, &roll->step_at, w->window);
+    br_watch_set_timer(w, &roll->step_at, patience_with_leader(w));
 }
 
 void br_quorum_counted(struct br_watch *w, const struct br_note *note)
@@ -256,7 +266,7 @@ void br_quorum_heard(struct br_watch *w, uint32_t caller, bool is_minority, bool
     }
     if (!br_quorum_is_deferred(w) || core->view.state[caller] == BRUIT_ALIVE)
         roll->caller = caller;
-    roll->deferred_until = br_time_add(core->now, w->window + w->window / 2);
+    roll->deferred_until = br_time_add(core->now, patience_with_leader(w) + w->window / 2);
     if (is_minority && will_share)
         await_count(w);
     else if (is_minority && !br_quorum_is_cut_off(w))
@@ -266,6 +276,8 @@ void br_quorum_heard(struct br_watch *w, uint32_t caller, bool is_minority, bool
 static uint32_t batch_size(const struct br_watch *w)
 {
     uint32_t share = br_view_live_count(&w->core->view) / LEADER_BATCHES_MAX;
+    if (w->roll.late_answers >= LATE_ANSWERS_MAX)
+        share = 0;
     return !is_leading(w) || share > CALL_BATCH ? CALL_BATCH : share > LEADER_BATCH_MIN ? share : LEADER_BATCH_MIN;
 }
 
@@ -318,6 +330,8 @@ void br_quorum_ack(struct br_watch *w, uint32_t slot, bool is_relayed)
         call_all(w);
     if (is_leading(w) && is_silent(w, slot) && w->roll.passes < PASSES_MIN)
         tell_call(w, slot, false);
+    if (is_leading(w) && is_silent(w, slot) && w->roll.passes > PASSES_MIN - PASSES_AGAIN && slot < w->roll.cursor)
+        w->roll.late_answers++;
     if (is_relayed && is_calling(w) && is_silent(w, slot))
         br_quorum_relays_found(w);
     if (mark_of(w, slot) != UNCALLED)

@@ -106,6 +106,7 @@ struct br_quorum_check {
     uint8_t stage;        /* enum br_quorum_stage */
     bool is_follower;     /* we check only to learn whether we are in the minority */
     bool is_leader;       /* we check for our whole side of a large cluster */
+    uint32_t late_answers; /* members that have missed the first ping of our call as a leader */
 };
 
 #define BR_FAILURE_TARGETS 3 /* both successors, and a random member */
