@@ -20,43 +20,45 @@ static struct br_catalog_node beta = {
     .name = "beta", .addr = {.size = 4, .ip = {127, 60, 0, 2}}, .meta = meta, .meta_count = 2};
 static struct br_catalog_node odd = {.name = member_text, .addr = {.size = 16, .ip = {0xfd, 1}}};
 
+static struct br_alloc alloc;
+static struct br_catalog_instance *instances[MANY + 20];
+static uint16_t count;
+
 /* Services must be added in the order of their names. */
 static void add_instance(struct br_catalog *catalog, const char *name, const struct br_catalog_node *node,
                          const char *address)
 {
     static const char *const tags[] = {"v1", "a.b"};
-    static struct br_catalog_instance instances[MANY + 20], *pointers[MANY + 20];
     static struct br_catalog_service services[20];
-    static uint16_t count;
     size_t last = catalog->service_count;
     if (last == 0 || strcmp(services[last - 1].name, name) != 0) {
-        services[last] = (struct br_catalog_service){.name = name, .instances = &pointers[count]};
+        services[last] = (struct br_catalog_service){.name = name, .instances = &instances[count]};
         catalog->services[catalog->service_count++] = &services[last];
     }
     struct br_catalog_service *service = &services[catalog->service_count - 1];
-    instances[count] = (struct br_catalog_instance){
-        .node = node,
-        .service = {.id = name, .name = name, .address = address, .port = count, .tags = tags, .tag_count = count % 3},
-        .last_health = (uint8_t)(count % 2 == 0 || service->instance_count < 5 ? 0 : count % 3),
-        .health = (uint8_t)(service->instance_count < 5 ? 0 : count % 3),
-    };
-    BR_ASSERT(br_addresses_add(catalog, &instances[count]));
-    service->instances[service->instance_count++] = &instances[count++];
+    struct bruit_service record = {
+        .id = name, .name = name, .address = address, .port = count, .tags = tags, .tag_count = count % 3};
+    struct br_catalog_instance *instance = br_instance_new(&alloc, node, &record, NULL, 0);
+    instance->last_health = (count % 2 == 0 || service->instance_count < 5 ? 0 : count % 3u) & 3;
+    instance->health = (service->instance_count < 5 ? 0 : count % 3u) & 3;
+    BR_ASSERT(br_addresses_add(catalog, instance));
+    instances[count++] = instance;
+    service->instance_count++;
 }
 
+/* Some records contain `member_text`, so each input gets new instances. */
 static const struct br_catalog *sample_catalog(void)
 {
     static struct br_catalog_node *nodes[] = {&beta, &odd};
     static struct br_catalog_service *services[20];
     static struct br_catalog catalog = {.self = &odd, .nodes = nodes, .node_count = 2, .services = services};
     static char addresses[MANY][20];
-    static struct br_catalog_instance own[2];
-    if (catalog.service_count > 0)
-        return &catalog;
-    for (size_t i = 0; i < 2; i++) {
-        own[i] = (struct br_catalog_instance){.node = nodes[i], .service = {.id = "", .name = ""}};
-        BR_ASSERT(br_addresses_add_node(&catalog, &own[i], &nodes[i]->addr));
+    while (count > 0) {
+        br_addresses_remove(&catalog, instances[--count]);
+        br_instance_free(&alloc, instances[count]);
     }
+    catalog.service_count = 0;
+    br_alloc_init(&alloc, NULL, 0);
     add_instance(&catalog, "db", &beta, member_text);
     add_instance(&catalog, "inner", &beta, "many.service.consul");
     add_instance(&catalog, "loop", &beta, "db.service.consul");
@@ -69,6 +71,10 @@ static const struct br_catalog *sample_catalog(void)
     add_instance(&catalog, "web", &odd, "");
     add_instance(&catalog, "web", &beta, "::1");
     add_instance(&catalog, "web", &beta, member_text);
+    for (size_t i = 0; i < 2; i++) {
+        instances[count] = br_instance_new(&alloc, nodes[i], &(struct bruit_service){.id = ""}, NULL, 0);
+        BR_ASSERT(br_addresses_add_node(&catalog, instances[count++], &nodes[i]->addr));
+    }
     return &catalog;
 }
 
@@ -124,7 +130,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t query_size = br_read_u16(&in);
     struct br_dns_request request = {
         .zone = &zone,
-        .catalog = sample_catalog(),
         .rng = &rng,
         .transport = (enum br_dns_transport)((settings & 3) % 3),
         .query = br_read_bytes(&in, query_size < br_reader_left(&in) ? query_size : br_reader_left(&in)),
@@ -132,6 +137,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bruit_bytes rest = br_reader_rest(&in);
     memset(member_text, 0, sizeof member_text);
     memcpy(member_text, rest.data, rest.size < sizeof member_text ? rest.size : sizeof member_text - 1);
+    request.catalog = sample_catalog();
     init_zone(&zone, settings);
 
     br_rng_init(&rng, 1, "dns");

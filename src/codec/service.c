@@ -77,9 +77,10 @@ size_t br_service_lists_size(const struct bruit_service *service)
 static void read_zero_ended(struct br_reader *r, const char **const *texts, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        *texts[i] = (const char *)br_reader_rest(r).data;
-        while (br_read_u8(r) != 0) /* a failed reader returns 0 */
-            continue;
+        struct bruit_bytes rest = br_reader_rest(r);
+        const uint8_t *end = rest.size > 0 ? memchr(rest.data, 0, rest.size) : NULL;
+        *texts[i] = (const char *)rest.data;
+        (void)br_read_bytes(r, (end != NULL ? (size_t)(end - rest.data) : rest.size) + 1); /* fails without an end */
     }
 }
 

@@ -26,6 +26,30 @@ static inline const char *br_service_encoded_id(const uint8_t *bytes)
     return (const char *)bytes + 4;
 }
 
+/* In valid bytes, the name follows the ID, the address follows the name, and a tag follows the tag before it. */
+static inline const char *br_service_next_text(const char *text)
+{
+    return text + strlen(text) + 1;
+}
+
+static inline size_t br_service_encoded_tag_count(const uint8_t *bytes)
+{
+    return bytes[1];
+}
+
+/* Where the tags begin in valid bytes. */
+static inline const char *br_service_encoded_tags(const uint8_t *bytes)
+{
+    const char *address = br_service_next_text(br_service_next_text(br_service_encoded_id(bytes)));
+    return br_service_next_text(address) + 3 * sizeof(uint16_t) + 1;
+}
+
+/* Whether valid bytes have a tagged address. */
+static inline bool br_service_has_encoded_addresses(const uint8_t *bytes)
+{
+    return bytes[3] > 0;
+}
+
 /* The memory that the lists of this service need; only the counts are read. */
 size_t br_service_lists_size(const struct bruit_service *service);
 

@@ -25,8 +25,8 @@ static void write_member_services(struct br_json *json, const struct br_catalog 
     br_json_array(json, "Services");
     for (size_t i = 0; is_same && i < node->instance_count; i++) {
         br_json_object(json, NULL);
-        br_json_string(json, "ID", node->instances[i]->service.id);
-        br_json_string(json, "Name", node->instances[i]->service.name);
+        br_json_string(json, "ID", br_instance_id(node->instances[i]));
+        br_json_string(json, "Name", br_instance_name(node->instances[i]));
         br_json_string(json, "Health", bruit_health_text(node->instances[i]->health));
         br_json_close(json);
     }

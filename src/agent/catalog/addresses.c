@@ -38,7 +38,7 @@ static int order_holder(const void *key, const void *item)
     const struct br_catalog_instance *a = key, *b = item;
     int sign = order_hash(&a->address_hash, b);
     if (sign == 0)
-        sign = strcasecmp(a->service.name, b->service.name);
+        sign = strcasecmp(br_instance_name(a), br_instance_name(b));
     if (sign == 0)
         sign = strcasecmp(a->node->name, b->node->name);
     if (sign == 0)
@@ -49,7 +49,7 @@ static int order_holder(const void *key, const void *item)
 static bool holds_address(const struct br_catalog_instance *instance, const struct bruit_addr *addr)
 {
     struct bruit_addr own = instance->node->addr;
-    return (instance->service.id[0] == 0 || br_addr_parse_ip(&own, instance->service.address) == 0) &&
+    return (br_instance_id(instance)[0] == 0 || br_addr_parse_ip(&own, br_instance_address(instance)) == 0) &&
            br_addr_same_host(&own, addr);
 }
 
@@ -89,13 +89,13 @@ static bool add_holder(struct br_catalog *catalog, struct br_catalog_instance *i
 bool br_addresses_add(struct br_catalog *catalog, struct br_catalog_instance *instance)
 {
     struct bruit_addr addr;
-    BR_ASSERT(instance->service.id[0] != 0);
-    return br_addr_parse_ip(&addr, instance->service.address) != 0 || add_holder(catalog, instance, &addr);
+    BR_ASSERT(br_instance_id(instance)[0] != 0);
+    return br_addr_parse_ip(&addr, br_instance_address(instance)) != 0 || add_holder(catalog, instance, &addr);
 }
 
 bool br_addresses_add_node(struct br_catalog *catalog, struct br_catalog_instance *own, const struct bruit_addr *addr)
 {
-    BR_ASSERT(own->service.id[0] == 0);
+    BR_ASSERT(br_instance_id(own)[0] == 0);
     return add_holder(catalog, own, addr);
 }
 

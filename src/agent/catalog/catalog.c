@@ -1,5 +1,5 @@
 /*
- * The catalogue; see catalog.h. An update reads the records of one member, compares them with the copies here, and
+ * The catalogue; see catalog.h. An update reads the records of one member, compares them with the ones here, and
  * moves only the indexes of the results that differ.
  */
 #include "agent/catalog/catalog.h"
@@ -10,17 +10,12 @@
 #include "base/check.h"
 #include "base/siphash.h"
 #include "codec/addr.h"
-#include "codec/service.h"
-#include "module/service_cursor.h"
 
 #include <bruit/status.h>
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
-
-/* How two versions of a service differ. */
-enum { CHANGED_CHECKS = 1, CHANGED_DEFINITION = 2, CHANGED_ALL = 3 };
 
 /* ------------------------------------------------------------------ finding */
 
@@ -44,7 +39,7 @@ static int order_node(const void *name, const void *node)
 static int order_instance(const void *key, const void *item)
 {
     const struct br_catalog_instance *a = key, *b = item;
-    return a->node == b->node ? strcmp(a->service.id, b->service.id) : order_node(a->node->name, b->node);
+    return a->node == b->node ? strcmp(br_instance_id(a), br_instance_id(b)) : order_node(a->node->name, b->node);
 }
 
 static struct br_catalog_service *locate_service(const struct br_catalog *catalog, const char *name,
@@ -56,6 +51,12 @@ static struct br_catalog_service *locate_service(const struct br_catalog *catalo
 const struct br_catalog_service *br_catalog_find_service(const struct br_catalog *catalog, const char *name)
 {
     return locate_service(catalog, name, NULL);
+}
+
+size_t br_catalog_service_after(const struct br_catalog *catalog, const char *name)
+{
+    size_t index;
+    return locate_service(catalog, name, &index) != NULL ? index + 1 : index;
 }
 
 const struct br_catalog_node *br_catalog_find_node(const struct br_catalog *catalog, const char *name)
@@ -94,31 +95,7 @@ const struct br_catalog_node *br_catalog_find_node_by_id(const struct br_catalog
     return NULL;
 }
 
-bool br_service_has_tag(const struct bruit_service *service, const char *tag)
-{
-    for (size_t i = 0; i < service->tag_count; i++)
-        if (strcasecmp(service->tags[i], tag) == 0)
-            return true;
-    return false;
-}
-
 /* ------------------------------------------------------------------ instances */
-
-/* One allocation holds the instance, its lists and its encoded service. */
-static struct br_catalog_instance *copy_instance(const struct br_catalog_node *node,
-                                                 const struct bruit_service *service)
-{
-    size_t lists_size = br_service_lists_size(service), size = br_service_encode(service, NULL);
-    struct br_catalog_instance *instance = calloc(1, sizeof *instance + lists_size + size);
-    if (instance == NULL)
-        return NULL;
-    uint8_t *bytes = (uint8_t *)(instance + 1) + lists_size;
-    bool is_valid = br_service_decode(br_bytes(bytes, br_service_encode(service, bytes)), &instance->service,
-                                      instance + 1);
-    BR_ASSERT(is_valid);
-    instance->node = node;
-    return instance;
-}
 
 /* NULL is fine. */
 static void discard_instance(struct br_catalog *catalog, struct br_catalog_instance *instance)
@@ -131,32 +108,9 @@ static void discard_instance(struct br_catalog *catalog, struct br_catalog_insta
 
 static void derive_instance_health(struct br_catalog_instance *instance)
 {
-    const struct bruit_service *service = &instance->service;
-    instance->health = (uint8_t)br_checks_health(service->checks, service->check_count, instance->node->health);
-    instance->last_health =
-        (uint8_t)br_checks_health(service->checks, service->check_count, instance->node->last_health);
-}
-
-/* The encoded definition of an instance, or its encoded checks. */
-static struct bruit_bytes encoded_part(const struct br_catalog_instance *instance, unsigned part)
-{
-    struct bruit_service bare = instance->service;
-    const uint8_t *bytes = (const uint8_t *)(instance + 1) + br_service_lists_size(&bare);
-    bare.check_count = 0;
-    size_t size = br_service_encode(&bare, NULL);
-    return part == CHANGED_DEFINITION
-               ? br_bytes(bytes + 1, size - 1) /* the first byte counts the checks */
-               : br_bytes(bytes + size, br_service_encode(&instance->service, NULL) - size);
-}
-
-static unsigned compare_instances(const struct br_catalog_instance *old,
-                                  const struct br_catalog_instance *fresh)
-{
-    unsigned changes = 0;
-    for (unsigned part = CHANGED_CHECKS; part <= CHANGED_DEFINITION; part++)
-        if (old == NULL || !br_bytes_equal(encoded_part(old, part), encoded_part(fresh, part)))
-            changes |= part;
-    return changes;
+    enum bruit_health own = instance->own_health;
+    instance->health = (own > instance->node->health ? own : instance->node->health) & 3;
+    instance->last_health = (own > instance->node->last_health ? own : instance->node->last_health) & 3;
 }
 
 /* Gives the newest index to the results that show an instance of this service on this node. */
@@ -165,29 +119,29 @@ static void touch_results(struct br_catalog *catalog, struct br_catalog_node *no
 {
     BR_ASSERT(changes != 0);
     service->health_index = node->health_index = catalog->checks_index = catalog->index;
-    if (changes & CHANGED_DEFINITION)
+    if (changes & BR_CHANGED_DEFINITION)
         service->catalog_index = node->catalog_index = catalog->services_index = catalog->index;
-    if (service->instance_count > 0)
-        service->name = service->instances[0]->service.name;
 }
 
 static void remove_instance(struct br_catalog *catalog, struct br_catalog_node *node, size_t index)
 {
     struct br_catalog_instance *instance = node->instances[index];
     size_t service_index, place;
-    struct br_catalog_service *service = locate_service(catalog, instance->service.name, &service_index);
+    struct br_catalog_service *service = locate_service(catalog, br_instance_name(instance), &service_index);
     const void *found =
         br_sorted_find(service->instances, service->instance_count, order_instance, instance, &place);
     BR_ASSERT(found == instance);
     br_sorted_remove(service->instances, &service->instance_count, place);
     br_sorted_remove(node->instances, &node->instance_count, index);
     catalog->index++;
-    touch_results(catalog, node, service, CHANGED_ALL);
+    touch_results(catalog, node, service, BR_CHANGED_ALL);
     if (service->instance_count == 0 && catalog->vanished != NULL)
-        br_vanished_add(catalog->vanished, instance->service.name);
+        br_vanished_add(catalog->vanished, br_instance_name(instance));
     discard_instance(catalog, instance);
-    if (service->instance_count > 0)
+    if (service->instance_count > 0) {
+        service->name = br_instance_name(service->instances[0]);
         return;
+    }
     br_sorted_remove(catalog->services, &catalog->service_count, service_index);
     catalog->absent_index = catalog->index;
     free(service->instances);
@@ -199,7 +153,7 @@ static struct br_catalog_service *list_instance(struct br_catalog *catalog,
                                                 struct br_catalog_instance *instance)
 {
     size_t index, place;
-    struct br_catalog_service *service = locate_service(catalog, instance->service.name, &index);
+    struct br_catalog_service *service = locate_service(catalog, br_instance_name(instance), &index);
     if (service != NULL) {
         if (br_sorted_find(service->instances, service->instance_count, order_instance, instance, &place) ==
             NULL)
@@ -223,28 +177,32 @@ static struct br_catalog_instance *advance_to_record(struct br_catalog *catalog,
 {
     while (index < node->instance_count) {
         struct br_catalog_instance *old = node->instances[index];
-        int sign = strcmp(old->service.id, record->id);
+        int sign = strcmp(br_instance_id(old), record->id);
         if (sign > 0)
             break;
-        if (sign == 0 && strcasecmp(old->service.name, record->name) == 0)
+        if (sign == 0 && strcasecmp(br_instance_name(old), record->name) == 0)
             return old;
         remove_instance(catalog, node, index);
     }
     return NULL;
 }
 
-/* Makes `record` the node's instance at `index`. Returns false without memory. */
-static bool update_instance(struct br_catalog *catalog, struct br_catalog_node *node, size_t index,
-                            const struct bruit_service *record)
+/*
+ * Makes `record`, which was just read, the node's instance at `index`. Returns false without memory. A new record with
+ * the same content takes the place of the old one too, or the catalogue would keep what the store has dropped.
+ */
+static bool update_instance(struct br_catalog *catalog, const struct bruit_engine *engine,
+                            struct br_catalog_node *node, size_t index, const struct bruit_service *record)
 {
     struct br_catalog_instance *old = advance_to_record(catalog, node, index, record);
-    struct br_catalog_instance *fresh = copy_instance(node, record);
-    if (fresh == NULL)
+    struct br_buf *stored = br_service_last_record(engine);
+    node->follows_process |= br_service_last_follows_process(engine);
+    if (old != NULL && old->record == stored)
+        return true;
+    struct br_catalog_instance *fresh = br_instance_new(catalog->alloc, node, record, stored, 0);
+    if (fresh == NULL || !br_addresses_add(catalog, fresh)) {
+        br_instance_free(catalog->alloc, fresh);
         return false;
-    unsigned changes = compare_instances(old, fresh);
-    if (changes == 0 || !br_addresses_add(catalog, fresh)) {
-        free(fresh);
-        return changes == 0;
     }
     if (old == NULL && !br_sorted_insert(&node->instances, &node->instance_count, index, fresh)) {
         discard_instance(catalog, fresh);
@@ -258,11 +216,15 @@ static bool update_instance(struct br_catalog *catalog, struct br_catalog_node *
         return false;
     }
     node->instances[index] = fresh;
+    fresh->link.service = service;
+    service->name = br_instance_name(service->instances[0]);
     derive_instance_health(fresh);
-    fresh->checks_index = ++catalog->index;
+    unsigned changes = br_instance_compare(old, fresh);
+    fresh->checks_index = old == NULL || changes != 0 ? ++catalog->index : old->checks_index;
     fresh->create_index = old == NULL ? catalog->index : old->create_index;
-    fresh->modify_index = old == NULL || changes & CHANGED_DEFINITION ? catalog->index : old->modify_index;
-    touch_results(catalog, node, service, changes);
+    fresh->modify_index = old == NULL || changes & BR_CHANGED_DEFINITION ? catalog->index : old->modify_index;
+    if (changes != 0)
+        touch_results(catalog, node, service, changes);
     discard_instance(catalog, old);
     return true;
 }
@@ -300,8 +262,8 @@ static void remove_node(struct br_catalog *catalog, size_t index)
     br_catalog_retire(catalog, NULL, node);
 }
 
-/* Copies the node's own record, which may be NULL, with serfHealth in front of its checks. */
-static struct br_catalog_instance *copy_node_record(const struct br_catalog_node *node,
+/* Copies the node's own record, which may be NULL, with serfHealth in front of its checks, and space for its lists. */
+static struct br_catalog_instance *copy_node_record(struct br_alloc *alloc, const struct br_catalog_node *node,
                                                     const struct bruit_service *record, bool is_failed)
 {
     struct bruit_service own = record != NULL ? *record : (struct bruit_service){.id = ""};
@@ -318,7 +280,7 @@ static struct br_catalog_instance *copy_node_record(const struct br_catalog_node
     for (size_t i = 1; i < own.check_count; i++)
         checks[i] = own.checks[i - 1];
     own.checks = checks;
-    struct br_catalog_instance *copy = copy_instance(node, &own);
+    struct br_catalog_instance *copy = br_instance_new(alloc, node, &own, NULL, br_service_lists_size(&own));
     free(checks);
     return copy;
 }
@@ -326,14 +288,13 @@ static struct br_catalog_instance *copy_node_record(const struct br_catalog_node
 static void touch_node(struct br_catalog *catalog, struct br_catalog_node *node, unsigned changes)
 {
     node->health_index = catalog->checks_index = ++catalog->index;
-    if (changes & CHANGED_CHECKS)
+    if (changes & BR_CHANGED_CHECKS)
         node->checks_index = catalog->index;
-    if (changes & CHANGED_DEFINITION)
+    if (changes & BR_CHANGED_DEFINITION)
         node->modify_index = node->catalog_index = catalog->nodes_index = catalog->index;
     for (size_t i = 0; i < node->instance_count; i++) {
-        const struct bruit_service *service = &node->instances[i]->service;
         derive_instance_health(node->instances[i]);
-        touch_results(catalog, node, locate_service(catalog, service->name, NULL), changes);
+        touch_results(catalog, node, br_instance_service(node->instances[i]), changes);
     }
 }
 
@@ -343,17 +304,17 @@ static bool update_node(struct br_catalog *catalog, struct br_catalog_node *node
 {
     char address[BRUIT_ADDR_TEXT_MAX];
     bool is_out_of_reach = presence == BRUIT_OUT_OF_REACH;
-    struct br_catalog_instance *own = copy_node_record(node, record, presence != BRUIT_PRESENT);
+    struct br_catalog_instance *own = copy_node_record(catalog->alloc, node, record, presence != BRUIT_PRESENT);
     if (own == NULL)
         return false;
     struct bruit_addr addr = br_addr_unmapped(&member->addr);
     node->addr.port = addr.port; /* no result shows it */
     br_addr_format_ip(&addr, address);
     unsigned changes =
-        compare_instances(node->own, own) | (strcmp(address, node->address) != 0 ? CHANGED_DEFINITION : 0);
-    changes |= is_out_of_reach != node->is_out_of_reach ? CHANGED_CHECKS : 0;
+        br_instance_compare(node->own, own) | (strcmp(address, node->address) != 0 ? BR_CHANGED_DEFINITION : 0);
+    changes |= is_out_of_reach != node->is_out_of_reach ? BR_CHANGED_CHECKS : 0;
     if (changes == 0 || !br_addresses_add_node(catalog, own, &addr)) {
-        free(own);
+        br_instance_free(catalog->alloc, own);
         return changes == 0;
     }
     br_catalog_preserve_node(catalog, node);
@@ -363,10 +324,13 @@ static bool update_node(struct br_catalog *catalog, struct br_catalog_node *node
     node->own = own;
     node->is_failed = presence != BRUIT_PRESENT;
     node->is_out_of_reach = is_out_of_reach;
-    node->meta = own->service.meta;
-    node->meta_count = own->service.meta_count;
-    node->checks = own->service.checks;
-    node->check_count = own->service.check_count;
+    struct bruit_service decoded;
+    bool is_valid = br_service_decode(br_instance_bytes(own), &decoded, own + 1);
+    BR_ASSERT(is_valid);
+    node->meta = decoded.meta;
+    node->meta_count = decoded.meta_count;
+    node->checks = decoded.checks;
+    node->check_count = decoded.check_count;
     node->health = br_checks_health(node->checks, node->check_count, BRUIT_HEALTH_PASSING);
     node->last_health = br_checks_health(node->checks + is_out_of_reach, node->check_count - is_out_of_reach,
                                          BRUIT_HEALTH_PASSING);
@@ -384,7 +348,7 @@ static bool find_listed_member(const struct bruit_engine *engine, struct bruit_b
 
 static int order_id(const void *id, const void *instance)
 {
-    return strcmp(id, ((const struct br_catalog_instance *)instance)->service.id);
+    return strcmp(id, br_instance_id(instance));
 }
 
 /* Updates a member without its services. Sets `out` if the member is a node. Returns false without memory. */
@@ -406,9 +370,9 @@ static bool update_bare_member(struct br_catalog *catalog, struct bruit_engine *
     }
     if (node == NULL && (node = add_node(catalog, index, name)) == NULL)
         return false;
-    const struct bruit_instance *next = bruit_service_next(engine, name, NULL);
-    if (!update_node(catalog, node, &member, bruit_service_presence(engine, name),
-                     next != NULL && next->service->id[0] == 0 ? next->service : NULL)) {
+    catalog->alloc = br_service_alloc(engine);
+    const struct bruit_instance *own = bruit_service_find(engine, name, "");
+    if (!update_node(catalog, node, &member, bruit_service_presence(engine, name), own != NULL ? own->service : NULL)) {
         if (node->own == NULL)
             remove_node(catalog, index);
         return false;
@@ -430,9 +394,11 @@ bool br_catalog_update_part(struct br_catalog *catalog, struct bruit_engine *eng
     }
     if (br_sorted_find(node->instances, node->instance_count, order_id, after, &index) != NULL)
         index++;
+    if (after[0] == 0 && count_max == SIZE_MAX) /* all instances are read now, and set it again */
+        node->follows_process = false;
     const struct bruit_instance *next = br_service_first_after(engine, name, after);
     for (after[0] = 0; next != NULL; next = bruit_service_next(engine, name, next)) {
-        if (!update_instance(catalog, node, index++, next->service))
+        if (!update_instance(catalog, engine, node, index++, next->service))
             return false;
         if (--count_max == 0) {
             memcpy(after, next->service->id, strlen(next->service->id) + 1);
@@ -450,43 +416,59 @@ static bool update_member(struct br_catalog *catalog, struct bruit_engine *engin
     return br_catalog_update_part(catalog, engine, name, after, SIZE_MAX);
 }
 
-bool br_catalog_update(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes member)
+/* The records of a member that was not listed are news, although the store has not changed. */
+static bool update_member_state(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes name)
+{
+    struct br_catalog_node *node = NULL;
+    size_t node_count = catalog->node_count;
+    bool is_complete = update_bare_member(catalog, engine, name, &node);
+    bool must_read = node != NULL && (catalog->node_count > node_count || node->follows_process);
+    return must_read ? update_member(catalog, engine, name) : is_complete;
+}
+
+static bool update_members(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes member,
+                           bool (*update)(struct br_catalog *, struct bruit_engine *, struct bruit_bytes))
 {
     struct bruit_status_member each;
     bool is_complete = true;
     if (member.size > 0)
-        return update_member(catalog, engine, member);
+        return update(catalog, engine, member);
     for (size_t i = catalog->node_count; i-- > 0;)
         if (!find_listed_member(engine, br_bytes_string(catalog->nodes[i]->name), &each))
             remove_node(catalog, i);
     for (size_t position = 0; bruit_status_next(engine, &position, &each);)
-        is_complete &= update_member(catalog, engine, each.name);
+        is_complete &= update(catalog, engine, each.name);
     return is_complete;
 }
 
-bool br_catalog_update_services(struct br_catalog *catalog, struct bruit_engine *engine,
-                                struct bruit_bytes member, struct bruit_bytes ids)
+bool br_catalog_update(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes member)
 {
-    char name[BRUIT_NAME_MAX + 1];
+    return update_members(catalog, engine, member, update_member);
+}
+
+bool br_catalog_update_state(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes member)
+{
+    return update_members(catalog, engine, member, update_member_state);
+}
+
+bool br_catalog_update_record(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes member,
+                              const char *id)
+{
     struct br_catalog_node *node = NULL;
-    bool is_complete = true;
-    if (ids.size > 0 && member.size <= BRUIT_NAME_MAX && memchr(member.data, 0, member.size) == NULL) {
-        (void)snprintf(name, sizeof name, "%.*s", (int)member.size, (const char *)member.data);
-        node = br_sorted_find(catalog->nodes, catalog->node_count, order_node, name, NULL);
-    }
+    size_t index, node_count = catalog->node_count;
+    BR_ASSERT(id[0] != 0);
+    bool is_complete = update_bare_member(catalog, engine, member, &node);
     if (node == NULL)
-        return br_catalog_update(catalog, engine, member);
-    for (const char *id = (const char *)ids.data; id < (const char *)ids.data + ids.size;
-         id += strlen(id) + 1) {
-        size_t index;
-        const struct bruit_instance *record = bruit_service_find(engine, member, id);
-        bool is_listed = br_sorted_find(node->instances, node->instance_count, order_id, id, &index) != NULL;
-        if (record != NULL)
-            is_complete &= update_instance(catalog, node, index, record->service);
-        else if (is_listed)
-            remove_instance(catalog, node, index);
-    }
-    return is_complete;
+        return is_complete;
+    if (catalog->node_count > node_count)
+        return update_member(catalog, engine, member);
+    const struct bruit_instance *record = bruit_service_find(engine, member, id);
+    bool is_listed = br_sorted_find(node->instances, node->instance_count, order_id, id, &index) != NULL;
+    if (record != NULL)
+        return update_instance(catalog, engine, node, index, record->service);
+    if (is_listed)
+        remove_instance(catalog, node, index);
+    return true;
 }
 
 void br_catalog_init(struct br_catalog *catalog, const char *datacenter, uint64_t first_index)
@@ -499,13 +481,18 @@ void br_catalog_init(struct br_catalog *catalog, const char *datacenter, uint64_
     br_list_init(&catalog->retired);
 }
 
-void br_catalog_fini(struct br_catalog *catalog)
+void br_catalog_clear(struct br_catalog *catalog)
 {
     BR_ASSERT(catalog->index == 0 || br_list_is_empty(&catalog->snapshots));
     catalog->vanished = NULL;
     while (catalog->node_count > 0)
         remove_node(catalog, catalog->node_count - 1);
     BR_ASSERT(catalog->service_count == 0);
+}
+
+void br_catalog_fini(struct br_catalog *catalog)
+{
+    br_catalog_clear(catalog);
     br_addresses_fini(catalog);
     free(catalog->nodes);
     free(catalog->services);

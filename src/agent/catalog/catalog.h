@@ -1,7 +1,7 @@
 /*
  * The catalogue: all nodes, services and checks of the cluster, arranged for reading by HTTP, DNS and metrics.
  *
- * It is a copy of what the status and service modules know. Readers use the structs directly, and change nothing.
+ * It is an index of what the status and service modules know. Readers use the structs directly, and change nothing.
  * Pointers are valid until the next update, so keep none across a return to the loop or a write, except with
  * snapshot.h. Texts are never NULL, and come from other members: escape them.
  *
@@ -11,6 +11,7 @@
 #ifndef BR_AGENT_CATALOG_CATALOG_H
 #define BR_AGENT_CATALOG_CATALOG_H
 
+#include "agent/catalog/instance.h"
 #include "agent/catalog/vanished.h"
 #include "base/list.h"
 #include "codec/kv.h"
@@ -27,26 +28,6 @@
 #define BR_TAG_REGION BR_TAG_RESERVED "region"
 #define BR_TAG_ZONE BR_TAG_RESERVED "zone"
 
-/* What a reader has derived from an instance and its node. It may set and replace this; the catalogue frees it. */
-struct br_catalog_memo {
-    const void *kind;
-    uint64_t node_index; /* the newer of the node's modify_index and checks_index */
-    size_t size;
-    uint8_t bytes[];
-};
-
-struct br_catalog_instance {
-    const struct br_catalog_node *node;
-    struct bruit_service service;  /* with its own checks only */
-    uint8_t health;                /* enum bruit_health: the worst of its checks and its node's */
-    uint8_t last_health;           /* the same, if a node that is out of reach counts as alive */
-    uint32_t address_hash;         /* private: addresses.c */
-    uint64_t create_index;
-    uint64_t modify_index; /* of the definition */
-    uint64_t checks_index; /* of the definition and its own checks */
-    struct br_catalog_memo *memo;
-};
-
 /* A member that is alive or has failed. Serf agents are nodes too. */
 struct br_catalog_node {
     const char *name;
@@ -55,6 +36,7 @@ struct br_catalog_node {
     struct bruit_addr addr;        /* of gossip; IPv4 has size 4 */
     bool is_failed;                /* serfHealth is critical */
     bool is_out_of_reach;          /* only because this agent is cut off */
+    bool follows_process;          /* private: br_service_last_follows_process() of some instance */
     enum bruit_health health;      /* the worst of `checks` */
     enum bruit_health last_health; /* the same, if it counts as alive when out of reach */
     const struct bruit_service_pair *meta;
@@ -95,6 +77,7 @@ struct br_catalog {
     uint64_t checks_index;   /* health/state/STATE */
     uint64_t absent_index;   /* any result about a service or node that does not exist */
     struct br_vanished *vanished; /* borrowed; hears of each service that loses its last instance. May be NULL */
+    struct br_alloc *alloc;             /* private: the engine's, for the records */
     struct br_address_shard *addresses; /* private: addresses.c */
     struct br_list snapshots, retired;  /* private: snapshot.c; the oldest first */
 };
@@ -102,6 +85,9 @@ struct br_catalog {
 /* These ignore case, and return NULL for an unknown name. Cost: a binary search. */
 const struct br_catalog_service *br_catalog_find_service(const struct br_catalog *catalog, const char *name);
 const struct br_catalog_node *br_catalog_find_node(const struct br_catalog *catalog, const char *name);
+
+/* The place in `services` of the first one behind `name`, which need not exist. */
+size_t br_catalog_service_after(const struct br_catalog *catalog, const char *name);
 
 /* serfHealth of a live node. */
 extern const struct bruit_check br_catalog_alive_check;
@@ -112,13 +98,13 @@ bool br_catalog_is_cut_from(const struct br_catalog_service *service);
 /* Finds a node by its ID. Cost: linear in the nodes, if `id` has the form of one. */
 const struct br_catalog_node *br_catalog_find_node_by_id(const struct br_catalog *catalog, const char *id);
 
-/* Whether the service has the tag, without regard to case. */
-bool br_service_has_tag(const struct bruit_service *service, const char *tag);
-
 /* ------------------------------------------------------------------ for the owner of the catalogue */
 
 /* Begins empty. `datacenter` is borrowed. */
 void br_catalog_init(struct br_catalog *catalog, const char *datacenter, uint64_t first_index);
+
+/* The catalogue holds memory of the engine that it has read, so one of these must precede the end of that engine. */
+void br_catalog_clear(struct br_catalog *catalog);
 void br_catalog_fini(struct br_catalog *catalog);
 
 /* Reads one member again, or all if the name is empty. Returns false if memory ran out and something is outdated. */
@@ -131,8 +117,11 @@ bool br_catalog_update(struct br_catalog *catalog, struct bruit_engine *engine, 
 bool br_catalog_update_part(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes name,
                             char after[BRUIT_SERVICE_ID_MAX + 1], size_t count_max);
 
-/* The same for some services of one member. Each ID ends with a zero byte; without any, it reads the whole member. */
-bool br_catalog_update_services(struct br_catalog *catalog, struct bruit_engine *engine,
-                                struct bruit_bytes member, struct bruit_bytes ids);
+/* The same for one service. */
+bool br_catalog_update_record(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes member,
+                              const char *id);
+
+/* Like br_catalog_update(), but it leaves the services whose records have changed to br_catalog_update_record(). */
+bool br_catalog_update_state(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes member);
 
 #endif

@@ -1,6 +1,7 @@
 /* Keeps the catalogue current from its first use on. */
 #include "agent/catalog/feature.h"
 
+#include "agent/catalog/changes.h"
 #include "agent/core/gate.h"
 #include "module/kv_hidden.h"
 #include "module/search.h"
@@ -11,6 +12,7 @@
 
 struct catalog {
     struct br_catalog model; /* its index is 0 until the first use */
+    struct br_catalog_changes changes;
     struct br_catalog_watch *watches;
     struct br_vanished vanished;
     uv_timer_t timer;
@@ -26,15 +28,20 @@ struct catalog {
 
 static void report_catalog_changes(uv_timer_t *timer);
 
-static void update_catalog(struct br_agent *agent, struct catalog *catalog, struct bruit_bytes member,
-                           struct bruit_bytes ids)
+static void finish_update(struct br_agent *agent, struct catalog *catalog, bool is_complete)
 {
     BR_ASSERT(catalog->model.index != 0);
-    catalog->vanished.now = br_agent_now(agent);
-    catalog->is_outdated |= !br_catalog_update_services(&catalog->model, agent->engine, member, ids);
+    catalog->is_outdated |= !is_complete;
     if (catalog->is_outdated || catalog->model.index != catalog->reported_index)
         br_agent_ensure_timer(agent, &catalog->timer, report_catalog_changes,
                               catalog->is_outdated ? BRUIT_SECOND : 0);
+}
+
+/* An empty name stands for all members. */
+static void update_state(struct br_agent *agent, struct catalog *catalog, struct bruit_bytes member)
+{
+    catalog->vanished.now = br_agent_now(agent);
+    finish_update(agent, catalog, br_catalog_update_state(&catalog->model, agent->engine, member));
 }
 
 static void report_catalog_changes(uv_timer_t *timer)
@@ -45,7 +52,8 @@ static void report_catalog_changes(uv_timer_t *timer)
         return; /* a watch would read the catalogue; the end of the build reports */
     if (catalog->is_outdated) {
         catalog->is_outdated = false;
-        update_catalog(agent, catalog, br_bytes(NULL, 0), br_bytes(NULL, 0));
+        catalog->vanished.now = br_agent_now(agent);
+        finish_update(agent, catalog, br_catalog_update(&catalog->model, agent->engine, br_bytes(NULL, 0)));
     }
     catalog->reported_index = catalog->model.index;
     for (struct br_catalog_watch *watch = catalog->watches; watch != NULL; watch = watch->next)
@@ -61,22 +69,26 @@ static void begin_build(struct br_agent *agent, struct catalog *catalog)
     br_catalog_init(&catalog->model, agent->options.datacenter,
                     br_index_of_time((bruit_time)(now.tv_sec * 1000000 + now.tv_usec) * BRUIT_MICROSECOND));
     catalog->model.vanished = &catalog->vanished;
-    for (size_t position = 0; agent->engine != NULL && bruit_status_next(agent->engine, &position, &member);) {
+    if (agent->engine == NULL)
+        return;
+    br_catalog_changes_init(&catalog->changes, &catalog->model, agent->engine);
+    for (size_t position = 0; bruit_status_next(agent->engine, &position, &member);) {
         br_blob_add(&catalog->members, br_bytes(&(uint8_t){(uint8_t)member.name.size}, 1));
         br_blob_add(&catalog->members, member.name);
     }
     /* The first change says "all members". Without the list it stays, and builds the catalogue in one piece. */
     if (catalog->members.failed)
         br_blob_release(&catalog->members);
-    else if (agent->engine != NULL)
+    else
         (void)bruit_service_next_change(agent->engine, &member.name);
 }
 
 static void apply_changes(struct br_agent *agent, struct catalog *catalog)
 {
-    for (struct bruit_bytes member;
-         agent->engine != NULL && bruit_service_next_change(agent->engine, &member);)
-        update_catalog(agent, catalog, member, bruit_service_changed_ids(agent->engine));
+    if (agent->engine == NULL)
+        return;
+    catalog->vanished.now = br_agent_now(agent);
+    finish_update(agent, catalog, br_catalog_apply_changes(&catalog->changes));
 }
 
 /* Returns false if uv_hrtime() has passed the deadline before the catalogue was complete. */
@@ -149,7 +161,7 @@ void br_agent_refresh_catalog(struct br_agent *agent)
 {
     struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
     if (catalog->model.index != 0)
-        update_catalog(agent, catalog, br_bytes(NULL, 0), br_bytes(NULL, 0));
+        update_state(agent, catalog, br_bytes(NULL, 0));
 }
 
 void br_agent_watch_catalog(struct br_agent *agent, struct br_catalog_watch *watch)
@@ -169,7 +181,7 @@ static void on_catalog_event(struct br_agent *agent, const struct bruit_event *e
     } else if (bruit_status_event(event, &member) == 0) {
         struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
         if (catalog->model.index != 0)
-            update_catalog(agent, catalog, member.name, br_bytes(NULL, 0));
+            update_state(agent, catalog, member.name);
     }
 }
 
@@ -186,6 +198,7 @@ static int open_catalog(struct br_agent *agent)
 static void free_catalog(struct br_agent *agent)
 {
     struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
+    br_catalog_changes_fini(&catalog->changes);
     br_catalog_fini(&catalog->model);
     br_blob_release(&catalog->members);
     br_vanished_fini(&catalog->vanished);

@@ -22,7 +22,7 @@ bool br_catalog_gate_command(struct br_request *request);
 /* As of the last br_agent_catalog(). Some of them may be back. */
 const struct br_vanished *br_agent_vanished_services(struct br_agent *agent);
 
-/* Reads all members again, after a change that caused no event. */
+/* Reads the state of all members again, after a change that caused no event. */
 void br_agent_refresh_catalog(struct br_agent *agent);
 
 struct br_catalog_watch {

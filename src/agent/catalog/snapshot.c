@@ -2,7 +2,6 @@
 #include "agent/catalog/snapshot.h"
 
 #include "base/check.h"
-#include "codec/service.h"
 
 #include <stdlib.h>
 
@@ -13,10 +12,9 @@ struct retired {
     struct br_catalog_node *node;
 };
 
-static void free_parts(struct br_catalog_instance *instance, struct br_catalog_node *node)
+static void free_parts(struct br_catalog *catalog, struct br_catalog_instance *instance, struct br_catalog_node *node)
 {
-    free(instance != NULL ? instance->memo : NULL);
-    free(instance);
+    br_instance_free(catalog->alloc, instance);
     free(node);
 }
 
@@ -42,7 +40,7 @@ void br_catalog_close_snapshot(struct br_catalog_snapshot *snapshot)
         if (retired->index >= oldest)
             break;
         br_list_remove(link);
-        free_parts(retired->instance, retired->node);
+        free_parts(catalog, retired->instance, retired->node);
         free(retired);
     }
 }
@@ -61,8 +59,8 @@ enum bruit_health br_catalog_health_in(const struct br_catalog_snapshot *snapsho
                                        const struct br_catalog_instance *instance, bool is_last_known)
 {
     const struct br_catalog_node *node = br_catalog_node_in(snapshot, instance);
-    return br_checks_health(instance->service.checks, instance->service.check_count,
-                            is_last_known ? node->last_health : node->health);
+    enum bruit_health own = instance->own_health, of_node = is_last_known ? node->last_health : node->health;
+    return own > of_node ? own : of_node;
 }
 
 /* An update must not fail for the sake of a reader, so without memory the readers fail. */
@@ -79,7 +77,7 @@ void br_catalog_retire(struct br_catalog *catalog, struct br_catalog_instance *i
     struct retired *retired = br_list_is_empty(&catalog->snapshots) ? NULL : malloc(sizeof *retired);
     if (retired == NULL) {
         lose_snapshots(catalog);
-        free_parts(instance, node);
+        free_parts(catalog, instance, node);
         return;
     }
     *retired =

@@ -28,13 +28,23 @@ void *br_sorted_find(const void *items, size_t count, br_sorted_order *order, co
     return found;
 }
 
+/* An array grows by at most a quarter. Each instance is in three arrays, so doubling would cost it 10 bytes more. */
+static size_t capacity_step(size_t count)
+{
+    size_t step = 1;
+    while (8 * step <= count)
+        step *= 2;
+    return step;
+}
+
 bool br_sorted_insert(void *array, size_t *count, size_t index, void *item)
 {
     char *items;
     BR_ASSERT(index <= *count);
     memcpy(&items, array, sizeof items);
-    if ((*count & (*count - 1)) == 0) { /* 0 or a power of two: the array may be full */
-        items = realloc(items, (*count == 0 ? 1 : 2 * *count) * ITEM);
+    size_t step = capacity_step(*count);
+    if (*count % step == 0) { /* the array may be full */
+        items = realloc(items, (*count + step) * ITEM);
         if (items == NULL)
             return false;
         memcpy(array, &items, sizeof items);

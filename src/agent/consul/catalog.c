@@ -30,6 +30,8 @@ struct view {
     const char *doubt; /* why the catalogue may lack a service, or NULL */
     const struct br_field *schema;
     struct br_filter *filter;
+    struct br_decoded_service *space;          /* of this step; `begin` has none */
+    const struct br_catalog_instance *decoded; /* the item in `space`, or NULL */
     struct br_blob items; /* pointers to instances; a node's `own` is the node, and NULL is a mark for `visit` */
     struct br_blob rows;  /* of struct ranked_row, for views that are an array */
     size_t visited_count, written_count;
@@ -68,24 +70,24 @@ static bool has_node_meta(const struct br_catalog_node *node, const char *wanted
     return false;
 }
 
-static bool is_row_wanted(const struct view *view, const struct br_row *row)
-{
-    for (const char *meta = NULL; (meta = br_http_next_param(view->request, "node-meta", meta)) != NULL;)
-        if (!has_node_meta(row->node, meta))
-            return false;
-    return br_filter_matches(view->filter, row);
-}
-
-static bool has_wanted_tags(const struct view *view, const struct bruit_service *service)
+static bool has_wanted_tags(const struct view *view, const struct br_catalog_instance *item)
 {
     for (const char *tag = NULL; (tag = br_http_next_param(view->request, "tag", tag)) != NULL;)
-        if (!br_service_has_tag(service, tag))
+        if (!br_instance_has_tag(item, tag))
             return false;
     return true;
 }
 
-/* The row points to a node, so it must not outlive the step. */
-static struct br_row make_row(const struct view *view, const struct br_catalog_instance *item, uint16_t check,
+static const struct bruit_service *decode_item(struct view *view, const struct br_catalog_instance *item)
+{
+    if (view->decoded == item)
+        return &view->space->service;
+    view->decoded = item;
+    return br_instance_decode(item, view->space);
+}
+
+/* The row is valid until the step ends, or another item is decoded. */
+static struct br_row make_row(struct view *view, const struct br_catalog_instance *item, uint16_t check,
                               bool is_last_known)
 {
     struct br_row row = {.datacenter = view->snapshot.catalog->datacenter,
@@ -93,11 +95,22 @@ static struct br_row make_row(const struct view *view, const struct br_catalog_i
                          .is_last_known = is_last_known};
     if (item != row.node->own) {
         row.instance = item;
-        row.service = &item->service;
+        row.service = decode_item(view, item);
     }
     if (check != NO_CHECK)
         row.check = row.service != NULL ? &row.service->checks[check] : br_row_node_check(&row, check);
     return row;
+}
+
+static bool is_row_wanted(struct view *view, const struct br_catalog_instance *item, uint16_t check)
+{
+    for (const char *meta = NULL; (meta = br_http_next_param(view->request, "node-meta", meta)) != NULL;)
+        if (!has_node_meta(br_catalog_node_in(&view->snapshot, item), meta))
+            return false;
+    if (view->filter == NULL)
+        return true;
+    struct br_row row = make_row(view, item, check, view->is_last_known);
+    return br_filter_matches(view->filter, &row);
 }
 
 static void add_items(struct view *view, struct br_catalog_instance *const *items, size_t count)
@@ -113,9 +126,8 @@ static void add_mark(struct view *view)
 /* Returns whether the row is wanted. */
 static bool offer_row(struct view *view, const struct br_catalog_instance *item, uint16_t check)
 {
-    struct br_row row = make_row(view, item, check, view->is_last_known);
     struct ranked_row ranked = {item, 0, (uint32_t)(view->rows.size / sizeof ranked), check, view->is_last_known};
-    if (!is_row_wanted(view, &row))
+    if (!is_row_wanted(view, item, check))
         return false;
     br_blob_add(&view->rows, br_bytes(&ranked, sizeof ranked));
     return true;
@@ -156,28 +168,30 @@ static void sort_by_distance(const struct br_http_request *request, struct ranke
  * Writing 10,000 instances takes a tenth of a second, and after a change all but one are as before. So the instances of
  * a large service keep their text. A small service is quick, and does not pay the memory.
  */
-static void write_memoized_row(struct br_json *json, const struct br_field *schema, const struct br_row *row)
+static void write_memoized_row(struct view *view, const struct br_catalog_instance *instance)
 {
-    struct br_catalog_instance *instance = (struct br_catalog_instance *)row->instance;
-    const struct br_catalog_node *node = row->node;
+    struct br_json *json = &view->request->json;
+    const struct br_field *schema = view->schema;
+    const struct br_catalog_node *node = br_catalog_node_in(&view->snapshot, instance);
     uint64_t node_index = node->modify_index > node->checks_index ? node->modify_index : node->checks_index;
-    struct br_catalog_memo *memo = instance->memo;
+    struct br_catalog_memo *memo = br_instance_memo(instance);
     if (memo != NULL && memo->kind == schema && memo->node_index == node_index) {
         br_json_printf(json, NULL, "{");
         br_blob_add(&json->out, br_bytes(memo->bytes + 1, memo->size - 1));
         return;
     }
     size_t start = json->out.size + (json->position == BR_JSON_AFTER_VALUE); /* behind the comma */
-    br_row_write(json, NULL, schema, row);
+    struct br_row row = make_row(view, instance, NO_CHECK, false);
+    br_row_write(json, NULL, schema, &row);
     /* Health is read most, so it keeps the place. */
     if (json->out.failed || (memo != NULL && memo->kind == br_schema_health_entry && schema != memo->kind))
         return;
-    free(memo);
-    memo = instance->memo = malloc(sizeof *memo + json->out.size - start);
+    memo = malloc(sizeof *memo + json->out.size - start);
     if (memo == NULL)
         return;
-    *memo = (struct br_catalog_memo){schema, node_index, json->out.size - start};
+    *memo = (struct br_catalog_memo){.kind = schema, .node_index = node_index, .size = json->out.size - start};
     memcpy(memo->bytes, json->out.data + start, memo->size);
+    br_instance_set_memo(instance, memo);
 }
 
 /* An answer without any service or check says that there is none, which a store that lacks room or news cannot know. */
@@ -199,12 +213,13 @@ static void end_selection(struct view *view)
 
 static void write_row(struct view *view, const struct ranked_row *ranked)
 {
-    struct br_row row = make_row(view, ranked->item, ranked->check, ranked->is_last_known);
     bool is_large = view->rows.size >= MEMOIZED_ROWS_MIN * sizeof *ranked;
-    if (is_large && row.instance != NULL && row.check == NULL && !row.is_last_known)
-        write_memoized_row(&view->request->json, view->schema, &row);
-    else
-        br_row_write(&view->request->json, NULL, view->schema, &row);
+    if (is_large && view->schema != br_schema_node && ranked->check == NO_CHECK && !ranked->is_last_known) {
+        write_memoized_row(view, ranked->item);
+        return;
+    }
+    struct br_row row = make_row(view, ranked->item, ranked->check, ranked->is_last_known);
+    br_row_write(&view->request->json, NULL, view->schema, &row);
 }
 
 /* Of a view without rows. */
@@ -233,14 +248,13 @@ static int order_tag(const void *key, const void *tag)
 
 static void collect_tags(struct view *view, const struct br_catalog_instance *item)
 {
-    struct br_row row = make_row(view, item, NO_CHECK, false);
+    size_t count, place;
     if (view->service.name == NULL)
-        view->service.name = item->service.name;
-    if (!is_row_wanted(view, &row))
+        view->service.name = br_instance_name(item);
+    if (!is_row_wanted(view, item, NO_CHECK))
         return;
     view->service.is_wanted = view->has_found = true;
-    for (size_t i = 0, place; i < item->service.tag_count; i++) {
-        const char *tag = item->service.tags[i];
+    for (const char *tag = br_instance_tags(item, &count); count-- > 0; tag = br_service_next_text(tag)) {
         if (br_sorted_find(view->service.tags, view->service.tag_count, order_tag, tag, &place) == NULL &&
             !br_sorted_insert(&view->service.tags, &view->service.tag_count, place, (void *)tag))
             view->request->json.out.failed = true;
@@ -282,7 +296,7 @@ static void begin_instances(struct view *view, const struct br_catalog *catalog)
 static void visit_instance(struct view *view, const struct br_catalog_instance *item)
 {
     enum bruit_health health = br_catalog_health_in(&view->snapshot, item, view->is_last_known);
-    if ((!view->only_passing || health == BRUIT_HEALTH_PASSING) && has_wanted_tags(view, &item->service) &&
+    if ((!view->only_passing || health == BRUIT_HEALTH_PASSING) && has_wanted_tags(view, item) &&
         offer_row(view, item, NO_CHECK))
         view->has_found |= health != BRUIT_HEALTH_CRITICAL;
 }
@@ -364,16 +378,16 @@ static void visit_node_service(struct view *view, const struct br_catalog_instan
     bool is_map = view->request->route->variant == BR_VIEW_NODE;
     if (!br_filter_matches(view->filter, &row))
         return;
-    br_row_write(&view->request->json, is_map ? item->service.id : NULL, view->schema, &row);
+    br_row_write(&view->request->json, is_map ? br_instance_id(item) : NULL, view->schema, &row);
     view->has_found = true;
 }
 
 /* A service of this node that has no healthy instance only because of a cut, or NULL. */
-static const char *find_cut_service(const struct br_catalog *catalog, const struct br_catalog_node *node)
+static const char *find_cut_service(const struct br_catalog_node *node)
 {
     for (size_t i = 0; node->is_out_of_reach && i < node->instance_count; i++)
-        if (br_catalog_is_cut_from(br_catalog_find_service(catalog, node->instances[i]->service.name)))
-            return node->instances[i]->service.name;
+        if (br_catalog_is_cut_from(br_instance_service(node->instances[i])))
+            return br_instance_name(node->instances[i]);
     return NULL;
 }
 
@@ -395,7 +409,7 @@ static void visit_checks(struct view *view, const struct br_catalog_instance *it
         view->is_last_known = !view->is_last_known;
         return;
     }
-    for (uint16_t i = 0; i < item->service.check_count; i++)
+    for (uint16_t i = 0, count = decode_item(view, item)->check_count; i < count; i++)
         if (strcmp(state, "any") == 0 ||
             strcmp(state, bruit_health_text(make_row(view, item, i, view->is_last_known).check->health)) == 0)
             (void)offer_row(view, item, i); /* end_selection() counts them */
@@ -405,7 +419,7 @@ static void begin_node_checks(struct view *view, const struct br_catalog *catalo
 {
     const struct br_catalog_node *node = find_node(catalog, view->request->rest);
     if (node != NULL)
-        add_node_checks(view, node, is_stale_read(view) && find_cut_service(catalog, node) != NULL);
+        add_node_checks(view, node, is_stale_read(view) && find_cut_service(node) != NULL);
 }
 
 /* Some load balancers take their healthy instances from the states "any" and "passing". */
@@ -414,7 +428,7 @@ static void begin_state(struct view *view, const struct br_catalog *catalog)
     const char *state = view->request->rest;
     bool heeds_cut = strcmp(state, "any") == 0 || strcmp(state, "passing") == 0 || is_stale_read(view);
     for (size_t i = 0; i < catalog->node_count; i++) {
-        const char *service = heeds_cut ? find_cut_service(catalog, catalog->nodes[i]) : NULL;
+        const char *service = heeds_cut ? find_cut_service(catalog->nodes[i]) : NULL;
         if (service != NULL && !allows_last_known(view, service))
             return;
         add_node_checks(view, catalog->nodes[i], service != NULL);
@@ -519,18 +533,32 @@ static bool advance_view(struct view *view)
     return true;
 }
 
+/* Returns false if more steps must follow. */
+static bool take_step(struct view *view)
+{
+    const struct br_http_request *request = view->request;
+    size_t size_max = request->json.out.size + STEP_SIZE_MAX;
+    for (unsigned count = 1; request->status == 200 && advance_view(view); count++)
+        if (request->status == 200 && (count >= STEP_COUNT_MAX || request->json.out.size >= size_max))
+            return false;
+    return true;
+}
+
 static bool step_view(struct br_http_request *request, void **work)
 {
+    struct br_decoded_service space;
     struct view *view = *work = *work != NULL ? *work : open_view(request);
-    size_t size_max = request->json.out.size + STEP_SIZE_MAX;
     if (view == NULL || view->snapshot.is_lost) {
         request->json.out.failed = true;
         return true;
     }
     view->request = request;
-    for (unsigned count = 1; request->status == 200 && advance_view(view); count++)
-        if (request->status == 200 && (count >= STEP_COUNT_MAX || request->json.out.size >= size_max))
-            return false;
+    view->space = &space;
+    bool is_complete = take_step(view);
+    view->space = NULL;
+    view->decoded = NULL;
+    if (!is_complete)
+        return false;
     request->json.out.failed |= view->items.failed || view->rows.failed;
     br_consul_end_filter(request, view->filter);
     view->filter = NULL;

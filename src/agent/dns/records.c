@@ -250,14 +250,18 @@ static struct bruit_addr parse_address(const char *text)
 
 static struct bruit_addr instance_address(const struct br_catalog_instance *instance)
 {
-    return instance->service.address[0] == 0 ? instance->node->addr
-                                             : parse_address(instance->service.address);
+    const char *address = br_instance_address(instance);
+    return address[0] == 0 ? instance->node->addr : parse_address(address);
 }
 
 /* The address in the other family than `own`, from the tag lan_ipv4 or lan_ipv6. Size 0 if there is none. */
-static struct bruit_addr second_address(const struct bruit_service *service, const struct bruit_addr *own)
+static struct bruit_addr second_address(const struct br_catalog_instance *instance, const struct bruit_addr *own)
 {
-    for (size_t i = 0; own->size != 0 && i < service->address_count; i++)
+    struct br_decoded_service space;
+    if (own->size == 0 || !br_service_has_encoded_addresses(br_instance_bytes(instance).data))
+        return (struct bruit_addr){0};
+    const struct bruit_service *service = br_instance_decode(instance, &space);
+    for (size_t i = 0; i < service->address_count; i++)
         if (strcmp(service->addresses[i].tag, own->size == 4 ? "lan_ipv6" : "lan_ipv4") == 0)
             return parse_address(service->addresses[i].address);
     return (struct bruit_addr){0};
@@ -266,7 +270,7 @@ static struct bruit_addr second_address(const struct bruit_service *service, con
 /* A host name may lead to any type. */
 static bool may_answer(const struct br_catalog_instance *instance, uint16_t type)
 {
-    struct bruit_addr addr = instance_address(instance), second = second_address(&instance->service, &addr);
+    struct bruit_addr addr = instance_address(instance), second = second_address(instance, &addr);
     return (type != BR_DNS_A && type != BR_DNS_AAAA) || addr.size == 0 || is_wanted_address(&addr, type) ||
            is_wanted_address(&second, type);
 }
@@ -314,7 +318,7 @@ static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const stru
     for (size_t i = 0; i < service->instance_count; i++) {
         const struct br_catalog_instance *instance = service->instances[i];
         if (instance->last_health <= worst &&
-            (subject->tag == NULL || br_service_has_tag(&instance->service, subject->tag)))
+            (subject->tag == NULL || br_instance_has_tag(instance, subject->tag)))
             out->instances[out->count++] = instance;
     }
     if (out->count == 0)
@@ -351,9 +355,9 @@ static const char *add_instance_addresses(struct br_dns_reply *reply, struct sel
         has_address = has_address || addr.size != 0;
         if (is_wanted_address(&addr, type))
             add_unique_record(reply, &selection->written, owner, address_type(&addr), br_addr_ip(&addr));
-        else if (!has_address && host == NULL && br_dns_host_parse(&name, instance->service.address))
-            host = instance->service.address;
-        struct bruit_addr second = second_address(&instance->service, &addr);
+        else if (!has_address && host == NULL && br_dns_host_parse(&name, br_instance_address(instance)))
+            host = br_instance_address(instance);
+        struct bruit_addr second = second_address(instance, &addr);
         if (second.size != addr.size && is_wanted_address(&second, type) &&
             reply->counts[reply->section] < end)
             add_unique_record(reply, &selection->written, owner, address_type(&second), br_addr_ip(&second));
@@ -364,11 +368,11 @@ static const char *add_instance_addresses(struct br_dns_reply *reply, struct sel
 static bool make_target(const struct br_dns_reply *reply, const struct br_catalog_instance *instance,
                         struct br_dns_name *out)
 {
-    if (instance->service.address[0] == 0)
+    const char *address = br_instance_address(instance);
+    if (address[0] == 0)
         return make_node_name(reply, instance->node, out);
-    struct bruit_addr addr = parse_address(instance->service.address);
-    return addr.size != 0 ? make_address_name(reply, &addr, out)
-                          : br_dns_host_parse(out, instance->service.address);
+    struct bruit_addr addr = parse_address(address);
+    return addr.size != 0 ? make_address_name(reply, &addr, out) : br_dns_host_parse(out, address);
 }
 
 /* RFC 2782 forbids pointers in the target, and some clients refuse them. */
@@ -378,7 +382,8 @@ static void add_srv_records(struct br_dns_reply *reply, struct selection *select
     uint32_t end = limit > 0 ? reply->counts[reply->section] + limit : UINT32_MAX;
     while (selection->count > 0 && !reply->is_truncated && reply->counts[reply->section] < end) {
         const struct br_catalog_instance *instance = take_instance(reply, selection);
-        const struct bruit_service *service = &instance->service;
+        struct br_decoded_service space;
+        const struct bruit_service *service = br_instance_decode(instance, &space);
         uint8_t data[SRV_TARGET_OFFSET + BR_DNS_NAME_MAX];
         struct br_dns_name target;
         if (!make_target(reply, instance, &target))
@@ -547,10 +552,12 @@ static bool has_names_below(const struct br_dns_reply *reply, const struct br_dn
     if (subject->tag == NULL)
         return subject->name == subject->text && subject->name[0] == '_';
     const struct br_catalog_service *service = br_catalog_find_service(catalog, subject->name);
-    for (size_t i = 0; service != NULL && i < service->instance_count; i++)
-        for (size_t k = 0; k < service->instances[i]->service.tag_count; k++)
-            if (ends_in_labels(service->instances[i]->service.tags[k], subject->tag))
+    for (size_t i = 0, count; service != NULL && i < service->instance_count; i++) {
+        const char *tag = br_instance_tags(service->instances[i], &count);
+        for (; count-- > 0; tag = br_service_next_text(tag))
+            if (ends_in_labels(tag, subject->tag))
                 return true;
+    }
     return false;
 }
 
@@ -597,9 +604,9 @@ static bool find_name_of_address(const struct br_dns_reply *reply, const struct 
     const struct br_catalog *catalog = reply->request->catalog;
     const struct br_catalog_instance *holder;
     for (size_t position = 0; (holder = br_addresses_next(catalog, addr, &position)) != NULL;) {
-        if (holder->service.id[0] == 0)
+        if (br_instance_id(holder)[0] == 0)
             return make_node_name(reply, holder->node, out);
-        if (make_name(reply, br_catalog_find_service(catalog, holder->service.name)->name, "service", out))
+        if (make_name(reply, br_catalog_find_service(catalog, br_instance_name(holder))->name, "service", out))
             return true;
     }
     return false;

@@ -42,7 +42,8 @@ static const struct bruit_check *find_worst_check(const struct bruit_check *chec
 }
 
 /* The aliases of our node and of the check's own service are left out, or they would keep themselves critical. */
-static struct target find_target(const struct br_local_check *check, const struct br_catalog *catalog)
+static struct target find_target(const struct br_local_check *check, const struct br_catalog *catalog,
+                                 struct br_decoded_service *space)
 {
     struct target target = {.name = br_schema_text(check->definition, "alias_node"),
                             .id = br_schema_text(check->definition, "alias_service")};
@@ -53,8 +54,8 @@ static struct target find_target(const struct br_local_check *check, const struc
     if (node == NULL)
         return target;
     for (size_t i = 0; i < node->instance_count; i++)
-        if (strcmp(node->instances[i]->service.id, target.id) == 0)
-            target.service = &node->instances[i]->service;
+        if (strcmp(br_instance_id(node->instances[i]), target.id) == 0)
+            target.service = br_instance_decode(node->instances[i], space);
     size_t skipped = node->is_out_of_reach; /* serfHealth comes first */
     target.worst = find_worst_check(node->checks + skipped, node->check_count - skipped, !target.is_remote, NULL);
     if (target.service != NULL)
@@ -135,7 +136,8 @@ static void review_after(struct br_local *local, bruit_time delay)
 void br_local_review_alias(struct br_local_check *check, const struct br_catalog *catalog)
 {
     BR_ASSERT(check->is_alias);
-    struct target target = find_target(check, catalog);
+    struct br_decoded_service space;
+    struct target target = find_target(check, catalog, &space);
     if (has_result(check, &target))
         take_result(check, &target);
     if (check->deregister_at != BRUIT_NEVER && is_in_doubt(check->local->agent->engine, &target)) {

@@ -68,7 +68,8 @@ static void pack_checks(struct br_blob *out, const struct bruit_check *checks, s
 
 static void pack_instance(struct br_blob *out, const struct br_catalog_instance *instance, bool is_last_known)
 {
-    const struct bruit_service *service = &instance->service;
+    struct br_decoded_service space;
+    const struct bruit_service *service = br_instance_decode(instance, &space);
     size_t replaced = is_last_known && instance->node->is_out_of_reach;
     br_pack_map(out, NULL, 8);
     br_pack_string(out, "Address", service->address[0] != 0 ? service->address : instance->node->address);
@@ -87,12 +88,12 @@ static void pack_instance(struct br_blob *out, const struct br_catalog_instance 
     br_pack_strings(out, "Tags", service->tags, service->tag_count);
 }
 
-static bool has_all_tags(const struct bruit_service *service, struct br_mp_list tags)
+static bool has_all_tags(const struct br_catalog_instance *instance, struct br_mp_list tags)
 {
     char text[BR_WHY_MAX];
     for (struct bruit_bytes tag; br_rpc_next_text(&tags, &tag);) {
         (void)snprintf(text, sizeof text, "%.*s", BR_PRINT_BYTES(tag));
-        if (!br_service_has_tag(service, text))
+        if (!br_instance_has_tag(instance, text))
             return false;
     }
     return true;
@@ -104,7 +105,7 @@ static bool is_hidden_by_cut(const struct br_catalog_service *service, const str
     bool was_healthy = false;
     for (size_t i = 0; i < service->instance_count; i++) {
         const struct br_catalog_instance *instance = service->instances[i];
-        if (instance->last_health > worst || !has_all_tags(&instance->service, args->tags))
+        if (instance->last_health > worst || !has_all_tags(instance, args->tags))
             continue;
         if (instance->health <= worst)
             return false;

@@ -28,11 +28,11 @@
 #include "codec/service.h"
 #include "module/host.h"
 #include "module/kv/reserved.h"
+#include "module/service_cursor.h"
 
 #include <bruit/status.h>
 
 #define BR_SERVICE_VERSION 1
-#define BR_SERVICE_HEAD_SIZE 9
 
 /* With more changed members than this, the program is told to read all. */
 #define BR_SERVICE_CHANGES_MAX 64
@@ -51,6 +51,7 @@ struct br_service_reader {
     struct br_service_key key;
     struct bruit_instance instance;
     struct bruit_service service;
+    const uint8_t *encoded; /* `service` in the store */
     enum bruit_health member_health, member_last_health;
     void *lists; /* owned; of `service` */
     size_t lists_size;
@@ -75,6 +76,7 @@ struct br_services {
     struct bruit_host *host;
     struct br_alloc *alloc;
     struct br_kv *kv;
+    struct br_service_listener listener;
     struct br_buf **own; /* owned; the values that our records should have, sorted by ID */
     uint32_t own_count, own_capacity;
     struct br_service_reader *reader; /* owned, or NULL */

@@ -1,8 +1,6 @@
 /* Reads the records of all members, and tells the program whose have changed. core.h has the format. */
 #include "module/service/core.h"
 
-#include "module/service_cursor.h"
-
 #include <bruit/tls.h>
 
 _Static_assert(BR_KV_RESERVED_SIZE + 1 + BRUIT_NAME_MAX + BRUIT_SERVICE_ID_MAX <= BR_KV_KEY_MAX,
@@ -116,6 +114,7 @@ static int decode_current_record(struct br_services *services, struct bruit_byte
     if (!br_service_decode(bytes, &reader->service, NULL) ||
         !br_bytes_equal(br_bytes_string(reader->service.id), id))
         return BRUIT_ENOENT;
+    reader->encoded = bytes.data;
     size_t size = br_service_lists_size(&reader->service) +
                   (reader->service.flags & BRUIT_SERVICE_TIED ? sizeof(struct bruit_check) : 0);
     if (size > reader->lists_size) {
@@ -241,7 +240,34 @@ const struct bruit_instance *br_service_first_after(struct bruit_engine *engine,
     return bruit_service_next(engine, member, &services->reader->instance);
 }
 
+/* The store keeps the value of a reserved key in a struct br_buf (br_kv_data_new()). */
+struct br_buf *br_service_last_record(const struct bruit_engine *engine)
+{
+    const struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    const struct bruit_service *service = &services->reader->service;
+    if (service->check_count > 0 && service->checks[service->check_count - 1].id == services->reader->ended_id)
+        return NULL;
+    return (void *)(services->reader->encoded - BR_SERVICE_HEAD_SIZE - offsetof(struct br_buf, data));
+}
+
+struct br_alloc *br_service_alloc(const struct bruit_engine *engine)
+{
+    return ((const struct br_services *)bruit_engine_module(engine, &bruit_service_module))->alloc;
+}
+
+bool br_service_last_follows_process(const struct bruit_engine *engine)
+{
+    const struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    return services->reader->service.flags & BRUIT_SERVICE_TIED ||
+           br_kv_reserved_count_values(services->kv, br_service_key_bytes(&services->reader->key)) > 1;
+}
+
 /* ------------------------------------------------------------------ changes */
+
+void br_service_listen(struct bruit_engine *engine, struct br_service_listener listener)
+{
+    ((struct br_services *)bruit_engine_module(engine, &bruit_service_module))->listener = listener;
+}
 
 /* Bytes of the changed IDs of one member. Beyond them, reading all its services is not much dearer. */
 #define CHANGED_IDS_SIZE_MAX 2048
@@ -281,6 +307,8 @@ void br_service_note_change(struct br_services *services, struct bruit_bytes mem
 
 void br_service_note_record(struct br_services *services, struct bruit_bytes member, struct bruit_bytes id)
 {
+    if (id.size > 0 && services->listener.on_record != NULL)
+        services->listener.on_record(services->listener.context, member, id);
     if (services->must_notify)
         services->must_notify =
             br_host_conclude(services->host, &(struct bruit_event){.type = BRUIT_EVENT_SERVICE_CHANGED}) != 0;
@@ -346,6 +374,8 @@ struct bruit_bytes bruit_service_changed_ids(const struct bruit_engine *engine)
 void br_service_reader_fini(struct br_services *services)
 {
     struct br_service_reader *reader = services->reader;
+    if (services->listener.on_end != NULL)
+        services->listener.on_end(services->listener.context);
     if (reader == NULL)
         return;
     stop_tracking_changes(services);

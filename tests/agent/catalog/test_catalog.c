@@ -1,13 +1,21 @@
 /* The catalogue of one member under random faults: it equals a fresh one, and its indexes follow the results. */
 #include "sim/world/services.h"
 
-#include "agent/catalog/catalog.h"
+#include "agent/catalog/changes.h"
 #include "agent/catalog/snapshot.h"
 #include "text/blob.h"
 
 #include <malloc.h>
+#include <time.h>
 
 static struct br_catalog catalog;
+static struct br_catalog_changes changes;
+
+static unsigned port_of(const struct br_catalog_instance *instance)
+{
+    struct br_decoded_service space;
+    return br_instance_decode(instance, &space)->port;
+}
 
 /* The results of health/service for each name, then of catalog/service, then of catalog/nodes. */
 #define RESULTS 9
@@ -26,15 +34,15 @@ static struct result read_result(const struct br_catalog *from, size_t number)
                             number < 8 && service == NULL};
     for (size_t i = 0; number == 8 && i < from->node_count; i++)
         br_blob_printf(&text, "%s %s %u,", from->nodes[i]->id, from->nodes[i]->address,
-                       from->nodes[i]->own->service.port);
+                       port_of(from->nodes[i]->own));
     for (size_t i = 0; service != NULL && i < service->instance_count; i++) {
         const struct br_catalog_instance *each = service->instances[i];
         result.index = number < 4 ? service->health_index : service->catalog_index;
         br_blob_printf(&text, "%s %s %u %s %u,", service->name, each->node->name,
-                       each->node->own->service.port, each->service.id, each->service.port);
+                       port_of(each->node->own), br_instance_id(each), port_of(each));
         br_blob_printf(&text, "%d,", number < 4 && each->node->is_out_of_reach); /* ?stale shows it */
         for (size_t j = 0; number < 4 && j < each->node->check_count; j++)
-            br_blob_printf(&text, "%d %d %d,", each->health, each->service.checks[0].health,
+            br_blob_printf(&text, "%d %d %d,", each->health, each->own_health,
                            each->node->checks[j].health);
     }
     result.hash = br_kv_hash(br_blob_bytes(&text));
@@ -94,6 +102,65 @@ static void test_index_moves_exactly_when_its_result_changes(void **state)
     br_catalog_fini(&catalog);
 }
 
+static void follow_like_an_agent(void *context, struct bruit_sim *sim, uint32_t node, const struct bruit_event *event)
+{
+    struct bruit_status_member member;
+    (void)context, (void)sim;
+    if (node != 0 || changes.engine == NULL)
+        return;
+    if (event->type == BRUIT_EVENT_SERVICE_CHANGED)
+        assert_true(br_catalog_apply_changes(&changes));
+    else if (bruit_status_event(event, &member) == 0)
+        assert_true(br_catalog_update_state(&catalog, engine_of(0), member.name));
+}
+
+static void offer_tied_service(uint32_t node)
+{
+    struct bruit_service tied = {sizeof tied, "tied", "web", .flags = BRUIT_SERVICE_TIED};
+    if (engine_of(node) == NULL)
+        return;
+    (void)bruit_service_put(engine_of(node), &tied, bruit_sim_clock(w.sim, node)); /* it may be leaving */
+    bruit_sim_kick(w.sim, node);
+}
+
+/* Only the instance of a process that has ended may have a record of its own. */
+static void assert_records_are_shared(void)
+{
+    for (size_t i = 0; i < catalog.node_count; i++) {
+        for (size_t k = 0; k < catalog.nodes[i]->instance_count; k++) {
+            const struct br_catalog_instance *each = catalog.nodes[i]->instances[k];
+            bool has_ended = strcmp(br_instance_id(each), "tied") == 0 && each->own_health == BRUIT_HEALTH_CRITICAL;
+            assert_int_equal(each->record->holders, has_ended ? 1 : 2);
+            assert_ptr_equal(br_instance_service(each), br_catalog_find_service(&catalog, br_instance_name(each)));
+        }
+    }
+}
+
+/* Members crash, restart and write their records again. In the end the engine goes before the catalogue. */
+static void test_reading_only_the_changes_misses_nothing_and_copies_nothing(void **state)
+{
+    (void)state;
+    w.on_event = follow_like_an_agent;
+    memset(w.watches, true, sizeof w.watches);
+    start_world(6, test_seed(), 20000);
+    br_catalog_init(&catalog, "dc1", 1);
+    br_catalog_changes_init(&changes, &catalog, engine_of(0));
+    assert_true(br_catalog_apply_changes(&changes));
+    for (uint32_t step = 0; step < 400; step++) {
+        offer_tied_service(1 + step % 2);
+        disturb_world();
+        assert_true(br_catalog_apply_changes(&changes));
+        assert_records_are_shared();
+        uint64_t index = catalog.index;
+        assert_true(br_catalog_update(&catalog, engine_of(0), ALL));
+        assert_int_equal(catalog.index, index);
+    }
+    bruit_sim_kill(w.sim, 0);
+    assert_int_equal(catalog.node_count, 0);
+    br_catalog_changes_fini(&changes);
+    br_catalog_fini(&catalog);
+}
+
 /* What a snapshot shows of these instances. */
 static uint64_t hash_snapshot(const struct br_catalog_snapshot *snapshot, const struct br_blob *pointers)
 {
@@ -101,8 +168,8 @@ static uint64_t hash_snapshot(const struct br_catalog_snapshot *snapshot, const 
     const struct br_catalog_instance *const *items = (void *)pointers->data;
     for (size_t i = 0; i < pointers->size / sizeof(void *); i++) {
         const struct br_catalog_node *node = br_catalog_node_in(snapshot, items[i]);
-        br_blob_printf(&text, "%s %s %s %u %d,", node->name, node->checks[0].output, items[i]->service.id,
-                       items[i]->service.port, br_catalog_health_in(snapshot, items[i], false));
+        br_blob_printf(&text, "%s %s %s %u %d,", node->name, node->checks[0].output, br_instance_id(items[i]),
+                       port_of(items[i]), br_catalog_health_in(snapshot, items[i], false));
     }
     uint64_t hash = br_kv_hash(br_blob_bytes(&text));
     br_blob_release(&text);
@@ -175,7 +242,7 @@ static void receive_typical_service(uint32_t node, unsigned number)
     uint8_t value[512] = {BR_SERVICE_VERSION};
     struct br_service_key key;
     (void)snprintf(name, sizeof name, "service-%u", (node * 5 + number) % 100);
-    (void)snprintf(id, sizeof id, "%s-8080", name);
+    (void)snprintf(id, sizeof id, "%s-%u", name, 8080 + number);
     (void)snprintf(check_id, sizeof check_id, "service:%s", id);
     (void)snprintf(check_name, sizeof check_name, "Service '%s' check", name);
     struct bruit_check check = {
@@ -198,17 +265,22 @@ static void receive_typical_service(uint32_t node, unsigned number)
                      0);
 }
 
-static void test_five_services_of_a_thousand_members_fit_into_5_mb(void **state)
+static void start_large_world(uint32_t member_count)
 {
     struct bruit_sim_config config;
-    struct bruit_bytes member;
-    (void)state;
     bruit_sim_config_default(&config);
-    config.nodes = 1000;
+    config.nodes = member_count;
     config.engine.module_count = 0;
     config.configure = equip_first_node;
     assert_int_equal(bruit_sim_new(&w.sim, &config, NULL, 0), 0);
     assert_int_equal(bruit_sim_preload(w.sim), 0);
+}
+
+static void test_five_services_of_a_thousand_members_fit_into_less_than_4_mb(void **state)
+{
+    struct bruit_bytes member;
+    (void)state;
+    start_large_world(1000);
     assert_true(bruit_service_next_change(engine_of(0), &member));
     size_t empty = heap_size();
     for (uint32_t i = 0; i < 5000; i++)
@@ -218,10 +290,54 @@ static void test_five_services_of_a_thousand_members_fit_into_5_mb(void **state)
     while (bruit_service_next_change(engine_of(0), &member)) /* more members changed than the module tracks */
         assert_true(br_catalog_update(&catalog, engine_of(0), member));
     printf("records: %zu bytes; with the catalogue: %zu bytes\n", records, heap_size() - empty);
-    assert_true(heap_size() - empty < 5000000);
+    assert_true(heap_size() - empty < 3600000);
     assert_int_equal(catalog.service_count, 100);
     for (size_t i = 0; i < 100; i++)
         assert_int_equal(catalog.services[i]->instance_count, 50);
+    br_catalog_fini(&catalog);
+}
+
+static void receive_failure(uint32_t node)
+{
+    struct bruit_bytes name = bruit_sim_name(w.sim, node);
+    struct bruit_addr sender = br_catalog_find_node(&catalog, "n1")->addr;
+    char dead[64]; /* memberlist's message, in MessagePack */
+    (void)snprintf(dead, sizeof dead, "\5\203\244From\242n1\253Incarnation\11\244Node%c%.*s", 0xa0 + (int)name.size,
+                   (int)name.size, (const char *)name.data);
+    assert_int_equal(bruit_recv_datagram(engine_of(0), &sender, br_bytes_string(dead), bruit_sim_clock(w.sim, 0)), 0);
+}
+
+#define MEMBER_COUNT 210
+#define SERVICE_COUNT 50 /* of each member */
+
+/* A third of the members fails at once, so the module says "all". One new record must not get lost in that. */
+static void test_a_lost_zone_costs_far_less_than_reading_all_records(void **state)
+{
+    size_t critical_count = 0;
+    (void)state;
+    start_large_world(MEMBER_COUNT);
+    for (uint32_t i = 0; i < MEMBER_COUNT * SERVICE_COUNT; i++)
+        receive_typical_service(i / SERVICE_COUNT, i % SERVICE_COUNT);
+    br_catalog_init(&catalog, "dc1", 1);
+    br_catalog_changes_init(&changes, &catalog, engine_of(0));
+    assert_true(br_catalog_apply_changes(&changes));
+    for (uint32_t node = 2; node < MEMBER_COUNT; node += 3)
+        receive_failure(node);
+    receive_typical_service(1, SERVICE_COUNT);
+    clock_t start = clock();
+    assert_true(br_catalog_apply_changes(&changes));
+    clock_t zone_cost = clock() - start;
+    for (size_t i = 0; i < catalog.node_count; i++)
+        for (size_t k = 0; k < catalog.nodes[i]->instance_count; k++)
+            critical_count += catalog.nodes[i]->instances[k]->health == BRUIT_HEALTH_CRITICAL;
+    assert_int_equal(critical_count, MEMBER_COUNT / 3 * SERVICE_COUNT);
+    assert_int_equal(br_catalog_find_node(&catalog, "n1")->instance_count, SERVICE_COUNT + 1);
+    start = clock();
+    assert_true(br_catalog_update(&catalog, engine_of(0), ALL));
+    clock_t whole_cost = clock() - start;
+    printf("CPU time of a lost zone: %ld us; of all records: %ld us\n", (long)zone_cost, (long)whole_cost);
+    assert_true(2 * zone_cost < whole_cost);
+    br_catalog_changes_fini(&changes);
     br_catalog_fini(&catalog);
 }
 
@@ -231,8 +347,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_index_moves_exactly_when_its_result_changes),
+        TEST(test_reading_only_the_changes_misses_nothing_and_copies_nothing),
         TEST(test_snapshots_keep_their_state_while_parts_are_read),
-        TEST(test_five_services_of_a_thousand_members_fit_into_5_mb),
+        TEST(test_five_services_of_a_thousand_members_fit_into_less_than_4_mb),
+        TEST(test_a_lost_zone_costs_far_less_than_reading_all_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -77,6 +77,12 @@ static const struct br_catalog_instance *listed(const char *name)
     return service == NULL ? NULL : service->instances[0];
 }
 
+static const struct bruit_service *listed_service(const char *name)
+{
+    static struct br_decoded_service space;
+    return br_instance_decode(listed(name), &space);
+}
+
 static void report(const char *id, enum bruit_health health, const char *output)
 {
     assert_int_equal(br_local_report(local, id, health, output, why), 0);
@@ -140,7 +146,7 @@ static void test_ttl_expires_exactly_after_the_last_report(void **state)
     assert_int_equal(listed("web")->health, BRUIT_HEALTH_WARNING);
     pass_time(1);
     assert_int_equal(listed("web")->health, BRUIT_HEALTH_CRITICAL);
-    assert_string_equal(listed("web")->service.checks[0].output, "TTL expired");
+    assert_string_equal(listed_service("web")->checks[0].output, "TTL expired");
 }
 
 /* conformance: http 58 */
@@ -173,7 +179,7 @@ static void test_new_output_alone_waits_five_minutes(void **state)
     REGISTER("{'Name':'web','Check':{'TTL':'1h','Status':'passing'}}");
     assert_int_equal(br_agent_catalog(&f.agent)->index, index);
     pass_time(1);
-    assert_string_equal(listed("web")->service.checks[0].output, "two");
+    assert_string_equal(listed_service("web")->checks[0].output, "two");
 }
 
 static void test_aliases_follow_chains_and_do_not_hold_themselves(void **state)
@@ -189,7 +195,7 @@ static void test_aliases_follow_chains_and_do_not_hold_themselves(void **state)
     }
     assert_int_equal(br_local_deregister_service(local, "db", why), 0);
     pass_time(BRUIT_SECOND);
-    assert_string_equal(listed("api")->service.checks[0].output, "There is no service with the ID db");
+    assert_string_equal(listed_service("api")->checks[0].output, "There is no service with the ID db");
 }
 
 static void test_aliases_of_each_other_come_to_rest(void **state)
@@ -292,7 +298,7 @@ static void test_largest_service_still_takes_output_and_maintenance(void **state
     assert_non_null(strstr(why, "service web is too large"));
     assert_true(count > 200);
     assert_int_equal(br_local_set_maintenance(local, "web", true, text, why), 0);
-    assert_int_equal(listed("web")->service.check_count, count + 1);
+    assert_int_equal(listed_service("web")->check_count, count + 1);
 }
 
 static void test_refused_registration_changes_nothing(void **state)
@@ -305,7 +311,7 @@ static void test_refused_registration_changes_nothing(void **state)
     assert_int_equal(bruit_kv_set_limits(f.engine, 1, 1000), 0);
     assert_int_equal(try_register("service", "{'Name':'db'}"), BRUIT_EFULL);
     assert_int_equal(br_local_deregister_service(local, "", why), BRUIT_ENOENT);
-    assert_int_equal(listed("web")->service.port, 1);
+    assert_int_equal(listed_service("web")->port, 1);
     assert_int_equal(local->service_count + local->check_count, 2);
 }
 
@@ -346,7 +352,7 @@ static void test_catalogue_equals_the_registry_after_random_requests(void **stat
         assert_int_equal(br_agent_catalog(&f.agent)->service_count, local->service_count - 1);
         for (size_t i = 1; i < local->service_count; i++) {
             const struct bruit_service *ours = br_local_service_at(local, i),
-                                       *theirs = &listed(ours->name)->service;
+                                       *theirs = listed_service(ours->name);
             assert_int_equal(ours->check_count, theirs->check_count);
             for (size_t j = 0; j < ours->check_count; j++)
                 assert_int_equal(ours->checks[j].health, theirs->checks[j].health);

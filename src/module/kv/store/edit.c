@@ -1,6 +1,7 @@
 /* Adding and removing keys and siblings; see edit.h. */
 #include "module/kv/store/edit.h"
 
+#include "base/buf.h"
 #include "base/check.h"
 #include "base/siphash.h"
 #include "base/time.h"
@@ -137,13 +138,29 @@ static void set_block(struct br_kv_sibling *sibling, uint8_t *data, struct br_kv
         pending->data = data;
 }
 
+uint8_t *br_kv_data_new(struct br_kv_store *s, struct bruit_bytes key, size_t size)
+{
+    if (!br_kv_is_reserved(key))
+        return br_alloc_resize(s->alloc, NULL, 0, size);
+    struct br_buf *shared = br_buf_space(s->alloc, size);
+    return shared == NULL ? NULL : shared->data;
+}
+
+void br_kv_data_free(struct br_kv_store *s, struct bruit_bytes key, uint8_t *data, size_t size)
+{
+    if (data != NULL && br_kv_is_reserved(key))
+        br_buf_drop(s->alloc, (void *)(data - offsetof(struct br_buf, data)));
+    else
+        br_alloc_free(s->alloc, data, size);
+}
+
 void br_kv_sibling_free_data(struct br_kv_store *s, struct br_kv_sibling *sibling)
 {
     uint32_t size = (uint32_t)(sibling->value_size + sibling->owner_size);
     BR_ASSERT(s->bytes >= size);
     s->bytes -= size;
-    br_alloc_free(s->alloc, br_kv_sibling_data(sibling),
-                  br_kv_data_size(sibling->value_size, sibling->owner_size, sibling->life));
+    br_kv_data_free(s, br_kv_store_name(s, sibling->key), br_kv_sibling_data(sibling),
+                    br_kv_data_size(sibling->value_size, sibling->owner_size, sibling->life));
     set_block(sibling, NULL, br_kv_sibling_pending(sibling));
     sibling->life = BR_KV_FOREVER;
     sibling->value_size = 0;

@@ -32,6 +32,10 @@ void br_kv_sibling_remove(struct br_kv_store *s, uint32_t sibling);
 /* Turns a sibling into a tombstone with the same dot, which keeps its pending dots. */
 void br_kv_sibling_to_tombstone(struct br_kv_store *s, uint32_t sibling, bruit_time now);
 
+/* The data of a sibling. That of a reserved key lies in a struct br_buf, which a reader can hold without a copy. */
+uint8_t *br_kv_data_new(struct br_kv_store *s, struct bruit_bytes key, size_t size);
+void br_kv_data_free(struct br_kv_store *s, struct bruit_bytes key, uint8_t *data, size_t size);
+
 /* Frees the value of a sibling, with its owner or time of expiry. */
 void br_kv_sibling_free_data(struct br_kv_store *s, struct br_kv_sibling *sibling);
 

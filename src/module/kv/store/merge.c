@@ -115,7 +115,7 @@ static enum br_kv_refusal make_write(struct br_kv_merge *m, uint32_t index)
     const struct br_kv_write *write = &m->writes[index];
     size_t size = br_kv_data_size(write->value.size, write->owner.size, write->life);
     if (size > 0) {
-        m->data[index] = br_alloc_resize(m->s->alloc, NULL, 0, size);
+        m->data[index] = br_kv_data_new(m->s, m->name, size);
         if (m->data[index] == NULL)
             return BR_KV_NO_MEMORY;
         if (write->value.size > 0)
@@ -225,8 +225,8 @@ static void release_reserved(struct br_kv_merge *m)
 {
     br_alloc_free(m->s->alloc, m->new_name, m->name.size);
     for (uint32_t i = 0; i < m->count; i++) {
-        br_alloc_free(m->s->alloc, m->data[i],
-                      br_kv_data_size(m->writes[i].value.size, m->writes[i].owner.size, m->writes[i].life));
+        br_kv_data_free(m->s, m->name, m->data[i],
+                        br_kv_data_size(m->writes[i].value.size, m->writes[i].owner.size, m->writes[i].life));
         free_pending(m, m->pending[i]);
     }
     for (uint32_t place = 0; place < m->places; place++)
