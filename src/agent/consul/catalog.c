@@ -18,6 +18,7 @@
 #include <stdlib.h>
 
 #define MEMOIZED_ROWS_MIN 256
+#define PREFETCH_COUNT ((size_t)16)
 
 /* A step ends after so many items and rows, or so many bytes. It then has taken up to half a millisecond. */
 #define STEP_COUNT_MAX 128
@@ -231,14 +232,30 @@ static void end_listing(struct view *view)
 
 /* ------------------------------------------------------------------ the views */
 
-/* A mark ends each service. */
+/*
+ * A mark ends each service. This cannot be sliced, and the lists lie all over the heap. So it asks for them early, and
+ * the processor waits for many cache misses at once.
+ */
 static void begin_services(struct view *view, const struct br_catalog *catalog)
 {
+    size_t count = catalog->service_count;
     br_json_object(&view->request->json, NULL);
+    for (size_t i = 0; i < catalog->node_count; i++)
+        count += catalog->nodes[i]->instance_count;
+    const struct br_catalog_instance **next = (void *)br_blob_reserve(&view->items, count * sizeof(void *));
+    if (next == NULL)
+        return;
+    view->items.size = count * sizeof(void *);
     for (size_t i = 0; i < catalog->service_count; i++) {
-        add_items(view, catalog->services[i]->instances, catalog->services[i]->instance_count);
-        add_mark(view);
+        if (i + 2 * PREFETCH_COUNT < catalog->service_count) {
+            __builtin_prefetch(&catalog->services[i + 2 * PREFETCH_COUNT]->instances);
+            __builtin_prefetch(catalog->services[i + PREFETCH_COUNT]->instances);
+        }
+        for (size_t k = 0; k < catalog->services[i]->instance_count; k++)
+            *next++ = catalog->services[i]->instances[k];
+        *next++ = NULL;
     }
+    BR_ASSERT((void *)next == view->items.data + view->items.size);
 }
 
 static int order_tag(const void *key, const void *tag)

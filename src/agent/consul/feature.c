@@ -40,6 +40,15 @@ static void sweep_after_rest(struct br_agent *agent)
                           br_time_since(uv_hrtime(), feature->rest_until));
 }
 
+/* A request has just had its first slice, which is the longest. DNS must get its turn before the second. */
+static void sweep_after_slice(struct br_agent *agent)
+{
+    struct consul_feature *feature = br_feature_state(agent, &br_feature_consul);
+    uv_update_time(&agent->loop);
+    feature->rest_until = br_time_max(feature->rest_until, uv_hrtime() + 2 * BRUIT_MILLISECOND);
+    sweep_after_rest(agent);
+}
+
 static void schedule_sweep(struct br_agent *agent, struct consul_feature *feature)
 {
     if (br_consul_note_change(&feature->consul))
@@ -92,7 +101,7 @@ static int open_consul(struct br_agent *agent)
     feature->consul.get_catalog = br_agent_catalog;
     feature->consul.get_local = br_agent_local;
     feature->consul.sweep_at = schedule_expiry;
-    feature->consul.sweep_soon = sweep_after_rest;
+    feature->consul.sweep_soon = sweep_after_slice;
     feature->next_expiry = BRUIT_NEVER;
     br_list_init(&feature->consul.hash_queries);
     br_list_init(&feature->consul.local_writes);
