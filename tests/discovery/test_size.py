@@ -1,5 +1,6 @@
 """An agent with a large catalogue: no reader holds its loop. The tests compare CPU times and orders, not the clock."""
 import json
+import re
 import signal
 import socket
 import struct
@@ -10,7 +11,7 @@ from itertools import pairwise
 from typing import Any
 
 from dns_client import resolve
-from harness import Node, Pending, discovery, same
+from harness import Node, Pending, cluster, discovery, same, until
 
 COUNT = 2000
 
@@ -137,3 +138,31 @@ def test_size_the_first_readers_wait_for_the_whole_catalogue_and_others_do_not(l
         listing = subprocess.check_output([node.program, "service", "list", "-rpc-addr=" + node.rpc_text], timeout=60)
     same([reply.result().data for reply in replies], [[node.address]] * 2)
     assert b"last" in listing and b"1999" in listing, listing
+
+
+@discovery()
+def test_size_a_scrape_lets_others_pass_and_has_each_series_once(lab: Any) -> None:
+    names = [f"i{i:04}" + "x" * 200 for i in range(COUNT)]
+    node = Node(lab, config={"services": [{"name": name} for name in names]})
+    node.get("catalog/nodes")
+    assert any(lets_others_pass(node, "/metrics") for _ in range(10))
+    node.put("agent/service/deregister/" + names[1])
+    leaver, scrape = begin(node, "/metrics"), begin(node, "/metrics")
+    node.put("agent/service/deregister/" + names[0])
+    node.put("agent/service/deregister/" + names[-2])
+    node.register(names[1])
+    leaver.connection.close()
+    family = scrape.answer().text.split("# TYPE bruit_service_instances gauge\n")[1].split("# HELP")[0]
+    same(sorted(re.findall('service="(.*)",health="passing"', family)), names)
+    unfinished = begin(node, "/metrics")
+    same(node.stop(signal.SIGINT), 0)
+    unfinished.connection.close()
+
+
+@discovery()
+def test_size_the_members_of_the_page_let_others_pass(lab: Any) -> None:
+    services = [{"name": f"i{i}" + "<" * 200} for i in range(1800, COUNT)]     # escaping them takes time
+    node = cluster(lab, 3, config={"services": services})[0]
+    until(lambda: [len(member["Services"]) for member in node.read("bruit/members")["Members"]] == [200] * 3,
+          30, "all services are listed")
+    assert any(lets_others_pass(node, "bruit/members") for _ in range(20))

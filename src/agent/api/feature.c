@@ -9,6 +9,8 @@
 #include "agent/http/feature.h"
 #include "text/reply.h"
 
+#include <stdlib.h>
+
 #define DATAGRAM_SIZE_MAX 65536
 
 enum variant {
@@ -120,6 +122,22 @@ static void serve_command(struct br_http_request *request)
         br_api_serve_command(request, &commands[request->route->variant]);
 }
 
+static bool write_next_member(struct br_http_request *request)
+{
+    const struct br_catalog *catalog = br_agent_catalog(request->agent);
+    struct bruit_status_member member;
+    if (!bruit_status_next(request->agent->engine, request->context, &member))
+        return true;
+    br_api_write_member(&request->json, request->agent, catalog, member.name);
+    return false;
+}
+
+static void free_position(struct br_http_request *request)
+{
+    free(request->context);
+}
+
+/* A member that joins meanwhile may be missing. The page has opened its stream before, and learns of it there. */
 static void serve_members(struct br_http_request *request)
 {
     if (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request))
@@ -127,14 +145,18 @@ static void serve_members(struct br_http_request *request)
     struct br_agent *agent = request->agent;
     struct br_json *json = &request->json;
     const struct br_catalog *catalog = br_agent_catalog(agent);
-    struct bruit_status_member member;
+    request->context = calloc(1, sizeof(size_t));
+    request->on_close = free_position;
+    if (request->context == NULL) {
+        br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
+        return;
+    }
     br_json_object(json, NULL);
     br_json_text(json, "Self", br_agent_self(agent).name);
     br_json_string(json, "Datacenter", catalog->datacenter);
     br_json_string(json, "Version", BRUIT_VERSION);
     br_json_array(json, "Members");
-    for (size_t at = 0; bruit_status_next(agent->engine, &at, &member);)
-        br_api_write_member(json, agent, catalog, member.name);
+    br_http_write_in_slices(request, write_next_member);
 }
 
 /* Tells a client what its own token may do, so that the page offers and asks for nothing else. */

@@ -176,6 +176,8 @@ static void start_watching(struct br_agent *agent, struct live *live)
 static void serve_stream(struct br_http_request *request)
 {
     struct live *live = request->state;
+    if (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request))
+        return;
     if (watched_state(request->agent) == NULL)
         start_watching(request->agent, live);
     br_http_stream(request, &live->streams);

@@ -34,6 +34,9 @@
 /* How long a request without a timeout, such as a query, stays open for a client that may have gone. */
 #define DEPARTED_PATIENCE_MS 5000
 
+/* The server writes a large answer for this long, and then leaves the same time to DNS and probes. */
+#define SLICE_MS 2
+
 /* The time for a TLS handshake and the first line of a request. Go's clients allow as much for the handshake. */
 #define GREETING_MS 10000
 
@@ -525,6 +528,35 @@ void br_http_resume_postponed(struct br_http *http)
 {
     while (!br_list_is_empty(&http->postponed))
         resume_request(BR_LIST_OF(http->postponed.next, struct br_http_request, link));
+}
+
+/* Returns true if the answer is complete. */
+static bool write_slice(struct br_http_connection *connection)
+{
+    uint64_t deadline = uv_hrtime() + SLICE_MS * BRUIT_MILLISECOND;
+    while (!connection->step(&connection->request))
+        if (uv_hrtime() > deadline)
+            return false;
+    return true;
+}
+
+/* Only the oldest request goes on. Otherwise many clients would fill the loop's time, and the memory with bodies. */
+static void on_slice_due(struct br_http_request *request)
+{
+    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
+    request->is_overdue = connection->http->sliced.next != &request->link || !write_slice(connection);
+    uv_update_time(connection->timer.loop);
+    if (request->is_overdue)
+        (void)uv_timer_start(&connection->timer, on_request_timeout, SLICE_MS, 0);
+}
+
+void br_http_write_in_slices(struct br_http_request *request, bool (*step)(struct br_http_request *request))
+{
+    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
+    BR_ASSERT(!br_http_is_local(request));
+    connection->step = step;
+    if (!write_slice(connection))
+        br_http_suspend(request, &connection->http->sliced, 0, on_slice_due);
 }
 
 void br_http_finish(struct br_http_request *request)

@@ -47,6 +47,7 @@ struct br_http {
     unsigned closing_handles; /* above 0 after br_http_close() */
     struct br_list connections;
     struct br_list postponed; /* requests */
+    struct br_list sliced;    /* requests of br_http_write_in_slices() */
     struct br_list surplus;   /* connections beyond the limit, the oldest first */
     size_t connections_max, surplus_count, surplus_max;
     bool is_deferring; /* the listeners accept a connection only once it speaks */
@@ -95,6 +96,7 @@ struct br_http_connection {
     bool has_rights;  /* the request was admitted, even if its body was refused later */
     size_t held;      /* the body's part of the server's `held` */
     br_http_fn *on_timeout;
+    bool (*step)(struct br_http_request *request);
     bool was_postponed;
     struct br_blob headers; /* of the answer: names and values as C strings */
     struct bruit_bytes static_body;

@@ -155,6 +155,12 @@ bool br_http_postpone(struct br_http_request *request, bruit_time timeout);
 /* The same for a wait of a few milliseconds, which the handler may repeat. Returns false for a request of local.h. */
 bool br_http_retry_soon(struct br_http_request *request);
 
+/*
+ * At the end of a handler of GET: calls `step`, which appends a small part of the answer, until that returns true. The
+ * loop runs every few milliseconds, so `step` must keep its place by a name or number, and not by a pointer.
+ */
+void br_http_write_in_slices(struct br_http_request *request, bool (*step)(struct br_http_request *request));
+
 /* In a handler: answers with a stream of server-sent events, and appends the request to `list`. */
 void br_http_stream(struct br_http_request *request, struct br_list *list);
 

@@ -221,6 +221,7 @@ int br_http_new(struct br_http **out, uv_loop_t *loop, const struct br_http_opti
     br_list_init(&http->connections);
     br_list_init(&http->surplus);
     br_list_init(&http->postponed);
+    br_list_init(&http->sliced);
     (void)uv_timer_init(loop, &http->library_timer);
     (void)uv_idle_init(loop, &http->library_turn);
     http->library_timer.data = http->library_turn.data = http;

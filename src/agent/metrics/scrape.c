@@ -5,16 +5,31 @@
 #include "agent/http/feature.h"
 #include "agent/metrics/readings.h"
 
+#include <stdlib.h>
+#include <strings.h>
+
 /* A burst of writes is sampled, because each change costs a look-up. */
 #define KV_SAMPLES_MAX 64
 
 /* Any member can invent names, and each name is three series on every agent. */
 #define TOPIC_LABELS_MAX 100
 
+/* So many services take less than a millisecond to write. */
+#define STEP_SERVICE_COUNT 64
+
+/* An answer whose services are being written. */
+struct scrape {
+    struct br_prom prom;
+    char last_name[BRUIT_SERVICE_ID_MAX + 1];
+    size_t gap_offset;   /* where the services begin in the answer */
+    struct br_blob rest; /* of the answer, behind the services */
+};
+
 struct prometheus {
     struct br_totals *totals; /* NULL without HTTP */
     uint64_t started_ms;      /* since 1970 */
     uint64_t kv_cursor;
+    struct scrape *scrape; /* borrowed during write_table() */
 };
 
 struct br_totals *br_agent_totals(const struct br_agent *agent)
@@ -58,15 +73,35 @@ static void write_service(struct br_prom *prom, const struct br_catalog_service 
     }
 }
 
+/* Only marks the place for write_next_services(). */
 static void write_service_instances(struct br_prom *prom, const struct br_readings *r)
 {
-    const struct br_catalog *catalog = br_agent_catalog(r->agent);
-    const struct br_vanished *vanished = br_agent_vanished_services(r->agent);
-    for (size_t i = 0; i < catalog->service_count; i++)
-        write_service(prom, catalog->services[i]);
-    for (size_t i = 0; i < vanished->count; i++)
-        if (br_catalog_find_service(catalog, vanished->services[i].name) == NULL)
-            write_service(prom, &(struct br_catalog_service){.name = vanished->services[i].name});
+    const struct prometheus *state = br_feature_state(r->agent, &br_feature_prometheus);
+    state->scrape->prom = *prom;
+    state->scrape->gap_offset = prom->out->size;
+}
+
+/* Each step covers one range of names. So a service that vanishes or returns meanwhile still has its series once. */
+static bool write_next_services(struct br_http_request *request)
+{
+    struct scrape *scrape = request->context;
+    const struct br_catalog *catalog = br_agent_catalog(request->agent);
+    const struct br_vanished *vanished = br_agent_vanished_services(request->agent);
+    size_t first = br_catalog_service_after(catalog, scrape->last_name), end = first + STEP_SERVICE_COUNT;
+    const char *last_name = end < catalog->service_count ? catalog->services[end - 1]->name : NULL;
+    for (size_t i = first; i < end && i < catalog->service_count; i++)
+        write_service(&scrape->prom, catalog->services[i]);
+    for (size_t i = 0; i < vanished->count; i++) {
+        const char *name = vanished->services[i].name;
+        if (strcasecmp(name, scrape->last_name) > 0 && (last_name == NULL || strcasecmp(name, last_name) < 0) &&
+            br_catalog_find_service(catalog, name) == NULL)
+            write_service(&scrape->prom, &(struct br_catalog_service){.name = name});
+    }
+    if (last_name != NULL)
+        (void)snprintf(scrape->last_name, sizeof scrape->last_name, "%s", last_name);
+    else
+        br_blob_add(&request->json.out, br_blob_bytes(&scrape->rest));
+    return last_name == NULL;
 }
 
 static void write_agent_info(struct br_prom *prom, const struct br_readings *r)
@@ -177,20 +212,38 @@ static void write_table(struct br_prom *wanted, const struct br_readings *r, con
     br_blob_release(&unused);
 }
 
+static void free_scrape(struct br_http_request *request)
+{
+    struct scrape *scrape = request->context;
+    br_blob_release(&scrape->rest);
+    free(scrape);
+}
+
 void br_serve_prometheus(struct br_http_request *request)
 {
-    const struct prometheus *state = br_feature_state(request->agent, &br_feature_prometheus);
-    struct br_prom prom = {.out = &request->json.out};
+    struct prometheus *state = br_feature_state(request->agent, &br_feature_prometheus);
     struct br_readings readings;
     BR_ASSERT(state->totals != NULL);
     if (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request))
         return;
+    struct scrape *scrape = request->context = state->scrape = calloc(1, sizeof *scrape);
+    if (scrape == NULL) {
+        br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
+        return;
+    }
+    struct br_prom prom = {.out = &scrape->rest};
+    request->on_close = free_scrape;
     request->content_type = BR_PROM_CONTENT_TYPE;
     br_readings_take(&readings, request->agent);
     write_table(&prom, &readings, state->totals);
     br_prom_write_process(&prom);
     br_prom_single(&prom, "process_start_time_seconds", state->started_ms / 1000,
                    "Start of the agent, since 1970.");
+    scrape->prom.out = &request->json.out;
+    br_blob_add(&request->json.out, br_bytes(scrape->rest.data, scrape->gap_offset));
+    br_blob_consume(&scrape->rest, scrape->gap_offset);
+    request->json.out.failed |= scrape->rest.failed;
+    br_http_write_in_slices(request, write_next_services);
 }
 
 static int open_prometheus(struct br_agent *agent)
