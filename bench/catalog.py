@@ -18,13 +18,14 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests"))
 from rig.agent import Agent
 from rig.waiting import until
 
-A, PTR = 1, 12
+A, PTR, SRV = 1, 12, 33
 SO_TIMESTAMPNS = 35
 
 
@@ -82,6 +83,7 @@ def measure_small_answers(agent: Reader) -> None:
     acts: dict[str, Callable[[int], object]] = {
         "DNS, A": lambda i: agent.resolve(f"app{i}.service.consul"),
         "DNS, PTR": lambda i: agent.resolve(f"{i % 256}.7.0.10.in-addr.arpa", PTR),
+        "DNS, SRV of 1,000 instances with a tag": lambda _: agent.resolve("http.thousand.service.consul", SRV),
         "health of 5 instances, cached": lambda _: read("health/service/app1?passing"),
         "health of 5 instances": lambda i: read(f"health/service/app{i}?passing")}
     for what, act in acts.items():
@@ -91,6 +93,35 @@ def measure_small_answers(agent: Reader) -> None:
             count += 1
         print(f"{what}: {1e6 * (agent.cpu() - before) / count:.0f} us")
     connection.close()
+
+
+def fetch(agent: Reader, path: str) -> None:
+    connection = agent.connect()
+    connection.request("GET", path)
+    response = connection.getresponse()
+    assert response.status == 200, response.read()
+    while response.read(65536):
+        pass
+    connection.close()
+
+
+def measure_large_answers(agent: Reader) -> None:
+    def run(*words: str) -> None:
+        subprocess.run([agent.program, *words[:2], "-rpc-addr=" + agent.rpc_text, *words[2:]],
+                       stdout=subprocess.DEVNULL, check=True)
+
+    acts = {path: partial(fetch, agent, path) for path in
+            ("/metrics", "/v1/health/service/tenth?near=_agent", "/v1/health/state/any?near=_agent")}
+    acts |= {line: partial(run, *line.split()) for line in ("service list", "service show tenth")}
+    for what, act in acts.items():
+        before, longest = agent.cpu(), 0.0
+        with ThreadPoolExecutor() as pool:
+            work = pool.submit(act)
+            while not work.done():
+                longest = max(longest, agent.resolve())
+                time.sleep(0.001)
+        work.result()
+        print(f"{what}: {1e3 * (agent.cpu() - before):.0f} ms; a DNS query waited for {1e3 * longest:.1f} ms at most")
 
 
 def follow(agent: Reader, path: str, done: threading.Event) -> int:
@@ -154,6 +185,7 @@ def main() -> None:
         measure_small_answers(agent)
         for path in "health/state/any", "catalog/services", "health/service/tenth":
             measure_watch(agent, path, options.seconds)
+        measure_large_answers(agent)
         print_memory("at its peak", "VmHWM")
         newcomer = Reader(stack, options.bruit, "127.0.0.3", "-data-dir=" + folder)
         newcomer.put("kv/last", "is answered when all before it is on the disk")
