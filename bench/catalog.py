@@ -168,6 +168,7 @@ def main() -> None:
     parser.add_argument("feeder")
     parser.add_argument("--instances", type=int, default=170000, help="at least 10000")
     parser.add_argument("--seconds", type=float, default=15, help="of each watch")
+    parser.add_argument("--rest", type=float, default=70, help="seconds for the agent to free the memory of its sync")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
         feeder = stack.enter_context(subprocess.Popen([options.feeder, "127.0.0.1", str(options.instances)],
@@ -179,6 +180,8 @@ def main() -> None:
         def print_memory(when: str, name: str = "RssAnon") -> None:
             print(f"memory {when}: {1024 * agent.counter('status', name) / options.instances:.0f} bytes an instance")
 
+        print_memory("right after the sync")
+        time.sleep(options.rest)
         print_memory("before the first read")
         measure_first_read(agent)
         print_memory("with the catalogue")
