@@ -221,7 +221,10 @@ static int invite(struct br_cli *cli, struct br_draft *draft, char *why)
         br_cli_warn(cli, "the name %s is revoked. Before its new host starts, run: bruit revoke -readmit -cert=%s %s",
                     draft->name, draft->record[0] != 0 ? draft->record : "member.pem", draft->name);
     else if (strchr(draft->record, '~') != NULL && strrchr(draft->record, '~') > strrchr(draft->record, '/'))
-        br_cli_warn(cli, "%s was invited before. An earlier invitation holds until it is revoked.", draft->name);
+        br_cli_warn(cli,
+                    "%s was invited before, and the earlier certificate stays valid. If you have to revoke it, give "
+                    "the new host another name: a revocation bans the name, and would expel the new host too.",
+                    draft->name);
     br_json_string(&cli->json, "name", draft->name);
     br_json_string(&cli->json, "cert_file", draft->record);
     br_json_uint(&cli->json, "revocations", br_items_count(draft->invitation.notes));
