@@ -52,7 +52,7 @@ static bool find_own_service(const struct br_services *services, struct bruit_by
  * peers reply to the address that they list, so a complete comparison of stores proves sooner that the name is
  * ours.
  *
- * Without peers and without a disk we may always write, because the write is sent to nobody. With a disk it is
+ * Without peers and without a disk we need not wait, because the write is sent to nobody. With a disk it is
  * sent when it is durable, and a join may have brought peers by then. So it waits for the initial sync, as reads
  * do.
  */

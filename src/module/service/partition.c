@@ -64,7 +64,7 @@ void br_service_review_partition(struct br_services *services)
 /*
  * The partition hides each member that failed around its beginning or later, unless it crashed. That includes one
  * that restarts or refuses connections, which may well run on the other side. An earlier failure is hidden only if
- * it still counts, and no indirect prober has confirmed it.
+ * it still counts, and no indirect prober has confirmed it. A member that we have written off is never hidden.
  */
 bool br_service_partition_hides(const struct br_services *services, const struct bruit_status_member *member)
 {

@@ -1,6 +1,6 @@
 /*
  * A member that shuts down tells its neighbours how many messages each feed has, so that they can report a gap for
- * those that never arrive. These are its final *counts* (docs/spec/wire/topics.md, "Stopping").
+ * those that never arrive. These are its final *counts* (docs/spec/wire/topics.md#graceful-shutdown).
  *
  * On a link they wait behind the data, and a second signal may end the process before that is through. So they also go
  * ahead as datagrams, which hold the same haves. Nobody confirms these, so there are several *passes*. Each tells one

@@ -1,5 +1,5 @@
 /*
- * The topics' part of a graceful shutdown (docs/spec/wire/topics.md, "Stopping").
+ * The topics' part of a graceful shutdown (docs/spec/wire/topics.md#graceful-shutdown).
  *
  * A member that stops *owes* every feed of which it keeps messages, also those of others: their publisher may have
  * relied on it. It takes no further message, and says in a hello that it stops. A neighbour that answers that it

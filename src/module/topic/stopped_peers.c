@@ -1,5 +1,5 @@
 /*
- * Reports the messages that are lost with a neighbour that shuts down (docs/spec/wire/topics.md, "Stopping").
+ * Reports the messages that are lost with a neighbour that shuts down (docs/spec/wire/topics.md#graceful-shutdown).
  *
  * That neighbour, the *sender*, tells us the *last* message of each feed of which it may hold the only copy
  * (shutdown.c). If it is gone before any member has that much, we report the rest as a gap. If it has warned that

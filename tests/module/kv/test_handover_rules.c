@@ -1,4 +1,4 @@
-/* Whom a store that stops asks, who may fetch from it, and what it reports (docs/spec/wire/kv.md, "Stopping"). */
+/* Whom a store that stops asks, who may fetch from it, and what it reports (docs/spec/wire/kv.md#graceful-shutdown). */
 #include "module/kv/puppets.h"
 
 #define STOPS_TOO BR_KV_ANSWER

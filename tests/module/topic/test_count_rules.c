@@ -1,4 +1,4 @@
-/* The counts and warnings of a member that stops, on both sides (docs/spec/wire/topics.md, "Stopping"). */
+/* The counts and warnings of a member that stops, on both sides (docs/spec/wire/topics.md#graceful-shutdown). */
 #include "module/topic/state.h"
 #include "support/peer.h"
 

@@ -1,5 +1,5 @@
 /*
- * The store's part of a graceful shutdown (docs/spec/wire/kv.md, "Stopping"). In identifiers, *handover* is the
+ * The store's part of a graceful shutdown (docs/spec/wire/kv.md#graceful-shutdown). In identifiers, *handover* is the
  * flush of our writes, and the *heir* is the receiving peer.
  *
  * We ask peers for their context, with the first question of a comparison. The stop is done when a peer that stays has
