@@ -29,6 +29,7 @@ sys.dont_write_bytecode = True
 
 from manual import DOCS  # noqa: E402
 
+COMMAND_OUTPUTS = DOCS.parent / "tests/cli/outputs.md"
 # The PID namespace ends all agents with their section.
 ISOLATED = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
 SECTIONS_AT_ONCE = 32   # they mostly wait
@@ -149,7 +150,7 @@ def main() -> int:
     if subprocess.run([*ISOLATED, "ip", "link", "set", "lo", "up"], check=False).returncode != 0:
         print("[  SKIPPED ] test_outputs: this system allows no namespaces")
         return 0
-    pages = [Path(name) for name in sys.argv[2:]] or sorted(DOCS.rglob("*.md"))
+    pages = [Path(name) for name in sys.argv[2:]] or [*sorted(DOCS.rglob("*.md")), COMMAND_OUTPUTS]
     sections = [section for page in pages for section in sections_of(page)]
     assert sections, "the pages have no examples"
     with ThreadPoolExecutor(SECTIONS_AT_ONCE) as pool:
