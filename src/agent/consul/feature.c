@@ -8,6 +8,9 @@
 
 #include <stdlib.h>
 
+/* A sweep may have taken long only because the process was paused. Readers must not wait for as long again. */
+#define SWEEP_REST_MAX (100 * BRUIT_MILLISECOND)
+
 struct consul_feature {
     struct br_consul consul; /* first, because the handlers take the feature's state for it */
     struct br_catalog_watch watch;
@@ -21,7 +24,7 @@ static void on_sweep_timer(uv_timer_t *timer)
     struct consul_feature *feature = br_feature_state(timer->data, &br_feature_consul);
     bruit_time start = uv_hrtime();
     bool has_more = br_consul_sweep(&feature->consul);
-    bruit_time period = 2 * (uv_hrtime() - start);
+    bruit_time spent = uv_hrtime() - start, period = spent + br_time_min(spent, SWEEP_REST_MAX);
     feature->rest_until = start + period;
     if (has_more)
         br_agent_start_timer(timer->data, timer, on_sweep_timer, period);
