@@ -124,6 +124,13 @@ static void test_others_serve_a_leaf_that_its_parent_cannot_reach(void **state)
     gossiped = written;
     write_for(w, 100 * MS, NOBODY);
     expect_all_writes(w, NOBODY);
+    world_kill(w, parent);
+    for (int second = 0; second < 20; second++, written += 40) {
+        kv_put_many(w, leaf, written, 40, 1); /* keeps the flood going until the parent has failed */
+        world_run(w, S);
+    }
+    for (uint32_t i = 0; i < MEMBERS; i++)
+        assert_true(i == parent || kv_of(w, i)->flood.stranded == 0);
     world_free(w);
 }
 
@@ -149,8 +156,42 @@ static void test_fewer_but_larger_writes_begin_a_flood_too(void **state)
     world_free(w);
 }
 
-/* Gossip is congested, so few writes come back to their writers. That must start no feed; a fast writer does. */
-static void test_beside_an_older_release_only_a_burst_opens_feeds(void **state)
+/* Near the load at which a flood begins, gossip already loses writes. Offers must bring nearly all of those. */
+static void expect_few_losses(struct world *w, uint32_t rate, uint32_t size)
+{
+    for (uint32_t end = written + 6 * rate; written < end; world_run(w, S / rate), written++)
+        kv_put_many(w, (written * 2654435761u >> 16) % MEMBERS, written, 1, size);
+    world_run(w, S);
+    uint64_t missing = 0;
+    for (uint32_t i = 0; i < MEMBERS; i++)
+        missing += written - kv_stat(w, i).keys;
+    assert_in_range(missing, 0, 6 * rate * MEMBERS / 1000);
+}
+
+static void test_no_load_is_too_high_for_gossip_and_too_low_for_a_flood(void **state)
+{
+    static const uint32_t loads[][2] = {{220, 200}, {250, 200}, {150, 400}, {60, 1000}};
+    (void)state;
+    for (size_t i = 0; i < sizeof loads / sizeof *loads; i++) {
+        struct world *w = calm_cluster(8);
+        expect_few_losses(w, loads[i][0], loads[i][1]);
+        world_free(w);
+    }
+}
+
+static void test_writes_go_round_a_member_with_a_limit_of_bytes(void **state)
+{
+    (void)state;
+    struct world *w = loaded_cluster(9);
+    uint32_t parent, inner = member_of_degree(w, 3, &parent);
+    br_kv_budget_init(&kv_of(w, inner)->budget, 16384, br_kv_now(kv_of(w, inner)));
+    write_for(w, S, inner);
+    world_run(w, 300 * MS);
+    expect_all_writes(w, inner);
+    world_free(w);
+}
+
+static void test_beside_an_older_release_feeds_carry_the_load(void **state)
 {
     (void)state;
     struct world *w = calm_cluster(6);
@@ -162,11 +203,9 @@ static void test_beside_an_older_release_only_a_burst_opens_feeds(void **state)
     expect_all_writes(w, NOBODY);
     assert_int_equal(kv_of(w, MEMBERS)->feeds.count, 1);
     world_run(w, 5 * S);
-    write_for(w, 2 * S, NOBODY);
-    for (uint32_t i = 0; i < MEMBERS; i++) {
+    expect_few_losses(w, 400, VALUE_SIZE);
+    for (uint32_t i = 0; i < MEMBERS; i++)
         assert_null(kv_of(w, i)->flood.targets);
-        assert_int_equal(kv_of(w, i)->feeds.count, 0);
-    }
     world_free(w);
 }
 
@@ -179,7 +218,9 @@ int main(void)
         cmocka_unit_test(test_others_serve_a_leaf_that_its_parent_cannot_reach),
         cmocka_unit_test(test_a_full_store_passes_writes_on),
         cmocka_unit_test(test_fewer_but_larger_writes_begin_a_flood_too),
-        cmocka_unit_test(test_beside_an_older_release_only_a_burst_opens_feeds),
+        cmocka_unit_test(test_no_load_is_too_high_for_gossip_and_too_low_for_a_flood),
+        cmocka_unit_test(test_writes_go_round_a_member_with_a_limit_of_bytes),
+        cmocka_unit_test(test_beside_an_older_release_feeds_carry_the_load),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -113,6 +113,8 @@ static void choose_targets(struct br_kv *kv)
         if (t->is_late)
             (void)choose_neighbours_of(kv, &choice, t->node,
                                        t->position > FLOOD_REWIND ? t->position - FLOOD_REWIND : 0);
+    if (find_flood_target(choice.items, choice.count, f->stranded_by) == NULL) /* it could never take the name back */
+        f->stranded = 0;
     choose_target(kv, &choice, f->stranded, 0);
     for (uint32_t i = 0; i < f->target_count; i++)
         if (find_flood_target(choice.items, choice.count, f->targets[i].node) == NULL)
@@ -332,7 +334,8 @@ void br_kv_on_flood_receipt(struct br_kv *kv, bruit_node from, struct br_reader 
         target->batch_size = 0;
         return;
     }
-    target->answer_time = br_time_min(br_time_since(target->owed_since, br_kv_now(kv)), BRUIT_SECOND);
+    if (target->batch_size != 0) /* else it was busy, and we would wait longer each time before we go round it */
+        target->answer_time = br_time_min(br_time_since(target->owed_since, br_kv_now(kv)), BRUIT_SECOND);
     target->owed_since = BRUIT_NEVER;
     target->batch_size = next_flood_batch_size(target);
     if (target->has_backlog)
@@ -395,7 +398,8 @@ void br_kv_on_flood(struct br_kv *kv, bruit_node from, struct br_reader *r)
     br_writer_init(&w, receipt, sizeof receipt);
     br_kv_begin_extension(&w, BR_KV_FLOOD_RECEIPT, br_kv_own_name(kv));
     br_kv_write_number(&w, end);
-    br_write_u8(&w, br_kv_disk_is_busy(&kv->disk));
+    /* If kv_rate keeps us from passing the writes on, we must turn late, so that the sender goes round us. */
+    br_write_u8(&w, br_kv_disk_is_busy(&kv->disk) || !br_kv_budget_has(&kv->budget, br_kv_now(kv)));
     (void)send_in_flood(kv, from, &w); /* lost: the batch comes again */
 }
 

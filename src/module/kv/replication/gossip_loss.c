@@ -80,9 +80,14 @@ void br_kv_loss_on_echo(struct br_kv *kv, struct br_kv_dot dot, bool has_earlier
     plan_look(kv);
 }
 
-/* We are in no partition, so it is congestion that keeps our writes from coming back. Offers would add to it. */
+/*
+ * We are in no partition, so it is congestion that keeps our writes from coming back. If a flood relieves it, offers
+ * would only add to it. Otherwise they must stay, or the lost writes would wait for anti-entropy for seconds.
+ */
 void br_kv_loss_on_news(struct br_kv *kv)
 {
+    if (!kv->paces.shared.is_burst || !br_kv_can_flood(kv))
+        return;
     if (kv->silence.rounds > 0) /* we have pinged in vain, so this is the end of a partition */
         return;
     kv->silence.unheard = kv->silence.overdue = 0;

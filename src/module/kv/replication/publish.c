@@ -6,9 +6,9 @@
 #define PACE_WINDOW (160 * BRUIT_MILLISECOND)
 #define SMALL_COST (5 * BRUIT_MILLISECOND)
 #define LARGE_COST (40 * BRUIT_MILLISECOND)
-/* Of all writers together it carries 250 writes or 70 kB a second, because it sends each byte several times. */
+/* Of all writers together it carries 250 writes or 50 kB a second, because it sends each byte several times. */
 #define SHARED_COST (4 * BRUIT_MILLISECOND)
-#define SHARED_BYTE_COST (14 * BRUIT_MICROSECOND)
+#define SHARED_BYTE_COST (20 * BRUIT_MICROSECOND)
 
 /* A leaky bucket. A burst begins when it overflows, and lasts until it is empty. */
 static bool count_write(struct br_kv_pace *pace, bruit_time cost, bruit_time now)
