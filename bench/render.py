@@ -265,8 +265,8 @@ def failures(results):
 
 
 def groups(results):
-    texts = (("detect-cut", "the others", "%s are cut off: the others have failed them"),
-             ("detect-cut", "they", "%s are cut off: they know it"),
+    texts = (("detect-cut", "the others", "%s are partitioned: the others have failed them"),
+             ("detect-cut", "they", "%s are partitioned: they know it"),
              ("detect-mass", "the others", "%s are killed: the others have failed them"))
     rows = [[text % name.split(" bruit")[0], spread(figure, digits=2), figure["n"]] for result, who, text in texts
             for name, figure in results.get(result, {}).get("figures", {}).items() if name.endswith(": " + who)]
@@ -279,7 +279,7 @@ def watching(results):
              "packets": "packets a second, with keepalives", "private memory": "RSS minus shared, MiB"}
     rows = [[text, added(figures["bruit: " + name], figures["off: " + name])]
             for name, text in texts.items() if "bruit: " + name in figures]
-    return table(["one agent of 50", "watching adds"], rows) + source(results, "detect-rest")
+    return table(["one agent of 50", "link monitoring adds"], rows) + source(results, "detect-rest")
 
 
 def forming(results):
