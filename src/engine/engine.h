@@ -13,8 +13,8 @@
  *      store.c     what modules write to disk           config.c    profiles, and what is refused
  *      seeds.c     joins seeds again                    identity.h  looks, datacenters, our name elsewhere
  *      misuse.c    reports mistakes of the program      life.c      which process stands behind a name
- *      carry.c     datagram or stream for a module's message
- *      hearsay.c   stale news of members that the view has forgotten
+ *      transport.c datagram or stream for a module's message
+ *      stale_gossip.c  stale news of members that the view has forgotten
  *      search.h    the search for the cluster after a start
  *      tls.h       TLS around streams and links, and the key for datagrams
  *      verify/     whole-structure checks               link.c      links, for modules and for watching
@@ -316,7 +316,7 @@ int br_joins_gossip(struct bruit_engine *engine, enum br_join_kind kind, uint32_
 /* Plans the syncs that follow a join or a return, which is BR_JOIN_PLAIN. */
 void br_joins_repair(struct bruit_engine *engine, enum br_join_kind kind);
 
-/* ---- carry.c ---- */
+/* ---- transport.c ---- */
 
 /* The longest message of a module that a datagram carries now. */
 size_t br_carry_room(const struct bruit_engine *engine);
@@ -393,7 +393,7 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
  */
 uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
 
-/* ---- hearsay.c ---- */
+/* ---- stale_gossip.c ---- */
 
 /*
  * Another member tells of one that is not live in the view. Returns true if we know of its end, so the alive must be

@@ -282,7 +282,7 @@ static bool may_hold_refutation(const void *context, uint32_t slot)
     return br_watch_takes_part(w, slot) && w->core->view.state[slot] == BRUIT_ALIVE;
 }
 
-/* Our own line to the suspect may be the broken one. Whoever holds the refutation answers with it (hearsay.c). */
+/* Our own path to the suspect may be broken. Whoever holds the refutation answers with it (stale_gossip.c). */
 static void ask_others_last_time(struct bruit_engine *engine, uint32_t slot)
 {
     const struct br_core *core = &engine->core;

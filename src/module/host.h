@@ -133,7 +133,7 @@ struct br_former {
     uint32_t life; /* as in struct bruit_member */
     bool may_run;  /* we have lost it together with the majority, so the others know more than we do */
 };
-/* Returns true and fills `out` if the module remembers that this member has failed or left (engine/hearsay.c). */
+/* Returns true and fills `out` if the module remembers that this member has failed or left. */
 typedef bool (*br_recall_fn)(const void *self, struct bruit_bytes name, struct br_former *out);
 void br_host_set_recall(struct bruit_host *host, br_recall_fn recall);
 /* Watching asks this module who counts (member/reach.h). `keeper` must outlive the engine. */
