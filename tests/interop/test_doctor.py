@@ -125,7 +125,7 @@ def test_a_slow_start_is_not_blamed_for_the_suspicion_of_a_restart(lab, network)
     until(has_stalled, 30, "it notices a stall")
     first.resume()
     lab.command("ours", "join", "-rpc-addr=" + second.rpc_text, first.address)
-    until(lambda: second.log_since(0, "Refuting"), 30, "it refutes")
+    until(lambda: first.log_since(0, "%s is alive after all" % second.name), 30, "the suspicion ends")
     if second.name in findings(lab, second).get("starved", ""):
         raise Failure("it is called starved")
 

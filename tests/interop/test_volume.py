@@ -87,14 +87,16 @@ def test_a_stop_names_a_removed_database(lab):
 
 
 @interop(once=True, ours_only=True, needs_serf=False)
-def test_a_write_that_waits_for_a_failed_disk_says_so(lab):
+def test_a_write_waits_only_for_the_disks_of_live_members(lab):
     with tempfile.TemporaryDirectory() as folder:
         writer = lab.agent("ours")
         lab.agent("ours", join=writer)
         with_disk = lab.agent("ours", flags=["-data-dir=" + folder], join=writer)
         request = {"Key": b"k", "Value": b"v", "Ack": 3, "Timeout": 200_000_000}
         until(lambda: not writer.rpc().call("kv-put", request, has_answer=True)["Error"], 30, "all hold a write")
+        with_disk.pause()
+        if not writer.rpc().call("kv-put", request | {"Ack": 2}, has_answer=True)["Error"]:
+            raise Failure("a write is acknowledged without the disk of a live member")
         with_disk.kill()
-        error = writer.rpc().call("kv-put", request | {"Ack": 2}, has_answer=True)["Error"]
-        if "force-leave" not in error:
-            raise Failure(f"the write ends with {error!r}")
+        until(lambda: not writer.rpc().call("kv-put", request | {"Ack": 2}, has_answer=True)["Error"], 30,
+              "the two members without disks acknowledge a write")
