@@ -12,7 +12,7 @@ from typing import Any
 
 from certificates import openssl
 from harness import SECONDS, becomes, discovery, same, write_file
-from support import random_key, until
+from support import now, random_key, until
 from trust import PATTERN, Pair, Peer, await_cluster, replace, text_of, trusting_cluster
 
 
@@ -672,11 +672,15 @@ def test_a_note_that_waits_for_a_disk_is_no_success(lab: Any) -> None:
 def test_doctor_blames_no_address_for_a_member_that_has_returned_once(lab: Any) -> None:
     root, other = Pair(lab), Pair(lab)
     alpha, beta, gamma = trusting_cluster(lab, root, 3)
+    started = 0.0
     for _ in range(2):
         await_cluster([alpha, beta, gamma])
+        until(lambda since=started: alpha.log_since(since, "The watch link with gamma is up"), SECONDS,
+              "the link, whose end proves a crash")
         gamma.kill()
         alpha.says(0, "", "wait", "-node=gamma", "-status=failed")
         assert "-advertise" not in alpha.says(2, "has not returned", "doctor")
+        started = now()
         gamma.start()
     await_cluster([alpha, beta, gamma])
     gamma.trust(other)
