@@ -116,6 +116,7 @@ endif()
 # Each fuzz/fuzz_NAME.c is a libFuzzer target in a fuzz build. In every other build the same file is linked with
 # fuzz/standalone.c, which runs the target over the files of fuzz/corpus/NAME once, as a test.
 file(GLOB fuzzers CONFIGURE_DEPENDS fuzz/fuzz_*.c)
+add_custom_target(fuzzers)
 foreach(source IN LISTS fuzzers)
     get_filename_component(target ${source} NAME_WE)
     string(REGEX REPLACE "^fuzz_" "" name ${target})
@@ -141,6 +142,7 @@ foreach(source IN LISTS fuzzers)
     endif()
     target_link_libraries(${target} PRIVATE bruit-test-flags br-support br-engine br-cipher)
     set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/fuzz)
+    add_dependencies(fuzzers ${target})
 endforeach()
 
 # Examples are programs as users write them: public headers and the installed libraries, nothing else.
