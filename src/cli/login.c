@@ -6,7 +6,9 @@
 #include "text/pack.h"
 #include "text/why.h"
 
+#include <errno.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define FILE_FLAG "-token-file"
 #define DEFAULT_RPC_PORT 7373
@@ -92,6 +94,8 @@ static int offer_local_file(struct br_session *session)
     struct br_tokens tokens = {.count = 0};
     if (!is_local_agent(session))
         return 0;
+    if (access(BR_LOCAL_TOKEN_FILE, R_OK) != 0 && errno == EACCES)
+        session->token_advice = "This user may not read " BR_LOCAL_TOKEN_FILE ": use sudo, or -token-file";
     int fault = br_tokens_read(&tokens, BR_LOCAL_TOKEN_FILE, false, "cannot use", why);
     if (fault != 0 && fault != BRUIT_EINVAL)
         return 0;

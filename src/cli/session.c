@@ -146,6 +146,8 @@ int br_session_call(struct br_session *session, const char *command, struct brui
             session->why, BRUIT_EREMOTE,
             "this is a Serf agent or an older bruit, which has no \"%s\": ask another agent with -rpc-addr",
             command);
+    if (session->refusal == BR_RPC_NO_TOKEN && session->token_advice != NULL)
+        return br_why(session->why, BRUIT_EREMOTE, "%.*s. %s", BR_PRINT_BYTES(refusal), session->token_advice);
     return br_why(session->why, BRUIT_EREMOTE, "%.*s", BR_PRINT_BYTES(refusal));
 }
 

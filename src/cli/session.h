@@ -31,6 +31,7 @@ struct br_session {
     size_t input_used; /* bytes of `input` that were returned already */
     struct br_decoder decoder;
     enum br_rpc_error refusal; /* the error in the last header that was read; BR_RPC_OK once the session is broken */
+    const char *token_advice;  /* ends `why` if the agent misses a token; or NULL */
     bool is_lost;              /* it broke because the connection has ended */
     char why[BR_WHY_MAX];      /* for people: no code decides by it */
 };

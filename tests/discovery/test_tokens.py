@@ -358,6 +358,18 @@ def test_commands_find_the_local_token(lab: Any) -> None:
 
 
 @discovery()
+def test_a_user_who_may_not_read_the_local_token_is_told_what_to_do(lab: Any) -> None:
+    prefix, local = with_own_etc(lab)
+    node = Guarded(lab)
+    as_user = (*prefix, "sh", "-c", 'exec setpriv --bounding-set=-all --inh-caps=-all "$0" "$@" >&2', node.program)
+    expect(run(*as_user, "members", "-rpc-addr=" + node.rpc_text), 1, "Authentication required\n")
+    write(local, ADMIN)
+    os.chmod(local, 0)
+    for words in "members", "doctor", "kv list", "keys -list", "wait -members=1":
+        expect(run(*as_user, *words.split(), "-rpc-addr=" + node.rpc_text), 1, "use sudo, or -token-file")
+
+
+@discovery()
 def test_the_local_token_goes_to_no_other_port(lab: Any) -> None:
     """There may be a tunnel to another host. This agent knows the token, so a command that sent it would succeed."""
     prefix, local = with_own_etc(lab)
