@@ -17,7 +17,7 @@ bool br_doctor_check_keys(struct br_doctor *doctor)
     if (!doctor->is_encrypted || doctor->has_silent)
         return br_doctor_report_check(doctor, "keys", BR_CHECK_SKIPPED,
                                       doctor->has_silent           ? "not all members answer"
-                                      : doctor->diagnosis->has_tls ? "there is no gossip key"
+                                      : doctor->diagnosis->has_tls ? "TLS needs no gossip key"
                                                                    : "this cluster is not encrypted");
     /* The reply has a body even if some members failed. Any other error also fails the read. */
     (void)br_session_request(doctor->session, "list-keys", NULL, NULL);

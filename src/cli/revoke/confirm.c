@@ -325,7 +325,7 @@ static bool tell_about_ban(const struct outcome *outcome)
                                 "\n  They still admit whoever has the gossip key, or everybody if there is none.") > 0;
     if (count_members(outcome, is_down) + count_members(outcome, has_left) > 0)
         br_cli_line(cli, "See that each absent member has -tls-mode=require before it returns.\n"
-                         "  Below that it admits whoever has the gossip key, also once it knows of this.");
+                         "  In any other mode it admits whoever has the gossip key, even a revoked member.");
     is_open |= list_members(outcome, was_silent_before, "silent", "Silent when asked for its keys: ",
                             "\n  They may know another key of it, so repeat this. One that shares a banned key is\n"
                             "  shut out: give it a certificate of its own, or -undo this.") > 0;
