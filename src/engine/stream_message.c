@@ -5,6 +5,7 @@
 #include "engine/stream.h"
 
 #include "base/check.h"
+#include "base/phrases.h"
 #include "codec/addr.h"
 #include "engine/engine.h"
 #include "engine/veto.h"
@@ -155,7 +156,7 @@ void br_stream_refuse_plain(struct bruit_engine *engine, struct br_stream *strea
     struct br_writer w;
     br_engine_drop(engine, &stream->peer, true, BRUIT_DROP_NOT_SEALED);
     br_writer_init(&w, buffer, sizeof buffer);
-    br_err_encode(&w, &(struct br_err){.error = br_bytes_string("this member requires TLS with a certificate")});
+    br_err_encode(&w, &(struct br_err){.error = br_bytes_string("this member " BR_PHRASE_REQUIRES_TLS)});
     br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
     if (send_message(engine, stream, br_writer_bytes(&w)) != 0)
         br_stream_end(engine, stream, BRUIT_ENOMEM);

@@ -1,6 +1,7 @@
 /* Collects findings, and writes them as JSON; see diagnosis.h. */
 #include "agent/doctor/diagnosis.h"
 
+#include "base/phrases.h"
 #include "text/quote.h"
 
 #include <stdlib.h>
@@ -188,7 +189,7 @@ static void diagnose_exclusion(struct br_diagnosis *diagnosis)
     if (findings[BR_FAULT_TLS_EXPIRED].count > 0) /* that is why connections fail, and no firewall */
         findings[BR_FAULT_NO_LINK].count = 0;
     /* Members that were revoked together still answer each other. */
-    bool is_revoked = refusal->count > 0 && strstr(br_blob_string(&refusal->subjects), "this member has been revoked");
+    bool is_revoked = refusal->count > 0 && strstr(br_blob_string(&refusal->subjects), BR_PHRASE_REVOKED);
     if (diagnosis->is_revoked && refusal->count == 0) /* the latest refusal is too old to be shown */
         br_diagnosis_add(diagnosis, BR_FAULT_TLS_REFUSAL, "a peer (it says that this member has been revoked)");
     is_revoked |= diagnosis->is_revoked;
@@ -226,10 +227,10 @@ static void diagnose_mode_gap(struct br_diagnosis *diagnosis)
 {
     const uint64_t unreached = (UINT64_C(2) << BR_FAULT_NO_LINK) - (UINT64_C(1) << BR_FAULT_ALONE);
     struct br_doctor_finding *findings = diagnosis->findings, *refusal = &findings[BR_FAULT_TLS_REFUSAL];
-    bool is_told = refusal->count > 0 && strstr(br_blob_string(&refusal->subjects), "its tls_mode") != NULL;
+    bool is_told = refusal->count > 0 && strstr(br_blob_string(&refusal->subjects), BR_PHRASE_TLS_MODE) != NULL;
     const char *sign = is_told ? br_blob_string(&refusal->subjects) : diagnosis->tls_caller;
     const char *join = br_blob_string(&findings[BR_FAULT_ALONE].subjects);
-    bool is_member = strstr(join, "requires TLS with a certificate") != NULL; /* a seed has said so itself */
+    bool is_member = strstr(join, BR_PHRASE_REQUIRES_TLS) != NULL; /* a seed has said so itself */
     sign = is_member ? join : sign;
     for (size_t i = 0; i < diagnosis->peer_count && sign[0] != 0 && diagnosis->self != NULL; i++) {
         const struct br_doctor_peer *peer = &diagnosis->peers[i];

@@ -16,6 +16,8 @@
 
 #include "cli/query.h"
 
+#include <bruit/member.h>
+
 enum path { DIRECT = 1, INBOUND = 2, OUTBOUND = 4, TCP = 8 };
 
 /* A query has 1,024 bytes. If more members are silent, it goes to all instead of naming them. */
@@ -192,7 +194,7 @@ static void diagnose_peer(struct br_doctor *doctor, struct br_doctor_peer *peer,
     /* This member probably has the fault of the sample, so "does not answer at all" would mislead. */
     if (!is_failed && peer->paths == 0 && !peer->was_tcp_tried && sample_has_tcp)
         return;
-    bool may_run = peer->has_returned && strstr(peer->cause, "crashed") == NULL;
+    bool may_run = peer->has_returned && strstr(peer->cause, bruit_cause_text(BRUIT_CAUSE_CRASHED)) == NULL;
     enum br_fault fault = peer->paths & TCP        ? BR_FAULT_NO_UDP
                           : peer->paths & INBOUND  ? BR_FAULT_ONE_WAY_OUT
                           : peer->paths & OUTBOUND ? BR_FAULT_ONE_WAY_IN

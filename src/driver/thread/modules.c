@@ -2,6 +2,7 @@
 #include "driver/thread/modules.h"
 
 #include "base/check.h"
+#include "base/phrases.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -202,9 +203,9 @@ void br_thread_explain_write(const struct bruit_engine *engine, struct bruit_byt
         return;
     if (bruit_kv_check(engine, key, value, why, BR_THREAD_WHY_MAX) != error)
         why[0] = '\0';
-    else if (strstr(why, "is full") != NULL)
+    else if (strstr(why, BR_PHRASE_STORE_FULL) != NULL)
         add_advice(why, ", or raise kv_memory on all members");
-    else if (strstr(why, "too large: the limit") != NULL && value.size <= BRUIT_KV_LARGE_VALUE_MAX)
+    else if (strstr(why, BR_PHRASE_VALUE_LIMIT) != NULL && value.size <= BRUIT_KV_LARGE_VALUE_MAX)
         add_advice(why, "; set takes_large_values for up to 512 KiB");
 }
 

@@ -9,16 +9,18 @@
  */
 #include "engine/tls/state.h"
 
+#include "base/phrases.h"
+
 /* By enum br_tls_refusal: what we log when we refuse, and when we are refused. */
 static const char *const refusal_texts[BR_REFUSAL_COUNT][2] = {
     {"it does not follow the protocol of members", "it has refused us without a reason that we know"},
     {"its certificate has the wrong name for our pattern", "it says that our certificate has the wrong name"},
-    {BR_TLS_PEER_IS_REVOKED, "it says that this member has been revoked"},
+    {BR_TLS_PEER_IS_REVOKED, "it says that " BR_PHRASE_REVOKED},
     {"it has the label of another cluster", "it has the label of another cluster"},
     {"another member answers at that address", "it wanted another member"},
     {"one of its revocations is forged, or finds no room", "it cannot take our revocations"},
     {"its certificate is from an authority that we no longer trust", "it no longer trusts our authority"},
-    {"its tls_mode is two steps from ours", "its tls_mode is two steps from ours"},
+    {BR_PHRASE_TLS_MODE " is two steps from ours", BR_PHRASE_TLS_MODE " is two steps from ours"},
     {"it is at accept, and its gossip key differs from ours", "it cannot read us at accept: its gossip key differs"},
 };
 

@@ -6,6 +6,7 @@
  * the opening (opening.c) is through. A failed handshake ends it with BRUIT_EKEY, which is no evidence of a crash.
  */
 #include "base/array.h"
+#include "base/phrases.h"
 #include "base/text.h"
 #include "codec/addr.h"
 #include "engine/tls/state.h"
@@ -181,7 +182,7 @@ bool br_tunnel_closed(struct br_tls *tls, uint32_t number, int error)
     struct br_link *link = br_links_find_stream(&tls->engine->links, number);
     /* At `accept` we only visit, and a member at `off` is no fault: it is one step away. */
     if (tunnel->stage == BR_TUNNEL_HANDSHAKE && tunnel->is_dialled && error == 0 && tls->mode >= BRUIT_TLS_SEND)
-        remember_refusal(tunnel, "it closes the connection without TLS: its tls_mode may be off");
+        remember_refusal(tunnel, "it closes the connection without TLS: " BR_PHRASE_TLS_MODE " may be off");
     end_tunnel_and_stream(tunnel, error == 0 && is_cut_short && link == NULL ? BRUIT_ERESET : error,
                           tunnel->stage == BR_TUNNEL_HANDSHAKE ? "check that TLS is switched on there" : "");
     free_tunnel(tunnel);

@@ -6,6 +6,7 @@
  */
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/phrases.h"
 #include "base/text.h"
 #include "module/kv/core.h"
 #include "module/kv_hidden.h"
@@ -236,12 +237,12 @@ static int check_room(const struct br_kv *kv, struct bruit_bytes key, struct bru
     uint32_t slot = br_kv_store_find(s, key);
     bool is_new = slot == BR_KV_NONE || br_kv_store_live_count(s, slot) == 0;
     if (is_new && s->live_keys >= s->limits.keys_max)
-        return refuse(BRUIT_EFULL, text, size, "the store is full: keys_max is ", s->limits.keys_max,
+        return refuse(BRUIT_EFULL, text, size, BR_PHRASE_STORE_FULL ": keys_max is ", s->limits.keys_max,
                       " keys: delete some");
     uint64_t less = is_new ? 0 : size_of_values(s, slot);
     uint64_t more = value.size + (is_new ? key.size : 0);
     if (more > less && held + (more - less) > s->limits.bytes_max)
-        return refuse(BRUIT_EFULL, text, size, "the store is full: bytes_max is ", s->limits.bytes_max,
+        return refuse(BRUIT_EFULL, text, size, BR_PHRASE_STORE_FULL ": bytes_max is ", s->limits.bytes_max,
                       " bytes: delete something");
     return 0;
 }
@@ -279,8 +280,7 @@ static int check_sizes(const struct br_kv *kv, struct bruit_bytes key, struct br
         return refuse(BRUIT_EINVAL, text, size, "the first ", BR_KV_RESERVED_SIZE,
                       " bytes of the key are reserved for services");
     if (value.size > kv->options.value_max)
-        return refuse(BRUIT_ETOOBIG, text, size, "the value is too large: the limit is ",
-                      kv->options.value_max, " bytes");
+        return refuse(BRUIT_ETOOBIG, text, size, BR_PHRASE_VALUE_LIMIT, kv->options.value_max, " bytes");
     int status = value.size > BRUIT_KV_VALUE_MAX ? check_large_value(kv, text, size) : 0;
     return status != 0 ? status : check_room(kv, key, value, text, size);
 }
