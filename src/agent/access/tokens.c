@@ -3,6 +3,7 @@
 
 #include "agent/syntax/json.h"
 #include "base/check.h"
+#include "text/libc.h"
 #include "text/why.h"
 
 #include <ctype.h>
