@@ -708,6 +708,10 @@ static void test_other_defaults_of_sqlite_change_nothing(void **state)
     int64_t mapped;
     (void)state;
     struct br_sqlite *first = open_store(), *store; /* the first one keeps the library loaded */
+    if (first->handle == NULL) { /* a static program has its own SQLite */
+        br_sqlite_close(first);
+        skip();
+    }
     functions = *first;
     *(void **)&extend = dlsym(first->handle, "sqlite3_auto_extension");
     *(void **)&reset = dlsym(first->handle, "sqlite3_reset_auto_extension");
