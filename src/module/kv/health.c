@@ -360,8 +360,9 @@ bool br_kv_is_catching_up(const struct bruit_engine *engine)
     const struct br_kv *kv = br_kv_of(engine);
     if (kv == NULL || br_kv_next_peer(kv, 0) == 0)
         return false;
-    bool is_compared = kv->sync.result == BRUIT_KV_EQUAL && kv->sync.fresh_since >= kv->sync.met_at;
-    if ((br_kv_sync_has_meetings(kv) || kv->sync.rest_first != 0) && kv->sync.failures == 0)
+    bool has_meetings = br_kv_sync_has_meetings(kv) || kv->sync.rest_first != 0;
+    bool is_compared = kv->sync.lacks_nothing && !has_meetings;
+    if (has_meetings && kv->sync.failures == 0)
         return true;
     return (!is_compared && br_kv_health_full_peer(kv) == 0) || is_compared_peer_ahead(kv) ||
            count_expected(kv) > 0 || awaits_batches(kv);

@@ -383,6 +383,7 @@ struct br_kv_sync {
     /* Earlier comparisons. */
     enum bruit_kv_sync result; /* of the last one */
     uint32_t failures;         /* incomplete ones in a row */
+    bool lacks_nothing;        /* the last one has left us with all writes of its peer, and no peer has come since */
     bool was_ignored;          /* the last one began with a peer that did not answer */
     bool is_in_use;            /* we or a peer have had a write */
     bruit_node yielded_to;     /* the last newcomer that we asked to compare with us instead */

@@ -99,6 +99,57 @@ static void test_a_member_of_a_crowd_vouches_only_after_it_has_compared_with_all
     world_free(w);
 }
 
+/* n0 writes a new key every 10 ms, so one always waits for its disk. Returns the longest time in which one of the
+ * members says that it is catching up. */
+static bruit_time write_steadily(struct world *w, bruit_time time)
+{
+    bruit_time longest = 0, vouched_at[] = {w->now, w->now, w->now};
+    for (bruit_time end = w->now + time; w->now < end; world_run(w, 10 * MS)) {
+        kv_put_many(w, 0, (uint32_t)kv_stat(w, 0).keys, 1, 1);
+        for (uint32_t i = 0; i < 3; i++) {
+            if (!br_kv_is_catching_up(w->nodes[i].engine))
+                vouched_at[i] = w->now;
+            longest = br_time_max(longest, w->now - vouched_at[i]);
+        }
+    }
+    return longest;
+}
+
+/* A backup and a restore wait 5 s for the member to vouch. */
+static void test_writes_that_wait_for_a_disk_keep_no_member_from_vouching(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(1, 3, NULL, true);
+    w->disk_delay = 30 * MS;
+    world_run(w, 5 * S);
+    assert_in_range(write_steadily(w, 20 * S), 0, 5 * S);
+    kv_start(w, world_add(w));
+    kv_start(w, world_add(w));
+    assert_in_range(write_steadily(w, 8 * S), 1, 5 * S);
+    world_free(w);
+}
+
+/* n1 shows no value of a key while a new one waits for its disk, so n0 lacks the old one too. */
+static void test_a_member_does_not_vouch_while_a_peer_withholds_a_key(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(1, 1, NULL, true);
+    world_start(w, world_add(w));
+    kv_tell_time(w, 1, 0);
+    kv_put(w, 1, "key", "old");
+    world_run(w, 40 * S);
+    w->disk_delay = 3 * S;
+    kv_put(w, 1, "key", "new");
+    assert_int_equal(world_join(w, 0, 1), 0);
+    world_run(w, 2 * S);
+    assert_null(kv_get(w, 0, "key"));
+    assert_true(br_kv_is_catching_up(w->nodes[0].engine));
+    world_run(w, 10 * S);
+    assert_true(kv_has(w, 0, "key", "new"));
+    assert_false(br_kv_is_catching_up(w->nodes[0].engine));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -106,6 +157,8 @@ int main(void)
         cmocka_unit_test(test_a_crowd_costs_each_member_few_comparisons),
         cmocka_unit_test(test_a_peer_out_of_reach_leaves_no_doubt_for_ever),
         cmocka_unit_test(test_a_member_of_a_crowd_vouches_only_after_it_has_compared_with_all),
+        cmocka_unit_test(test_writes_that_wait_for_a_disk_keep_no_member_from_vouching),
+        cmocka_unit_test(test_a_member_does_not_vouch_while_a_peer_withholds_a_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

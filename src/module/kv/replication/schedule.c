@@ -184,14 +184,14 @@ static void take_from_rest(struct br_kv *kv)
 }
 
 /* Plans nothing during the initial sync or a shutdown, which choose their own peers, or in the backoff after a
- * failure. */
+ * comparison that could not get the peer's writes. */
 void br_kv_sync_plan_meeting(struct br_kv *kv)
 {
     if (kv->sync.is_rest_wanted)
         take_from_rest(kv);
     const struct br_kv_meeting *next = next_meeting(kv);
     bruit_time delay = kv->sync.is_rest_wanted ? 0 : MEETING_DELAY;
-    if (next != NULL && !kv->catchup.is_active && !kv->is_leaving && kv->sync.failures == 0)
+    if (next != NULL && !kv->catchup.is_active && !kv->is_leaving && (kv->sync.failures == 0 || kv->sync.lacks_nothing))
         br_kv_sync_soon(kv, 0, next->tries == 0 ? delay : AGAIN);
 }
 
@@ -220,6 +220,7 @@ void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     if (!(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) || !bruit_host_is_peer(kv->host, node))
         return;
     kv->sync.met_at = br_kv_now(kv);
+    kv->sync.lacks_nothing = false;
     kv->sync.met_while_empty = (kv->sync.met_while_empty && br_kv_sync_has_meetings(kv)) ||
                                (!kv->catchup.is_active && br_kv_catchup_is_store_empty(kv));
     if (kv->options.sync_interval != 0)

@@ -545,11 +545,26 @@ static void note_complete(struct br_kv *kv)
         br_kv_health_synced(kv, sync->node, !(sync->peer_flags & BR_KV_UNSYNCED));
     br_kv_upgrade_on_compared(kv, sync->peer_flags);
     br_kv_context_compared(&kv->store.context);
-    br_kv_sync_end_meeting(kv);
     sync->fresh_since = sync->began_at;
     sync->equal_at = br_kv_now(kv);
     if (sync->lacks_archive)
         br_kv_sync_soon(kv, sync->node, ARCHIVE_PAUSE);
+}
+
+/*
+ * A write that waits for the disk of either side makes a comparison incomplete, so beside a busy writer few are
+ * complete. The peer's context leaves such writes out, and tells whether we lack any other.
+ */
+static bool has_all_writes_of_peer(const struct br_kv *kv)
+{
+    BR_ASSERT(has_context(&kv->sync));
+    const struct br_kv_context *ours = &kv->store.context, *theirs = &kv->sync.theirs;
+    for (uint32_t i = 0; i < theirs->slot_count; i++) {
+        const struct br_kv_actor *actor = &theirs->actors[i];
+        if (actor->is_used && br_kv_context_last(theirs, actor->id) > br_kv_context_base(ours, actor->id))
+            return false;
+    }
+    return kv->sync.their_archive == 0 || kv->sync.their_archive == ours->archive.sum;
 }
 
 static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome)
@@ -561,11 +576,15 @@ static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome)
     br_kv_push_flush(kv);
     if (is_complete)
         note_complete(kv);
+    bool is_walked = sync->state == BR_KV_SYNC_READY && sync->is_incomplete && sync->path_count == 0 &&
+                     sync->wanted_count == 0;
+    bool has_all = is_complete || (is_walked && has_all_writes_of_peer(kv));
+    sync->lacks_nothing = has_all && sync->began_at >= sync->met_at;
+    if (has_all)
+        br_kv_sync_end_meeting(kv);
     br_kv_actors_archive(kv);
     if (has_context(sync) && sync->cause != BR_KV_SYNC_TURN)
         give_turn(kv);
-    bool is_walked = sync->state == BR_KV_SYNC_READY && sync->is_incomplete && sync->path_count == 0 &&
-                     sync->wanted_count == 0;
     br_kv_catchup_on_compared(kv, is_complete, is_walked);
     if (is_complete || is_walked)
         br_kv_ephemeral_on_compared(kv);
