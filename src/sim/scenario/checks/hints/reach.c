@@ -19,10 +19,24 @@ static bool is_judged(const struct br_run *run, uint32_t node)
            br_run_has_module(run, node, &bruit_status_module);
 }
 
+/* A newcomer also counts those that its peers have lost (rule M12). The truth counts only those that it has met. */
+static bool has_only_peers_without_majority(const struct br_run *run, uint32_t node)
+{
+    bool has_peer = false;
+    for (uint32_t i = 0; i < run->count; i++) {
+        if (i == node || !br_run_is_member(run, i) || !br_truth_pair(run, node, i)->lists)
+            continue;
+        if (run->truth->nodes[i].standing == BR_STANDING_MAJORITY)
+            return false;
+        has_peer = true;
+    }
+    return has_peer;
+}
+
 /* After a partition, a member knows that it has a majority again once enough others have answered its probes. */
 static void judge_majority(struct br_run *run, uint32_t node)
 {
-    if (!is_judged(run, node))
+    if (!is_judged(run, node) || has_only_peers_without_majority(run, node))
         return;
     const struct br_truth_node *truth = &run->truth->nodes[node];
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
