@@ -88,6 +88,7 @@ struct br_sim_line {
     uint32_t peer;
     bruit_time last_arrival; /* of what we sent: nothing may overtake it */
     bruit_time retry_at;     /* what is sent before this waits for it */
+    bruit_time idle_at;      /* no keepalive is sent before this */
     uint32_t unread;         /* of what we sent, as far as the peer has told us */
     uint32_t read;           /* by our engine, since we last told the peer */
     uint8_t tries;

@@ -259,14 +259,21 @@ static void take_more(struct br_sim_node *node, struct br_sim_line *line)
 
 /*
  * The members of a preloaded cluster all open their links at once. Real ones have started at any time, and the phase of
- * keepalive decides how soon a cut is noticed. So the links of each dialler get a phase from the seed.
+ * keepalive decides how soon a cut is noticed. So the links of each dialler get a phase from the seed. Four
+ * members get the same one: they share their second links, so different phases would undo link/stagger.c.
  */
 static bruit_time first_keepalive(const struct br_sim_node *node, const struct br_sim_line *line)
 {
-    uint32_t dialler = line->is_dialler ? node->index : line->peer;
+    uint32_t dialler = node->sim->config.nodes == 4 ? 0 : line->is_dialler ? node->index : line->peer;
     if (node->shard->now >= node->old_links_until)
         return KEEPALIVE;
     return KEEPALIVE - br_sim_mix(br_sim_mix(node->sim->config.seed) + dialler) % KEEPALIVE;
+}
+
+/* A kernel counts the idle time from the last data, so data shifts all later probes. */
+static void restart_keepalive(const struct br_sim_node *node, struct br_sim_line *line)
+{
+    line->idle_at = node->shard->now + first_keepalive(node, line);
 }
 
 static void send_chunk(struct br_sim_node *node, const struct bruit_stream_op *op)
@@ -277,9 +284,10 @@ static void send_chunk(struct br_sim_node *node, const struct bruit_stream_op *o
         return;
     bool is_free = node->bandwidth_up == 0;
     line->unread += packet->size;
+    restart_keepalive(node, line);
     if (op->is_watched && !line->is_watched) {
         line->is_watched = true;
-        tell_ourselves(node, line->number, BR_SIM_KEEPALIVE, 0, node->shard->now + first_keepalive(node, line));
+        tell_ourselves(node, line->number, BR_SIM_KEEPALIVE, 0, line->idle_at);
     }
     br_sim_stream_transmit(node, packet);
     line = find_stream(node, op->stream);
@@ -385,6 +393,10 @@ void br_sim_stream_keep_alive(struct br_sim_node *node, struct br_sim_packet *pa
         br_sim_packet_free(node->shard, packet);
         return;
     }
+    if (node->shard->now < line->idle_at && !line->is_probe_lost) {
+        br_sim_launch(node, packet, node->index, line->idle_at);
+        return;
+    }
     br_sim_effect_of(node, line->peer, BRUIT_SIM_STREAMS, &effect);
     if (line->is_probe_lost || (effect.block && effect.refuse) || line->passage == BR_SIM_IS_RESET) {
         if (line->is_probe_lost) /* Linux resets a connection whose keepalive has failed. */
@@ -460,6 +472,7 @@ void br_sim_stream_arrive(struct br_sim_node *node, struct br_sim_packet *packet
         br_sim_input(node, input);
         break;
     case BR_SIM_BYTES:
+        restart_keepalive(node, line);
         node->shard->stats.chunks_delivered++;
         node->shard->stats.stream_bytes += packet->size;
         input.type = BRUIT_SIM_IN_BYTES;
