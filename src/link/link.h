@@ -17,13 +17,13 @@
  * does not get through *invites* the member to dial.
  *
  * Timers: each stage before UP; the rest of a link that nobody wants; the bye; the pause of each want; the receipt that
- * we owe; the one that we wait for; the next invitation.
+ * we owe; the one that we wait for; the next invitation; the want that staggers a watch link.
  *
  *     table.c     the stages and their timers                        wants.c     what we want, and when we dial
  *     stream.c    what the driver reports, and is told               greeting.c  the hellos
  *     traffic.c   records, channels and credit                       wire.c      the bytes
  *     stall.c     receipts, and the replacement of stalled links     invite.c    invitations
- *     verify.c    the whole-structure check
+ *     stagger.c   when kernels probe the watch links                 verify.c    the whole-structure check
  */
 #ifndef BR_LINK_LINK_H
 #define BR_LINK_LINK_H
@@ -37,6 +37,8 @@
 
 /* Watch links that we accept. A ring needs two; the others cover views that differ while a cluster forms. */
 #define BR_LINKS_WATCHERS_MAX 16
+/* Half the period of keepalive; see stagger.c. */
+#define BR_LINK_STAGGER (500 * BRUIT_MILLISECOND)
 /* Connections in any stage. */
 #define BR_LINKS_MAX (2 * BRUIT_LINKS_MAX + 2 * BR_LINKS_WATCHERS_MAX)
 
@@ -94,6 +96,8 @@ struct br_link {
     bruit_time stalled_since;
     bruit_time invite_at;
     bruit_time owed_since; /* with `receipt_at`: when the first data came that has no receipt yet */
+    bruit_time idle_since; /* of a watch link that we want: when the last want passed, in either direction */
+    bruit_time stagger_at; /* when we repeat our want, or BRUIT_NEVER */
     uint64_t bytes_in;
     uint64_t bytes_out;
     struct br_link_cipher sending;

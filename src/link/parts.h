@@ -122,6 +122,12 @@ void br_link_note_replaced(struct br_links *links, struct br_link *link, const s
 /* For a link that is up. */
 void br_link_tick_stall(struct br_links *links, struct br_link *link);
 
+/* ---- stagger.c ---- */
+
+/* A want has come on this link, or ours has changed. */
+void br_link_stagger(struct br_links *links, struct br_link *link);
+void br_link_tick_stagger(struct br_links *links, struct br_link *link);
+
 /* ---- invite.c ---- */
 
 void br_link_plan_invitation(struct br_links *links, struct br_link *link);

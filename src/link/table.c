@@ -121,7 +121,7 @@ struct br_link *br_link_new(struct br_links *links, uint32_t slot, enum br_link_
     struct br_link_want *want = br_links_find_want(links, slot, purpose);
     if (want != NULL)
         want->dial_at = BRUIT_NEVER;
-    link->receipt_at = link->stall_at = link->stalled_since = link->invite_at = BRUIT_NEVER;
+    link->receipt_at = link->stall_at = link->stalled_since = link->invite_at = link->stagger_at = BRUIT_NEVER;
     link->wire = links->wire;
     link->slot = slot;
     link->purpose = (uint8_t)purpose;
@@ -156,7 +156,7 @@ void br_link_enter(struct br_links *links, struct br_link *link, enum br_link_st
         link->purpose == BR_LINK_WATCH && stage == BR_LINK_OPENING && config->probe_interval > 0;
     link->stage = (uint8_t)stage;
     if (stage >= BR_LINK_CONFIRMING) {
-        link->receipt_at = link->stall_at = link->invite_at = BRUIT_NEVER;
+        link->receipt_at = link->stall_at = link->invite_at = link->stagger_at = BRUIT_NEVER;
         link->owes_invitation = false;
     }
     br_link_set_timer(links, &link->deadline, is_hurried ? config->probe_interval : config->stream_timeout);
@@ -315,6 +315,7 @@ static void tick_link(struct br_links *links, struct br_link *link)
 {
     if (link->deadline <= links->core->now)
         expire_link(links, link);
+    br_link_tick_stagger(links, link);
     if (link->stage == BR_LINK_UP)
         br_link_tick_stall(links, link);
     else
@@ -324,7 +325,7 @@ static void tick_link(struct br_links *links, struct br_link *link)
 static bruit_time deadline_of_link(const struct br_link *link)
 {
     return br_time_min(br_time_min(link->deadline, link->invite_at),
-                       br_time_min(link->receipt_at, link->stall_at));
+                       br_time_min(br_time_min(link->receipt_at, link->stall_at), link->stagger_at));
 }
 
 static void find_links_deadline(struct br_links *links)

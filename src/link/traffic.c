@@ -527,6 +527,7 @@ static void take_link_frame(struct br_links *links, struct br_link *link, const 
         link->they_want = flag == 1;
         if (link->stage == BR_LINK_CONFIRMING)
             br_link_confirm(links, link, NULL);
+        br_link_stagger(links, link);
     } else if (frame->type == BR_LINK_RESUME && link->has_receipts && link->stage == BR_LINK_CONFIRMING) {
         take_resume(links, link, frame->payload);
     } else if (frame->type == BR_LINK_RECEIPT && link->has_receipts && link->stage == BR_LINK_UP) {

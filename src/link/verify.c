@@ -7,12 +7,13 @@
 
 static void verify_link_timers(const struct br_links *links, const struct br_link *link)
 {
-    const bruit_time timers[] = {link->deadline, link->invite_at, link->receipt_at, link->stall_at};
+    const bruit_time timers[] = {link->deadline, link->invite_at, link->receipt_at, link->stall_at, link->stagger_at};
     bool is_up = link->stage == BR_LINK_UP, is_data_dial = link->is_dialled && link->purpose == BR_LINK_DATA;
     for (size_t i = 0; i < sizeof timers / sizeof timers[0]; i++)
         BR_ASSERT(links->deadline <= timers[i]);
     BR_ASSERT(link->deadline != BRUIT_NEVER || is_up || link->stage == BR_LINK_CLOSED);
     BR_ASSERT(link->receipt_at == BRUIT_NEVER || (is_up && link->has_receipts));
+    BR_ASSERT(link->stagger_at == BRUIT_NEVER || (is_up && link->purpose == BR_LINK_WATCH));
     BR_ASSERT(link->stall_at == BRUIT_NEVER || is_up);
     BR_ASSERT(link->stall_at != BRUIT_NEVER || !is_up || link->stalled_since == BRUIT_NEVER);
     BR_ASSERT((link->invite_at != BRUIT_NEVER) ==

@@ -27,6 +27,7 @@ static void set_we_want(struct br_links *links, uint32_t slot, unsigned purpose,
         link->we_want = we_want;
         link->owes_want = links->may_owe = true;
         br_link_review(links, link);
+        br_link_stagger(links, link);
     }
 }
 

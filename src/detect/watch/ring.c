@@ -18,11 +18,6 @@
 #define BEAT_INTERVAL (200 * BRUIT_MILLISECOND)
 /* Members that join in a burst change the ring only once. */
 #define RELINK_DELAY (20 * BRUIT_MILLISECOND)
-/*
- * Half the period of keepalive. The kernel probes a link at whole seconds from its start, so links that start together
- * would all notice a dead host at the same moment, up to a second later than links that take turns.
- */
-#define SECOND_LINK_DELAY (500 * BRUIT_MILLISECOND)
 /* Each of 256 confirmations sends a ping and five asks in a step. */
 #define WATCH_SENDS_MAX 4096
 #define WATCH_ACTS_MAX 1024
@@ -197,7 +192,7 @@ static void relink(struct br_watch *w)
     w->successors[1] = next[1];
     link_with(w, next[0]);
     if (next[1] != 0 && w->second_at == BRUIT_NEVER)
-        br_watch_set_timer(w, &w->second_at, SECOND_LINK_DELAY);
+        br_watch_set_timer(w, &w->second_at, BR_LINK_STAGGER); /* see link/stagger.c */
     if (w->core->config.watch == BRUIT_WATCH_FAST && next[0] != 0 && w->beat_at == BRUIT_NEVER)
         br_watch_set_timer(w, &w->beat_at, br_rng_time_below(&w->rng, BEAT_INTERVAL));
     br_failures_retarget(w);

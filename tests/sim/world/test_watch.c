@@ -155,6 +155,52 @@ static void test_a_dead_host_is_known_after_the_window(void **state)
     }
 }
 
+/* Leaves `count` members, whose links have opened at unrelated times. */
+static void begin_after_deploy(uint32_t count, uint64_t seed)
+{
+    begin_with(count + 1, seed, BRUIT_WATCH_ON);
+    for (uint32_t node = 0; node < count; node++) {
+        assert_int_equal(bruit_sim_restart(sim, node, true), 0);
+        bruit_sim_run(sim, 3 * S + (seed + node) * 211 * MS % S);
+    }
+    bruit_sim_kill(sim, count);
+    bruit_sim_run(sim, 5 * S + seed * 379 * MS % S);
+}
+
+static void test_a_dead_host_is_known_in_time_whenever_its_links_opened(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 200; seed++) {
+        uint32_t count = 4 + (uint32_t)seed % 2;
+        begin_after_deploy(count, seed);
+        cut(1, false);
+        bruit_sim_run(sim, 3700 * MS);
+        assert_int_equal(told(1, count, BRUIT_CAUSE_UNREACHABLE), count - 1);
+    }
+}
+
+static uint64_t bytes_on_links(uint32_t count)
+{
+    struct bruit_link link;
+    uint64_t bytes = 0;
+    for (uint32_t node = 0; node < count; node++)
+        for (size_t i = 0; bruit_link_get(bruit_sim_engine(sim, node), i, &link); i++)
+            bytes += link.bytes_out;
+    return bytes;
+}
+
+static void test_staggered_links_come_to_rest(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 25; seed++) {
+        uint32_t count = 2 + (uint32_t)seed % 5;
+        begin_after_deploy(count, seed);
+        uint64_t before = bytes_on_links(count);
+        bruit_sim_run(sim, 10 * S);
+        assert_int_equal(bytes_on_links(count), before);
+    }
+}
+
 static void test_fast_knows_a_dead_host_within_a_second(void **state)
 {
     (void)state;
@@ -368,6 +414,8 @@ int main(void)
         cmocka_unit_test(test_each_member_has_four_watchers),
         cmocka_unit_test(test_a_crash_is_known_in_milliseconds),
         cmocka_unit_test(test_a_dead_host_is_known_after_the_window),
+        cmocka_unit_test(test_a_dead_host_is_known_in_time_whenever_its_links_opened),
+        cmocka_unit_test(test_staggered_links_come_to_rest),
         cmocka_unit_test(test_fast_knows_a_dead_host_within_a_second),
         cmocka_unit_test(test_a_host_that_is_frozen_for_2500_ms_is_forgiven),
         cmocka_unit_test(test_a_stalled_process_is_left_to_swim),
