@@ -485,7 +485,7 @@ static void test_seeds_differ_in_how_soon_a_cut_at_a_whole_second_is_known(void 
 {
     bruit_time soonest = BRUIT_NEVER, latest = 0;
     (void)state;
-    for (unsigned seed = 1; seed <= 10; seed++) {
+    for (unsigned seed = 1; seed <= 30; seed++) {
         char text[200];
         struct br_run *run;
         (void)snprintf(text, sizeof text,
