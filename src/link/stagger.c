@@ -6,6 +6,7 @@
  * the others would notice the death of our host up to half a second later than the contract allows. A watch link
  * carries only wants. So half a second after a want on one link we repeat ours on the other, which shifts its probes.
  */
+#include "base/check.h"
 #include "base/time.h"
 #include "link/parts.h"
 
@@ -39,6 +40,8 @@ void br_link_tick_stagger(struct br_links *links, struct br_link *link)
 {
     if (link->stagger_at > links->core->now)
         return;
+    BR_ASSERT(link->purpose == BR_LINK_WATCH);
+    BR_ASSERT(link->stage == BR_LINK_UP);
     link->stagger_at = BRUIT_NEVER;
     link->idle_since = links->core->now;
     link->owes_want = links->may_owe = true;
