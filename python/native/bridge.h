@@ -59,6 +59,9 @@ int br_py_join(struct br_py_member *member, const char *name, bool replay, bool 
 int br_py_join_in_background(struct br_py_member *member, const char *const *names, size_t count, char *why,
                              size_t why_size);
 
+/* Has the first attempt of that join ended, with any result? */
+bool br_py_has_tried_join(struct br_py_member *member);
+
 /* Returns as bruit_uv_keep_seeds(). */
 int br_py_keep_seeds(struct br_py_member *member, const char *const *names, size_t count, bool replay,
                      bool is_trusted);

@@ -25,6 +25,7 @@ struct br_py_member {
     struct br_blob news;
     size_t complete_size; /* of the news, without a record that is being written */
     uint64_t dropped_count;
+    bool has_tried_join;
 };
 
 /* ---- news ---- */
@@ -349,8 +350,20 @@ int br_py_keep_seeds(struct br_py_member *member, const char *const *names, size
                                &(struct seeds){member, names, count, join_flags(replay, is_trusted), NULL});
 }
 
-static void log_join_failure(void *member, int error, const char *why)
+bool br_py_has_tried_join(struct br_py_member *member)
 {
+    uv_mutex_lock(&member->lock);
+    bool has_tried = member->has_tried_join;
+    uv_mutex_unlock(&member->lock);
+    return has_tried;
+}
+
+static void note_join_result(void *context, int error, const char *why)
+{
+    struct br_py_member *member = context;
+    uv_mutex_lock(&member->lock);
+    member->has_tried_join = true;
+    uv_mutex_unlock(&member->lock);
     char line[BR_THREAD_WHY_MAX + 32];
     (void)snprintf(line, sizeof line, "Cannot join yet, and keeps trying: %s", why); /* may be cut */
     if (error != 0)
@@ -362,7 +375,7 @@ static int start_background_join(void *context, struct bruit_engine *engine, bru
     const struct seeds *seeds = context;
     (void)engine, (void)now;
     return br_background_join_start(&seeds->member->thread->background, seeds->names, seeds->count, seeds->flags,
-                                    log_join_failure, seeds->member, seeds->why);
+                                    note_join_result, seeds->member, seeds->why);
 }
 
 int br_py_join_in_background(struct br_py_member *member, const char *const *names, size_t count, char *why,

@@ -3,6 +3,7 @@ import asyncio
 import contextlib
 import logging
 import socket
+import time
 from pathlib import Path
 
 import pytest
@@ -146,3 +147,28 @@ async def test_the_only_seed_is_found_when_it_returns_empty() -> None:
 async def test_a_malformed_seed_fails_also_in_the_background() -> None:
     with pytest.raises(bruit.Invalid, match="http://seed"):
         await member("web", join="http://seed", join_in_background=True).start()
+
+
+async def test_owners_waits_for_the_first_attempt_to_join() -> None:
+    async with cluster("seed") as (seed,):
+        async with member("web", join=f"exec://sleep 0.05; echo {seed.addr}", join_in_background=True) as web:
+            assert len(web.owners("job", 2)) == 2
+
+
+async def test_owners_waits_only_once_for_a_seed_that_hangs() -> None:
+    with socket.create_server((HOST, 17955)):
+        async with member("web", join=f"{HOST}:17955", join_in_background=True) as web:
+            begun = time.monotonic()
+            for _ in range(10):
+                with pytest.raises(bruit.Unsynced):
+                    web.owners("job")
+            assert time.monotonic() - begun < 5
+
+
+async def test_owners_does_not_wait_for_a_second_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("bruit._thread.FIRST_JOIN_TIME", 20)
+    async with member("web", join=NOBODY, join_in_background=True) as web:
+        begun = time.monotonic()
+        with pytest.raises(bruit.Unsynced):
+            web.owners("job")
+        assert time.monotonic() - begun < 10

@@ -6,7 +6,7 @@ from typing import Any
 
 import msgpack
 
-from ._errors import Invalid, check
+from ._errors import Error, Invalid, Unsynced, check
 from ._ffi import ffi, lib
 
 Data = str | bytes | bytearray | memoryview
@@ -113,6 +113,21 @@ class Engine:
         if code < 0:
             check(code, out.decode(errors="replace"))
         return unpack(out)
+
+    def await_first_join(self) -> bool:
+        """Sleeps for a moment and returns True, if the first attempt to join may end soon."""
+        return False
+
+    def call_joined(self, operation: str, *arguments: Any, **options: Any) -> list[Any]:
+        """As call(), for an operation that the engine refuses until the member has joined."""
+        while True:
+            try:
+                return self.call(operation, *arguments, **options)
+            except Error as error:
+                if error.code != Unsynced.code:
+                    raise
+            if not self.await_first_join():
+                return self.call(operation, *arguments, **options)  # the attempt may have succeeded just now
 
 
 def shown_seed(seed: str) -> str:

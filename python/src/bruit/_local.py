@@ -83,11 +83,12 @@ class LocalMember:
     def owners(self, key: Data, count: int = 1) -> list[Peer]:
         """Up to `count` live members that own `key`, the first owner first. The tags `weight` and `zone` count.
 
-        Raises Unsynced, as reads of keys do, while a join in the background has not succeeded.
+        Raises Unsynced, as reads of keys do, while a join in the background has not succeeded. Before that it
+        blocks for the first attempt, until at most a second after the start.
         """
         count = to_count("count", count, 1, lib.BRUIT_OWNERS_MAX)
         try:
-            return [Peer(*fields) for fields in self._engine.call("owners", key, number=count)]
+            return [Peer(*fields) for fields in self._engine.call_joined("owners", key, number=count)]
         except Error as error:
             if error.code == Unsynced.code:
                 raise Unsynced(f"the owners of {key!r} are unknown, because {error}") from None

@@ -2,6 +2,7 @@
 import atexit
 import contextlib
 import os
+import time
 import weakref
 from typing import Any
 
@@ -13,6 +14,8 @@ from ._ffi import ffi, lib
 from ._unpatched import RLock
 
 SEEDS_MAX = 1024  # of bruit_uv_keep_seeds()
+FIRST_JOIN_TIME = 1.0  # a call may block an event loop until so long after the start
+POLL_PAUSE = 0.002
 
 running: "weakref.WeakSet[EngineThread]" = weakref.WeakSet()
 
@@ -34,6 +37,7 @@ class EngineThread(Engine):
         self._parked: set[Any] = set()  # keeps the readers that C may point to
         self._pointer: Any = None
         self._wakeup: tuple[int, ...] = ()
+        self._first_join_until = 0.0
 
     def start(self, options: Any, trace_level: int) -> int:
         """Returns a descriptor that is readable when there is news. Call stop() also after a failure."""
@@ -86,6 +90,13 @@ class EngineThread(Engine):
     def join_in_background(self, addresses: list[str]) -> None:
         texts = [ffi.new("char[]", to_address(address)) for address in addresses]
         call_explained(lib.br_py_join_in_background, self.require_running(), texts, len(texts))
+        self._first_join_until = time.monotonic() + FIRST_JOIN_TIME
+
+    def await_first_join(self) -> bool:
+        if time.monotonic() + POLL_PAUSE > self._first_join_until or lib.br_py_has_tried_join(self.require_running()):
+            return False
+        time.sleep(POLL_PAUSE)  # the caller may be the loop that reads the news, so we cannot wait for those
+        return True
 
     def try_publish(self, topic: bytes, payload: bytes) -> bool:
         """Returns False if the neighbours are behind."""
