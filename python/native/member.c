@@ -223,6 +223,17 @@ int br_py_call(struct br_py_member *member, struct br_py_call *call)
     return error;
 }
 
+void br_py_remains(struct br_py_member *member, char *text, size_t size)
+{
+    BR_ASSERT(size > 0);
+    struct bruit_uv *uv = borrow_driver(member);
+    text[0] = '\0';
+    if (uv == NULL)
+        return;
+    (void)bruit_stop_remains(bruit_uv_engine(uv), text, size); /* the text has the counts */
+    give_back(member, false);
+}
+
 /* ---- TLS ---- */
 
 int br_py_tls_configure(struct br_py_member *member, const struct bruit_thread_tls *tls, char *why, size_t why_size)

@@ -234,6 +234,7 @@ class Inbox:
 
     def _log(self, level: int, trace: str, line: str) -> None:
         assert self._loop is not None
+        level = min(level, self.engine.log_level_max)
         try:
             logger.log(level, "%s: %s", self._name, line, extra={"member": self._name, "trace": trace})
         except Exception as error:  # coroutines wait for the records after this one

@@ -111,7 +111,7 @@ class Member(LocalMember):
             self._config.key_count = len(keys)
         self._options.expects_join = bool(self._seeds)
         self._options.tls = to_struct(tls, arena)
-        self._engine = EngineThread()
+        self._engine = EngineThread(self.name, has_disk=data_dir is not None)
         self._inbox = Inbox(self.name, self._engine, to_count("backlog", backlog, 1, 2**31))
         self._tickets = itertools.count()
         self._leaving = asyncio.Lock()
@@ -213,8 +213,7 @@ class Member(LocalMember):
                     await self._inbox.result("left", 0, cancel="hurry stop")
                 remains, self._inbox.remains = self._inbox.remains, None  # also of a stop that the member began itself
                 if remains:
-                    raise Unsent(f"{self.name} has stopped before another member had all that it had accepted "
-                                 f"({remains})")
+                    raise Unsent(self._engine.describe_unsent(remains))
             finally:
                 await self._stop()
 

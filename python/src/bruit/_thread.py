@@ -1,23 +1,25 @@
 """Owns the C thread of a member. Any Python thread may use it, also while another one stops it."""
-import atexit
 import contextlib
+import logging
 import os
+import sys
 import time
-import weakref
 from typing import Any
 
 import msgpack
 
 from ._convert import Engine, call_explained, take_blob, to_address, unpack
-from ._errors import Closed, check
+from ._errors import Closed, Error, check
+from ._exit import POLL_PAUSE, await_dropped, register, stop_dropped
 from ._ffi import ffi, lib
 from ._unpatched import RLock
 
 SEEDS_MAX = 1024  # of bruit_uv_keep_seeds()
 FIRST_JOIN_TIME = 1.0  # a call may block an event loop until so long after the start
-POLL_PAUSE = 0.002
+LAST_GOODBYE_NANOSECONDS = 500_000_000  # for each stage of the leave at exit
 
-running: "weakref.WeakSet[EngineThread]" = weakref.WeakSet()
+# Of the running members. The collector would otherwise free a dropped member before it has flushed.
+pointers: set[Any] = set()
 
 
 def open_wakeup() -> tuple[int, ...]:
@@ -29,7 +31,9 @@ def open_wakeup() -> tuple[int, ...]:
 
 
 class EngineThread(Engine):
-    def __init__(self) -> None:
+    def __init__(self, name: str, has_disk: bool) -> None:
+        self._name, self._has_disk = name, has_disk
+        self.log_level_max = logging.CRITICAL
         self.why_closed = "the member has not started: use it in a `with` or `async with` block, or call start()"
         self.is_inherited = False
         self._lock = RLock()  # keeps the descriptors open while they are read
@@ -41,12 +45,14 @@ class EngineThread(Engine):
 
     def start(self, options: Any, trace_level: int) -> int:
         """Returns a descriptor that is readable when there is news. Call stop() also after a failure."""
+        await_dropped()
         out = ffi.new("struct br_py_member **")
         self._wakeup = open_wakeup()
         call_explained(lib.br_py_start, out, options, trace_level, self._wakeup[-1])
         self._pointer = ffi.gc(out[0], lib.br_py_free)  # a call under way keeps the memory beyond stop()
         self.why_closed = "the member has stopped: make a new one to join again"
-        running.add(self)
+        pointers.add(self._pointer)
+        register(self)
         return self._wakeup[0]
 
     def stop(self) -> None:
@@ -57,10 +63,54 @@ class EngineThread(Engine):
                 wakeup, self._wakeup = self._wakeup, ()
             if pointer is not None:
                 lib.br_py_stop(pointer)
+                pointers.discard(pointer)
         for descriptor in wakeup:
             os.close(descriptor)
 
-    __del__ = stop
+    def __del__(self) -> None:
+        if self._pointer is None or sys.is_finalizing():
+            self.stop()
+        else:
+            stop_dropped(self)
+
+    def begin_last_stop(self) -> None:
+        """Begins the stop of _exit.py. After a leave, the next start would not join the members on its disk."""
+        self.log_level_max = logging.INFO  # a warning would go to stderr, although the stop may succeed
+        with contextlib.suppress(Error):  # a stop has begun or ended already
+            if self._has_disk:
+                self.call("stop to restart", number=lib.BRUIT_STOP_LIMIT)
+            else:
+                self.call("stop to leave", number=LAST_GOODBYE_NANOSECONDS)
+
+    def has_stopped(self) -> bool:
+        try:
+            self.call("count live")
+        except Closed:
+            return True
+        return False
+
+    def end_flush(self) -> None:
+        with contextlib.suppress(Closed):
+            self.call("hurry stop")
+
+    def end_last_stop(self) -> None:
+        """A failure goes to stderr and not to the log, which a script has seldom set up and may have silenced."""
+        remains = ffi.new("char[400]")
+        with self._stopping:
+            if self._pointer is None:
+                return
+            self.end_flush()
+            lib.br_py_remains(self._pointer, remains, len(remains))
+            records, _ = self.take_news()
+            self.stop()
+            if ffi.string(remains) and sys.stderr is not None:
+                with contextlib.suppress(OSError, ValueError):  # stderr is closed
+                    print("bruit:", self.describe_unsent(ffi.string(remains).decode()), file=sys.stderr, flush=True)
+        for _, _, trace, line in (record for record in records if record[0] == "log"):
+            logging.getLogger("bruit").info("%s: %s", self._name, line, extra={"member": self._name, "trace": trace})
+
+    def describe_unsent(self, remains: str) -> str:
+        return f"{self._name} has stopped before another member had all that it had accepted ({remains})"
 
     def disown(self) -> None:
         """The child of a fork has no such thread, and a call would wait for it forever."""
@@ -132,18 +182,3 @@ class EngineThread(Engine):
                 os.read(self._wakeup[0], 64)
             dropped = lib.br_py_take_news(self._pointer, blob)
         return unpack(take_blob(blob)), dropped
-
-
-@atexit.register
-def stop_all() -> None:
-    """No thread may encrypt while libcrypto cleans up."""
-    for thread in list(running):
-        thread.stop()
-
-
-def disown_all() -> None:
-    for thread in running:
-        thread.disown()
-
-
-os.register_at_fork(after_in_child=disown_all)

@@ -1,0 +1,82 @@
+"""Stops the members that the program has not stopped: at its exit, or when it drops them.
+
+Their event loops may be closed or blocked by then, so this file asks the engines directly.
+"""
+import atexit
+import contextlib
+import os
+import sys
+import threading
+import time
+import weakref
+from typing import TYPE_CHECKING
+
+from ._unpatched import original, start_thread
+
+if TYPE_CHECKING:
+    from ._thread import EngineThread
+
+# The rest of two seconds is for the leave message, and for closing sockets and disks.
+FLUSH_TIME = 1.4
+STOP_TIME = 1.75
+POLL_PAUSE = 0.002
+
+running: "weakref.WeakSet[EngineThread]" = weakref.WeakSet()
+dropped: "set[EngineThread]" = set()  # stopping on a thread of their own
+
+
+def register(engine: "EngineThread") -> None:
+    util = sys.modules.get("multiprocessing.util")
+    if util is not None and not running and sys.modules["multiprocessing"].parent_process() is not None:
+        util.Finalize(None, stop_all_in_worker, exitpriority=-1000)
+    running.add(engine)
+
+
+def stop_together(engines: "list[EngineThread]") -> None:
+    begun = time.monotonic()
+    try:
+        for engine in engines:
+            engine.begin_last_stop()
+        for limit in FLUSH_TIME, STOP_TIME:
+            while time.monotonic() < begun + limit and not all(engine.has_stopped() for engine in engines):
+                original("time", "sleep")(POLL_PAUSE)
+            for engine in engines:
+                engine.end_flush()
+    finally:  # also after Ctrl-C, because no thread may encrypt while libcrypto cleans up
+        for engine in engines:
+            engine.end_last_stop()
+        dropped.difference_update(engines)
+
+
+def stop_dropped(engine: "EngineThread") -> None:
+    """The collector may run on any thread, also on that of a loop, so it must not wait."""
+    dropped.add(engine)
+    with contextlib.suppress(RuntimeError):  # the exit has begun, and stop_all() takes over
+        start_thread(lambda: stop_together([engine]))
+
+
+def await_dropped() -> None:
+    """A new member may need the port or the folder of a dropped one."""
+    stop_together(list(dropped))
+
+
+@atexit.register
+def stop_all() -> None:
+    with contextlib.suppress(KeyboardInterrupt):
+        stop_together([*running, *dropped])
+
+
+def stop_all_in_worker() -> None:
+    """A forked worker of multiprocessing skips atexit. It comes here before it waits for its other threads."""
+    if all(thread.daemon or thread is threading.current_thread() for thread in threading.enumerate()):
+        stop_all()
+
+
+def disown_all() -> None:
+    for engine in [*running, *dropped]:
+        engine.disown()
+    running.clear()
+    dropped.clear()
+
+
+os.register_at_fork(after_in_child=disown_all)
