@@ -37,6 +37,8 @@ struct bruit_thread {
     uint32_t join_flags;
     struct br_background_join background;
     struct br_thread_tls tls;
+    struct bruit_cipher cipher; /* for options.gossip_key */
+    bool has_cipher;
     void (*on_event)(struct bruit_thread *thread, void *context, const struct bruit_event *event);
     void *context;
     char address[BRUIT_ADDR_TEXT_MAX];

@@ -6,6 +6,9 @@
 #include "driver/disk/load.h"
 #include "driver/thread/call.h"
 #include "driver/uv/fork.h"
+#include "text/value.h"
+
+#include <bruit/cipher.h>
 
 #include <signal.h>
 #include <stdio.h>
@@ -23,6 +26,8 @@ struct setup {
     struct bruit_env env;
     br_thread_run_fn run;
     uint8_t meta[BRUIT_META_MAX];
+    uint8_t key_bytes[BRUIT_KEY_MAX];
+    struct bruit_bytes key;
     char host_name[UV_MAXHOSTNAMESIZE];
     char *why;
     size_t why_size;
@@ -100,6 +105,31 @@ static int write_to_disk(void *disk, const struct bruit_store_op *ops, size_t co
     char why[BR_WHY_MAX];
     int error = br_sqlite_write(disk, ops, count, why);
     return error == BRUIT_EFULL ? BRUIT_UV_STORE_DROP : error;
+}
+
+static int open_gossip_key(struct bruit_thread *thread, struct setup *setup)
+{
+    char why[BR_WHY_MAX];
+    size_t size = sizeof setup->key_bytes;
+    if (setup->options.gossip_key == NULL)
+        return 0;
+    if (setup->config.key_count > 0)
+        return refuse_start(setup, BRUIT_EINVAL, "set gossip_key or config.keys, not both", "");
+    if (br_base64_decode(setup->options.gossip_key, setup->key_bytes, &size, why) != 0 ||
+        (size != 16 && size != 24 && size != 32))
+        return refuse_start(setup, BRUIT_EINVAL, "gossip_key must be 16, 24 or 32 bytes in base64: ",
+                            "make one with `bruit keygen`");
+    setup->key = br_bytes(setup->key_bytes, size);
+    setup->config.keys = &setup->key;
+    setup->config.key_count = 1;
+    if (setup->env.cipher != NULL)
+        return 0;
+    int error = bruit_cipher_openssl(&thread->cipher);
+    if (error != 0)
+        return refuse_start(setup, error, error == BRUIT_ENOSYS ? bruit_cipher_openssl_hint() : "out of memory", "");
+    thread->has_cipher = true;
+    setup->env.cipher = &thread->cipher;
+    return 0;
 }
 
 static int open_disk(struct bruit_thread *thread, const struct setup *setup)
@@ -257,6 +287,15 @@ static int start_member(struct bruit_thread *thread, const struct setup *setup)
     return error;
 }
 
+static void free_stopped(struct bruit_thread *thread)
+{
+    br_member_trust_fini(&thread->tls.trust);
+    br_sqlite_close(thread->disk);
+    if (thread->has_cipher)
+        bruit_cipher_openssl_close(&thread->cipher);
+    free(thread);
+}
+
 static int start_with_setup(struct bruit_thread **out, struct setup *setup, size_t config_size, size_t env_size)
 {
     br_abi_import_config(&setup->config, setup->options.config, config_size);
@@ -273,14 +312,14 @@ static int start_with_setup(struct bruit_thread **out, struct setup *setup, size
     thread->join_flags = setup->options.trusts_seeds ? BRUIT_UV_TRUSTED : 0;
     thread->expects_join = setup->options.expects_join != 0;
     *out = thread; /* before the first callback, which may read the program's variable */
-    error = open_disk(thread, setup);
+    error = open_gossip_key(thread, setup);
+    if (error == 0)
+        error = open_disk(thread, setup);
     if (error == 0)
         error = start_member(thread, setup);
     if (error != 0) {
         *out = NULL;
-        br_member_trust_fini(&thread->tls.trust);
-        br_sqlite_close(thread->disk);
-        free(thread);
+        free_stopped(thread);
     }
     return error;
 }
@@ -314,9 +353,7 @@ void bruit_thread_free(struct bruit_thread *thread)
     int status = uv_thread_join(&thread->id);
     BR_ASSERT(status == 0);
     close_loop(&thread->loop);
-    br_member_trust_fini(&thread->tls.trust);
-    br_sqlite_close(thread->disk);
-    free(thread);
+    free_stopped(thread);
 }
 
 const char *bruit_thread_address(const struct bruit_thread *thread)

@@ -784,6 +784,36 @@ static void test_the_child_of_a_fork_has_no_sockets_and_the_parent_keeps_its_own
     bruit_thread_free(b.member);
 }
 
+static int is_monitored(void *name, struct bruit_engine *engine, bruit_time now)
+{
+    struct bruit_member other;
+    (void)now;
+    return bruit_member_get(engine, bruit_member_find(engine, bruit_text(name)), &other) == 0 && other.life != 0;
+}
+
+static void test_a_gossip_key_keeps_strangers_out_and_link_monitoring_on(void **state)
+{
+    const char *key = "MDEyMzQ1Njc4OWFiY2RlZg==", *names[] = {"a", "b", "stranger"};
+    const char *mistakes[] = {"", "0123456789abcdef", "no key!"};
+    struct bruit_thread *members[3];
+    char why[200];
+    (void)state;
+    for (int i = 0; i < 3; i++) {
+        struct bruit_thread_options options = {.name = names[i], .bind = ANY_PORT, .gossip_key = mistakes[i]};
+        assert_int_equal(bruit_thread_start(&members[i], &options, why, sizeof why), BRUIT_EINVAL);
+        assert_non_null(strstr(why, "bruit keygen"));
+        options.gossip_key = i < 2 ? key : NULL;
+        assert_int_equal(bruit_thread_start(&members[i], &options, NULL, 0), 0);
+    }
+    const char *seed = bruit_thread_address(members[0]);
+    assert_int_equal(bruit_thread_join(members[1], seed, PATIENCE, NULL, 0), 0);
+    assert_int_equal(bruit_thread_join(members[2], seed, 10 * SHORT, NULL, 0), BRUIT_ETIMEOUT);
+    for (uint64_t start = uv_hrtime(); bruit_thread_call(members[0], is_monitored, (char[]){"b"}) != 1; uv_sleep(2))
+        assert_true(uv_hrtime() - start < PATIENCE);
+    for (int i = 0; i < 3; i++)
+        bruit_thread_free(members[i]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -803,6 +833,7 @@ int main(void)
         cmocka_unit_test(test_calls_end_at_their_timeout),
         cmocka_unit_test(test_join_tries_again_until_the_seed_is_up),
         cmocka_unit_test(test_timeout_and_leave_end_a_join_that_hangs),
+        cmocka_unit_test(test_a_gossip_key_keeps_strangers_out_and_link_monitoring_on),
         cmocka_unit_test(test_failed_start_says_why),
         cmocka_unit_test(test_the_child_of_a_fork_has_no_sockets_and_the_parent_keeps_its_own),
         cmocka_unit_test(test_sigpipe_on_its_thread_does_not_end_the_program),
