@@ -270,7 +270,7 @@ static void accuse(struct world *w, uint8_t peer)
 
 static void do_act(struct world *w, struct br_reader *in)
 {
-    static const uint8_t text[64] = "a text of sixty-four bytes at most, the rest of it is zero bytes";
+    static const uint8_t text[] = "a text of sixty-four bytes at most, the rest of it is zero bytes";
     uint8_t act = take(in);
     uint8_t kind;
     uint8_t sender;

@@ -137,8 +137,8 @@ static void note(const struct world *world, size_t act, struct record *record)
 
 static struct world *found(const struct variant *variant)
 {
-    static const uint8_t key_bytes[16] = "sixteen bytes...";
-    static const struct bruit_bytes key = {key_bytes, sizeof key_bytes};
+    static const uint8_t key_bytes[] = "sixteen bytes...";
+    static const struct bruit_bytes key = {key_bytes, sizeof key_bytes - 1};
     struct world *world = world_new(variant->seed);
     world->trace_level = BRUIT_TRACE_TRACE;
     world->loss = 50;

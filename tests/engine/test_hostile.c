@@ -641,7 +641,7 @@ static void test_item_29_nonces_differ(void **state)
 /* Item 30: no line of the trace, at the most talkative level, shows a key, in hex or as it is. */
 static void test_item_30_keys_are_not_traced(void **state)
 {
-    static const uint8_t secret[16] = "SECRETSECRETSECR";
+    static const uint8_t secret[] = "SECRETSECRETSECR";
     struct world *w = world_new(230);
     struct bruit_bytes key = br_bytes(secret, 16);
     (void)state;

@@ -16,7 +16,7 @@
 #define PORT 7946
 #define CLOCK_START (10000 * BRUIT_SECOND)
 
-static const uint8_t table_key[16] = "whoever it may b";
+static const uint8_t table_key[] = "whoever it may b";
 
 /* ---- addresses ---- */
 

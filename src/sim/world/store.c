@@ -23,7 +23,7 @@
 /* A log that holds this much of what was replaced, and more than of what was not, is written anew. */
 #define GARBAGE_MIN 65536
 
-static const uint8_t table_key[16] = "who keeps it all";
+static const uint8_t table_key[] = "who keeps it all";
 
 struct record {
     uint32_t value_size;

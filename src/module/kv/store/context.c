@@ -18,7 +18,7 @@
 static void review_actor(struct br_kv_context *c, struct br_kv_actor *actor);
 
 /* Digests are compared between members: any fixed key will do. */
-static const uint8_t digest_key[16] = "bruit kv context";
+static const uint8_t digest_key[] = "bruit kv context";
 
 static uint64_t table_hash(const struct br_kv_context *c, uint64_t id)
 {

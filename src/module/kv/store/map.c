@@ -14,7 +14,7 @@
 #define REPRIEVE_MIN (30 * BRUIT_SECOND)
 
 /* Members must agree on it: a fixed key. */
-static const uint8_t hash_key[16] = "bruit kv keyhash";
+static const uint8_t hash_key[] = "bruit kv keyhash";
 
 struct br_kv_limits br_kv_limits_default(void)
 {

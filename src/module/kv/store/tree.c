@@ -18,7 +18,7 @@
 #define KEYS_PER_LEAF 32
 
 /* Members compare these: fixed keys, not secret ones. */
-static const uint8_t sibling_key[16] = "bruit kv sibling";
+static const uint8_t sibling_key[] = "bruit kv sibling";
 
 uint64_t br_kv_sibling_hash(uint64_t key_hash, struct br_kv_dot dot, uint64_t hlc)
 {
