@@ -49,13 +49,20 @@ if(BRUIT_PYTHON)
     include(cmake/python-programs.cmake)
 endif()
 
+# Up to 0.5, BRUIT_WERROR was on by default, and a user's build folder remembers that. Its help text tells such an entry
+# from one that the command line or a preset has just set.
+get_property(help CACHE BRUIT_WERROR PROPERTY HELPSTRING)
+if(help STREQUAL "Warnings are errors" AND BRUIT_STANDALONE AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
+    unset(BRUIT_WERROR CACHE)
+endif()
+
 option(BRUIT_UV "Build the libuv driver (libbruit-uv)" ${BRUIT_STANDALONE})
 option(BRUIT_OPENSSL "Build the OpenSSL cipher (libbruit-openssl)" ${BRUIT_STANDALONE})
 option(BRUIT_SIM "Build the simulator (libbruit-sim)" ${BRUIT_STANDALONE})
 option(BRUIT_AGENT "Build the program bruit (needs libuv and jansson)" ${BRUIT_STANDALONE})
 option(BRUIT_TESTS "Build unit tests, examples, benchmarks and fuzz targets" ${BRUIT_STANDALONE})
 option(BRUIT_INSTALL "Install what is built" ${BRUIT_STANDALONE})
-option(BRUIT_WERROR "Warnings are errors" ${BRUIT_STANDALONE})
+option(BRUIT_WERROR "Warnings are errors (for developers: a newer compiler may stop the build)" OFF)
 option(BRUIT_STATIC "Link libcrypto and SQLite instead of loading them, for a static program" OFF)
 option(BRUIT_PYTHON "Build the native part of the Python package (pip sets this)" OFF)
 option(BRUIT_LTO "Link-time optimisation" OFF)
@@ -145,7 +152,8 @@ function(bruit_find prefix debian_package)
     pkg_search_module(${prefix} IMPORTED_TARGET ${ARGN})
     if(NOT ${prefix}_FOUND)
         list(GET ARGN 0 name)
-        message(FATAL_ERROR "${name} is missing: on Debian or Ubuntu, apt-get install ${debian_package}")
+        message(FATAL_ERROR "${name} is missing: on Debian or Ubuntu, apt-get install ${debian_package}. "
+            "Elsewhere, `sh tools/needs check` names the packages.")
     endif()
 endfunction()
 
