@@ -21,8 +21,7 @@ debian_release() { sed -n 's/^VERSION_CODENAME=//p' /etc/os-release; }
 
 # copy_loader_headers FOLDER: the agent needs these headers even where it cannot load their libraries.
 copy_loader_headers() {
-    cp -R "$(pkg-config --variable=includedir libcurl)/curl" \
-        "$(pkg-config --variable=includedir libmicrohttpd)/microhttpd.h" "$1"
+    cp -R "$(pkg-config --variable=includedir libcurl)/curl" "$1"
 }
 
 # package_of PATH: the installed package that has the file. dpkg knows a file either below /usr or not.
