@@ -28,6 +28,7 @@ sys.path.insert(0, HERE)
 sys.modules.setdefault("run", sys.modules[__name__])
 
 import support  # noqa: E402  (the path above comes first)
+from rig.linux import HasThreads  # noqa: E402
 
 SKIPPED = 77        # the exit code of a test process that cannot run here, as automake has it
 LOG_LINES = 20      # of each agent, in the output of a failure
@@ -68,6 +69,7 @@ def parse_options():
     parser.add_argument("--verbose", action="store_true", help="show the steps of tests that pass, too")
     parser.add_argument("--require-serf", action="store_true", help="without serf, or namespaces, fail instead of skip")
     parser.add_argument("--one", help=argparse.SUPPRESS)
+    parser.add_argument("--own-namespace", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
     options.bruit = find_program(options.bruit)
     options.serf = find_program(options.serf)
@@ -110,6 +112,8 @@ def run_one(options):
     test = next(test for test in support.TESTS if test.name == options.one)
     lab = None
     try:
+        if options.own_namespace:
+            support.become_root_of_own_namespace()
         if "network" in inspect.signature(test.function).parameters:
             # Before the first thread: a process with threads cannot get a user namespace.
             test.arguments = dict(test.arguments, network=support.Network())
@@ -118,6 +122,9 @@ def run_one(options):
         if test.area in support.STORIES:
             lab.nobody_complained(test.talk)
         code = 0
+    except HasThreads:  # the test makes a network by itself, and this user is not root
+        lab.close()
+        start_afresh(options, support.PATIENCE, "--own-namespace")
     except support.Skip as reason:
         print("skip: %s" % reason)
         code = SKIPPED
@@ -156,7 +163,12 @@ def become_test(test, options, patience, output):
     if patience == support.PATIENCE:
         run_one(options)
     # Modules read the patience when they are imported.
-    argv = [sys.executable, os.path.abspath(sys.argv[0]), "--one", test.name, "--bruit", options.bruit]
+    start_afresh(options, patience)
+
+
+def start_afresh(options, patience, *flags):
+    """Replaces this process by a new Python that runs the one test."""
+    argv = [sys.executable, os.path.abspath(sys.argv[0]), "--one", options.one, "--bruit", options.bruit, *flags]
     argv += ["--serf", options.serf] if options.serf else []
     os.execve(sys.executable, argv, dict(os.environ, INTEROP_PATIENCE=str(patience)))
 

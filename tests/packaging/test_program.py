@@ -3,6 +3,7 @@
 
     tests/packaging/test_program.py build/release/bruit
 """
+import mmap
 import re
 import subprocess
 import sys
@@ -32,6 +33,8 @@ class Program(unittest.TestCase):
         self.assertIn("main", functions.values())
         self.assertEqual([name for address, name in functions.items() if address not in unwound][:10], [])
 
+    @unittest.skipUnless(mmap.PAGESIZE == 4096, "the limit of idle memory holds only for pages of 4 KiB")
+    @unittest.skipUnless(Path("/proc/self/smaps_rollup").exists(), "this kernel has no smaps_rollup in /proc")
     def test_an_idle_agent_has_little_memory_of_its_own(self):
         agent = Agent(self.path, "idle", "127.79.5.1")
         agent.spawn()
@@ -40,6 +43,8 @@ class Program(unittest.TestCase):
         self.assertEqual(list(agent.members()), ["idle"])
         # Pages of the program and its libraries do not count: agents share them, and the kernel can drop them.
         rollup = Path(f"/proc/{agent.process.pid}/smaps_rollup").read_text()
+        if re.search(r"^AnonHugePages: +[1-9]", rollup, re.MULTILINE):
+            self.skipTest("this kernel rounds the agent's memory up to huge pages")
         kib = int(re.search(r"^Anonymous: +(\d+) kB", rollup, re.MULTILINE)[1])
         print(f"an idle agent has {kib} KiB of its own")
         self.assertLessEqual(kib, IDLE_KIB_MAX)
@@ -47,4 +52,7 @@ class Program(unittest.TestCase):
 
 if __name__ == "__main__":
     Program.path = sys.argv.pop(1)
-    unittest.main()
+    result = unittest.main(exit=False).result
+    for _, reason in result.skipped:
+        print(reason)
+    sys.exit(1 if not result.wasSuccessful() else 77 if result.skipped else 0)
