@@ -30,7 +30,8 @@ START_SECONDS = 8
 ANSWER_SECONDS = 20
 SECONDS = 60  # ends only a test that hangs
 # The days that went wrong with a program's own release. Today none may.
-KNOWN_FAULTS = {"0.3": set(), "0.4": {"a seed is down", "the last member ends", "a developer works alone"}}
+KNOWN_FAULTS = {"0.3": set(), "0.4": {"a seed is down", "the last member ends", "a developer works alone"},
+                "0.5": set()}
 NETWORKS = itertools.count(100)
 
 
@@ -257,8 +258,9 @@ class Today(Ordinary):
         return self.build / "bruit"
 
     def test_no_day_goes_wrong(self) -> None:
-        wanted = [(language, release) for language in ("python", "c") for release in since("0.3")]
-        wanted += [(language, since("0.3")[0]) for language in ("go", "shell")]  # these are the same for 0.4
+        # A program that several releases share runs once: Python's since 0.4, and those of Go and the shell since 0.3.
+        wanted = [("c", release) for release in since("0.3")] + [("python", since("0.3")[0])]
+        wanted += [(language, RELEASES[-1]) for language in ("python", "go", "shell")]
         if wrong := [report for day, report in self.run_all(wanted, serve_in_production, develop_alone) if day]:
             self.fail("\n\n".join(wrong))
 

@@ -9,7 +9,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 QUICK = ["library.Interface", "library.Wrappers", "library.Programs", "agents.Commands", "agents.Routes",
          "agents.DirectRoutes", "stored.State", "stored.Services", "stored.Members", "stored.ConsulAgent",
-         "stored.Backup", "stored.Sealed", "stored.Migration"]
+         "stored.Backup", "stored.Sealed", "stored.SealedBackup", "stored.Invited", "stored.Migration"]
 LONG = ["library.GrownStructs", "mixed.MixedCluster", "mixed.ServicesThroughTheFirstRelease",
         "mixed.CrlWithDistributionPoint",
         "rolling.RollingUpgrade", "rolling.ThereAndBack", "rolling.Rollback", "rolling.Backup",

@@ -1,17 +1,30 @@
 """Today's agent opens whole what each release stored, and the files have their effect."""
+import functools
 import json
+import os
 import re
 import shutil
 import sqlite3
 import subprocess
+import tempfile
 import time
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 from agents import PATIENCE, Agent, address, wait_until
 from support import HERE, RELEASES, Case, having, output_of, since
 
 DAY = 86400
+TLS_OF_STORED_A = ("-tls-ca-file=ca.pem", "-tls-cert-file=stored-a.pem", "-tls-key-file=stored-a-key.pem",
+                   "-tls-name={name}.bruit.internal")
+
+
+@functools.cache
+def wall_clock_library() -> bytes:
+    with tempfile.TemporaryDirectory() as folder:
+        output_of("cc", "-shared", "-fPIC", HERE.parent / "rig/wall_clock.c", "-o", f"{folder}/library")
+        return Path(folder, "library").read_bytes()
 
 
 class Stored(Case):
@@ -22,7 +35,7 @@ class Stored(Case):
     def setUp(self) -> None:
         super().setUp()
         shutil.copytree(self.record / self.folder, self.scratch, dirs_exist_ok=True)
-        output_of("cc", "-shared", "-fPIC", HERE.parent / "rig/wall_clock.c", "-o", self.scratch / "wall_clock.so")
+        (self.scratch / "wall_clock.so").write_bytes(wall_clock_library())
 
     def recorded(self, name: str) -> Any:
         return json.loads((self.record / self.folder / name).read_bytes())
@@ -53,6 +66,16 @@ class Stored(Case):
         self.assert_has(agent.entries(), expected, "ttl_seconds")
         if "both" in expected:
             self.assertRegex(agent.command("kv", "get", "-all", "both"), "(?s)from-b.*from-a")
+
+    def assert_revocations(self, agent: Agent) -> None:
+        shown, expected = agent.json("revoke", "-list"), self.recorded("expected-revocations.json")
+        self.assert_has(*({each["id"]: each for each in listed["revocations"]} for listed in (shown, expected)))
+
+    def command(self, *words: str | Path) -> str:
+        return output_of(self.build / "bruit", *words, **self.clock(DAY))
+
+    def restore(self, agent: Agent) -> None:
+        self.command("restore", f"-rpc-addr={agent.rpc_text}", self.scratch / "backup")
 
 
 class State(Stored):
@@ -179,10 +202,6 @@ class Backup(Stored):
         self.assertAlmostEqual(restored["long"]["ttl_seconds"], expected["long"]["ttl_seconds"] - DAY, delta=600)
         self.assertEqual(agent.read("kv/flagged")[0]["Flags"], 42)
 
-    def restore(self, agent: Agent) -> None:
-        output_of(self.build / "bruit", "restore", f"-rpc-addr={agent.rpc_text}", self.scratch / "backup",
-                  **self.clock(DAY))
-
 
 class Sealed(Stored):
     """stored-a ran with certificates, and had revoked the member `stolen`. The clock of `start` keeps them valid."""
@@ -192,11 +211,8 @@ class Sealed(Stored):
 
     def test_revocation_opens_and_survives_another_crash(self) -> None:
         for _ in range(2):
-            agent = self.start("stored-a", 17001, "-data-dir=data-dir", "-tls-ca-file=ca.pem",
-                               "-tls-cert-file=stored-a.pem", "-tls-key-file=stored-a-key.pem",
-                               "-tls-name={name}.bruit.internal")
-            shown, expected = agent.json("revoke", "-list"), self.recorded("expected-revocations.json")
-            self.assert_has(*({each["id"]: each for each in listed["revocations"]} for listed in (shown, expected)))
+            agent = self.start("stored-a", 17001, "-data-dir=data-dir", *TLS_OF_STORED_A)
+            self.assert_revocations(agent)
             agent.kill()
 
     def test_agent_does_not_start_without_its_certificates(self) -> None:
@@ -205,6 +221,56 @@ class Sealed(Stored):
                                timeout=PATIENCE, check=False)
         self.assertEqual(ended.returncode, 1)
         self.assertIn("-tls-mode=off", ended.stdout + ended.stderr)
+
+
+class SealedBackup(Stored):
+    releases = having("stored/sealed/backup")
+    folder = "stored/sealed"
+
+    def test_backup_restores_the_key_and_the_revocation(self) -> None:
+        agent = self.start("stored-a", 17001, *TLS_OF_STORED_A)
+        self.restore(agent)
+        self.assertEqual(list(agent.entries()), ["sealed"])
+        self.assert_revocations(agent)
+
+    def test_file_of_revocations_has_its_effect(self) -> None:
+        self.assert_revocations(self.start("stored-a", 17001, *TLS_OF_STORED_A, "-tls-notes-file=revocations.pem"))
+
+
+class Invited(Stored):
+    releases = having("stored/invited")
+    folder = "stored/invited"
+
+    def accept_and_start(self, name: str, port: int, invitation: str, *flags: str) -> Agent:
+        """The agent takes only the certificates: the settings have addresses that are not this run's."""
+        self.command("accept", f"-node={name}", f"-config-dir={self.scratch / name}", self.scratch / invitation)
+        settings = json.loads((self.scratch / name / "member.json").read_bytes())
+        self.assertEqual(settings["retry_join"], self.recorded("bruit-ca/cluster.json")["seeds"])
+        tls = [f"-{key.replace('_', '-')}={value}" for key, value in settings.items() if key.startswith("tls_")]
+        self.assertIn("-tls-mode=require", tls)
+        return self.start(name, port, *tls, *flags)
+
+    def test_old_invitation_and_new_one_of_the_old_ca_make_a_cluster(self) -> None:
+        first = self.accept_and_start("stored-b", 17001, "invitation.txt")
+        ca = self.scratch / "bruit-ca"
+        invitation = self.command("invite", f"-ca-file={ca}/ca.pem", f"-ca-key-file={ca}/ca-key.pem",
+                                  f"-rpc-addr={first.rpc_text}", "new")
+        (self.scratch / "new.txt").write_text(invitation)
+        self.accept_and_start("new", 17002, "new.txt", "-join", address(17001))
+        first.wait("-node=new")
+
+    def test_tokens_keep_their_scopes(self) -> None:
+        with mock.patch.dict(os.environ, SERF_RPC_AUTH="sample-admin-token"):
+            agent = self.start("stored-a", 17001, "-token-file=tokens", "-http-addr", address(17201))
+        for name, method, path, body, status in (
+                ("admin", "PUT", "kv/config/a", "1", 200), ("admin", "PUT", "kv/other", "1", 200),
+                ("shop", "GET", "kv/config/a", None, 200), ("shop", "PUT", "kv/config/a", "2", 403),
+                ("shop", "PUT", "kv/shop/a", "1", 200), ("shop", "GET", "kv/other", None, 403),
+                ("shop", "PUT", "bruit/topic/orders.new", "1", 200), ("shop", "PUT", "bruit/topic/news", "1", 403),
+                ("shop", "PUT", "agent/service/register", {"Name": "web"}, 200),
+                ("shop", "PUT", "agent/service/register", {"Name": "db"}, 403)):
+            answer = agent.request(method, path, body, {"X-Consul-Token": f"sample-{name}-token"})
+            self.assertEqual(answer.status, status, (name, method, path, body))
 
 
 class Migration(Stored):

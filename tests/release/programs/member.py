@@ -1,4 +1,4 @@
-"""A program for release 0.3 or 0.4: member.py RELEASE NAME ADDRESS SEED... See ../ordinary.py for its commands."""
+"""A program for releases 0.3 to 0.5: member.py RELEASE NAME ADDRESS SEED... See ../ordinary.py for its commands."""
 import asyncio
 import sys
 
@@ -13,7 +13,7 @@ async def answer(member: bruit.Member, command: str, key: str = "", ack: str = "
     if command == "put":
         await member.kv.put(key, "stored", ack=int(ack))
         return "done"
-    if RELEASE == "0.4":
+    if RELEASE != "0.3":
         await member.kv.wait_synced()
     return member.kv.get(key, b"none").decode()
 
