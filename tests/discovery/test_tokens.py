@@ -268,6 +268,41 @@ def test_no_request_fails_while_all_tokens_change(lab: Any) -> None:
     same((failures, node.get("kv/app/a?raw").text), ([], "1"))
 
 
+@discovery()
+def test_a_new_rpc_auth_leaves_a_wrapper_its_own_service_and_nothing_else(lab: Any) -> None:
+    path = write_file(lab, "agent.json", {"rpc_auth": "0ld"})
+    node = Guarded(lab, flags=("-config-file=" + path,))
+    web = Wrapped(lab, node, "-rpc-auth=0ld", "-drain=10ms")
+    web.await_log("is registered")
+
+    def wrapping(name: str) -> dict[str, str]:
+        return {"Definitions": json.dumps({"service": {"name": name}}), "Token": "ab"}
+
+    def refusal(rpc: Rpc, name: str, body: Any) -> str:
+        mark = rpc.send(name, body)
+        while (header := rpc.read()).get("Seq") != mark:    # records of the stream come in between
+            pass
+        return str(header["Error"])
+
+    plain, watching = login(node, "0ld"), login(node, "0ld")
+    for rpc, name in (plain, "plain"), (watching, "watching"):
+        rpc.call("service-wrap", wrapping(name))
+    same(refusal(watching, "stream", {"Type": "user"}), "")
+    for secret in "n3w", "n3wer":
+        write(path, json.dumps({"rpc_auth": secret}))
+        same(lab.command("ours", "reload", f"-pid={node.process.pid}")[0], 0)
+    assert is_closed(watching)
+    for name, body in ("members", None), ("kv-get", {"Key": "a"}), ("service-deregister", {"ID": "web"}):
+        assert "rpc_auth has changed" in refusal(plain, name, body)
+    assert refusal(plain, "service-unwrap", {"ID": "watching", "Token": "ab"})
+    same(refusal(plain, "service-process", {"Runs": False}), "")
+    same(refusal(plain, "service-unwrap", {"ID": "plain", "Token": "ab"}), "")
+    assert "rpc_auth has changed" in refusal(plain, "service-wrap", wrapping("plain"))
+    same(node.instances("web?passing"), ["web"])
+    web.wrapper.terminate()
+    same((web.wrapper.wait(SECONDS), node.instances("web")), (7, []))
+
+
 @discovery({"token_file": {"has_rpc_auth": False}, "rpc_auth": {"has_rpc_auth": True}})
 def test_the_units_reload_applies_tokens_that_were_all_replaced(lab: Any, has_rpc_auth: bool) -> None:
     tokens = write_file(lab, "tokens", "write st0len")

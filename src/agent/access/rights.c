@@ -10,6 +10,7 @@
 #define REFUSALS_AT_ONCE 200
 
 const struct br_token br_token_unasked = {.reads_all = true, .writes_all = true, .label = "a client without a token"};
+const struct br_token br_token_retired = {.label = "the former token of rpc_auth"};
 
 static const struct need {
     enum br_scope_kind kind;
@@ -50,7 +51,9 @@ static void explain_refusal(const struct br_token *token, const struct need *nee
     bool may_write = false;
     for (size_t i = 0; i < token->grant_count; i++)
         may_write |= token->grants[i].may_write;
-    if (token->reads_all && !may_write)
+    if (token == &br_token_retired)
+        (void)snprintf(why, BR_WHY_MAX, BR_DENIED "rpc_auth has changed: send the new token");
+    else if (token->reads_all && !may_write)
         (void)snprintf(why, BR_WHY_MAX, BR_DENIED "this token may only read: send a write token");
     else if (need->kind == BR_SCOPE_NONE)
         (void)snprintf(why, BR_WHY_MAX, BR_DENIED "%s has scopes, and this needs a %s token without scopes",
@@ -67,7 +70,7 @@ bool br_token_allows(const struct br_token *token, enum br_right right, struct b
     BR_ASSERT(token != NULL);
     BR_ASSERT(right <= BR_WRITE_SERVICE);
     const struct need *need = &needs[right];
-    if (right == BR_ANY_TOKEN || (need->writes ? token->writes_all : token->reads_all))
+    if ((right == BR_ANY_TOKEN && token != &br_token_retired) || (need->writes ? token->writes_all : token->reads_all))
         return true;
     if (need->kind == BR_SCOPE_KEY && has_prefix(name, br_bytes_text(BR_RESERVED_KEY_PREFIX)))
         need = &needs[need->writes ? BR_WRITE_ALL : BR_READ_ALL];

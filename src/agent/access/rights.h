@@ -46,6 +46,9 @@ struct br_access {
 /* Stands for a client of whom the agent asks no token. It may do everything. */
 extern const struct br_token br_token_unasked;
 
+/* What a new rpc_auth leaves to a connected "bruit service run". It has no right at all (P29). */
+extern const struct br_token br_token_retired;
+
 /* Whether the token has the right for `name`, which only some rights use. If not, `why` names what it lacks. */
 bool br_token_allows(const struct br_token *token, enum br_right right, struct bruit_bytes name, char why[BR_WHY_MAX]);
 

@@ -40,6 +40,7 @@ struct br_rpc_command {
     void (*cancel)(struct br_agent *agent, struct br_call *call); /* the client of an open call has gone */
     void (*resume)(struct br_agent *agent, struct br_call *call); /* its client has read all queued output */
     bool is_batched; /* pipelined calls of it may share one after_command() */
+    bool is_for_wrapper; /* it stays open to br_token_retired, so it must touch only the connection's own service */
     size_t body_max; /* bytes of a payload that its body may have besides BR_RPC_OBJECT_MAX */
 };
 

@@ -77,11 +77,39 @@ const struct br_rpc_command br_rpc_session_commands[] = {
     {0},
 };
 
+static bool is_only_wrapper(const struct br_client *client)
+{
+    bool has_call = false;
+    BR_LIST_EACH(link, &client->caller.calls)
+    {
+        if (!BR_LIST_OF(link, struct br_call, client_link)->command->is_for_wrapper)
+            return false;
+        has_call = true;
+    }
+    return has_call;
+}
+
+/* A wrapper has the token of rpc_auth from a flag or a variable, so it could never come back with the new one. */
+static void retire_client(struct br_client *client)
+{
+    if (client->caller.token != &br_token_retired)
+        br_log(client->rpc->options.log, BRUIT_TRACE_WARN, "agent.ipc",
+               "The \"bruit service run\" at %s has the former rpc_auth. It keeps its service, but cannot connect "
+               "again: restart it with the new token",
+               client->caller.peer);
+    client->caller.token = &br_token_retired;
+}
+
 static void review_client(struct br_client *client, struct bruit_bytes old_auth)
 {
     const struct br_token *old = client->caller.token;
     char why[BR_WHY_MAX];
     const struct br_token *token = find_token(client->rpc, old == &token_of_rpc_auth ? old_auth : old->secret);
+    bool had_rpc_auth = old == &token_of_rpc_auth || old == &br_token_retired;
+    if (token == NULL && had_rpc_auth && client->rpc->auth.size > 0 && is_only_wrapper(client)) {
+        retire_client(client);
+        return;
+    }
     if (token == NULL)
         (void)snprintf(why, sizeof why, "%s was removed", old->label);
     if (client->state != BR_CLIENT_CLOSED && (token == NULL || !allows_streams(client, token, why))) {
@@ -170,6 +198,7 @@ void br_client_execute(struct br_client *client, struct br_request *request)
         br_client_refuse(client, request->seq, br_rpc_error_text(BR_RPC_UNSUPPORTED));
         br_client_log_refusal(client, br_request_error(request, "command '%s' not recognized", name));
     } else {
-        dispatch_request(client, request, !is_handshake && !is_auth);
+        bool is_left_open = client->caller.token == &br_token_retired && request->command->is_for_wrapper;
+        dispatch_request(client, request, !is_handshake && !is_auth && !is_left_open);
     }
 }

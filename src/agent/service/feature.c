@@ -185,8 +185,13 @@ static const char *execute_service_process(struct br_request *request)
 static const char *execute_service_unwrap(struct br_request *request)
 {
     const struct services_args *args = request->args;
-    if (!allows_service(request))
+    if (br_request_token(request) == &br_token_retired) {
+        const struct br_local_check *own = find_wrapped_check(br_agent_local(request->agent), request->client);
+        if (own == NULL || !br_bytes_equal(args->id, br_bytes_string(own->service->view.id)))
+            return br_rpc_error_text(BR_RPC_SERVICE_DISMISSED);
+    } else if (!allows_service(request)) {
         return deny(request);
+    }
     int error = br_local_unwrap(br_agent_local(request->agent), ARGUMENT(args->id, ID_ROOM),
                                 ARGUMENT(args->token, BR_LOCAL_TOKEN_MAX + 2), request->why);
     return answer_when_saved(request, error);
@@ -278,9 +283,11 @@ static const struct br_rpc_command commands[] = {
     {"service-deregister", execute_service_deregister, BR_RPC_BODY(deregister_fields),
      .rule = {.right = BR_WRITE_SOME_SERVICE}},
     {"service-wrap", execute_service_wrap, BR_RPC_BODY(wrap_fields),
-     .rule = {.right = BR_WRITE_SOME_SERVICE}, .cancel = cancel_service_wrap},
-    {"service-unwrap", execute_service_unwrap, BR_RPC_BODY(unwrap_fields), .rule = {.right = BR_WRITE_SOME_SERVICE}},
-    {"service-process", execute_service_process, BR_RPC_BODY(process_fields), .rule = {.right = BR_WRITE_SOME_SERVICE}},
+     .rule = {.right = BR_WRITE_SOME_SERVICE}, .cancel = cancel_service_wrap, .is_for_wrapper = true},
+    {"service-unwrap", execute_service_unwrap, BR_RPC_BODY(unwrap_fields), .rule = {.right = BR_WRITE_SOME_SERVICE},
+     .is_for_wrapper = true},
+    {"service-process", execute_service_process, BR_RPC_BODY(process_fields), .rule = {.right = BR_WRITE_SOME_SERVICE},
+     .is_for_wrapper = true},
     {"check-update", execute_check_update, BR_RPC_BODY(update_fields), .rule = {.right = BR_WRITE_SOME_SERVICE}},
     {"maintenance", execute_maintenance, BR_RPC_BODY(maintenance_fields), .rule = {.right = BR_WRITE_SOME_SERVICE}},
     {0},
