@@ -6,6 +6,7 @@
 #include "cli/service/notes.h"
 #include "cli/service/signals.h"
 #include "cli/service/systemd.h"
+#include "cli/service/terminal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -34,13 +35,14 @@
 /* Enough for a launcher such as runuser to pass SIGTERM on, and over before a supervisor starts the next server. */
 #define GUARD_GRACE_MS 200
 
-/* The handler wakes br_child_wait() through this pipe. */
+/* The handler wakes br_child_wait() through this pipe. A byte is 0, or a signal for br_terminal_on_signal(). */
 static int signal_pipe[2];
 static int guard_fd = -1;    /* see start_guard() */
 static atomic_int recipient; /* for kill(): 0, then the command, and after its end what it has left */
 static atomic_int stop_count, stop_signal;
 static atomic_bool has_seen_ctrl_c;
-static bruit_time first_stop_at; /* written once, before stop_count tells of it */
+static bruit_time first_stop_at; /* written once, by whoever raises `has_stop`, before stop_count tells of it */
+static atomic_bool has_stop;
 static sigset_t stop_set, caught_set, ignored_set, original_mask;
 
 /* Returns whether this stop is to be passed on at once. Only one thread takes signals, and one at a time. */
@@ -51,7 +53,7 @@ static bool count_stop(int number)
     if (number == atomic_load(&stop_signal) && now < stopped_at + ECHO_TIME)
         return false;
     stopped_at = now;
-    if (atomic_load(&stop_count) == 0)
+    if (!atomic_exchange(&has_stop, true))
         first_stop_at = now;
     atomic_store(&stop_signal, number);
     return atomic_fetch_add(&stop_count, 1) > 0;
@@ -70,13 +72,15 @@ static void pass_stop(int number)
     (void)kill(target, SIGCONT); /* a suspended process runs no handler */
 }
 
-static bool is_typed(const siginfo_t *info)
+/* The command had the terminal, so it has the signal already. A script that waits for us needs it too. */
+static void follow_ctrl_c(void)
 {
-#if defined(SI_KERNEL)
-    return info->si_code == SI_KERNEL;
-#else
-    return info->si_pid == 0;
-#endif
+    if (!atomic_exchange(&has_stop, true))
+        first_stop_at = br_clock_now();
+    atomic_store(&has_seen_ctrl_c, true);
+    atomic_store(&stop_signal, SIGINT);
+    (void)atomic_fetch_add(&stop_count, 2);
+    (void)kill(0, SIGINT);
 }
 
 /* Signals are passed on from here, because the main thread may wait for the network. */
@@ -86,15 +90,20 @@ static void on_signal(int number, siginfo_t *info, void *unused)
     (void)unused;
     if (atomic_load(&recipient) == 0) /* abort() unblocks its signal, and kill() would take 0 for our own group */
         return;
-    if (number == SIGINT && is_typed(info))
+    if (info->si_code == SI_USER && info->si_pid == getpid()) /* we have meant the rest of our group */
+        return;
+    char job_signal = 0;
+    if (number == SIGINT && br_signal_is_from_terminal(info))
         atomic_store(&has_seen_ctrl_c, true);
     if (sigismember(&stop_set, number) == 1) {
         if (count_stop(number))
             pass_stop(number);
-    } else if (number != SIGCHLD && !(number == SIGTSTP && is_typed(info))) { /* after Ctrl-Z no `fg` could follow */
+    } else if ((number == SIGTSTP || number == SIGTTIN || number == SIGTTOU) && br_signal_is_from_terminal(info)) {
+        job_signal = (char)number;
+    } else if (number != SIGCHLD) {
         (void)kill(atomic_load(&recipient), number);
     }
-    ssize_t size = write(signal_pipe[1], "", 1);
+    ssize_t size = write(signal_pipe[1], &job_signal, 1);
     (void)size; /* a full pipe wakes the reader anyway */
     errno = saved;
 }
@@ -173,8 +182,11 @@ static void start_guard(pid_t group)
         for (int fd = 0; fd <= ends[1] || fd < FD_SETSIZE; fd++)
             if (fd != ends[0])
                 (void)close(fd);
-        if (read(ends[0], &(char){0}, 1) == 0 && poll(NULL, 0, GUARD_GRACE_MS) == 0)
+        if (read(ends[0], &(char){0}, 1) == 0) {
+            br_unit_unlink_relay();
+            (void)poll(NULL, 0, GUARD_GRACE_MS);
             (void)kill(-group, SIGKILL);
+        }
     }
     if (middle == 0)
         _exit(0);
@@ -187,10 +199,10 @@ static void start_guard(pid_t group)
 /* Runs in the new process. If the command cannot start, `report` gets the errno. */
 _Noreturn static void become_command(char *const *argv, pid_t parent, int report, const int lifeline[2])
 {
+    br_terminal_enter();
     for (int number = 1; number < NSIG; number++)
         if (sigismember(&caught_set, number) == 1)
             (void)signal(number, sigismember(&ignored_set, number) == 1 ? SIG_IGN : SIG_DFL);
-    (void)setsid();
     end_with_parent(parent, lifeline);
     br_unit_inherit(parent);
     (void)sigprocmask(SIG_SETMASK, &original_mask, NULL);
@@ -251,6 +263,7 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
     BR_ASSERT(sigismember(&caught_set, SIGCHLD) == 1);
     if (!open_pipe(signal_pipe, O_NONBLOCK) || !open_pipe(report, 0) || !open_pipe(lifeline, 0))
         return refuse_start(argv[0], errno, why);
+    br_terminal_open();
     *child = (struct br_child){.pid = fork()};
     if (child->pid == 0)
         become_command(argv, parent, report[1], lifeline);
@@ -259,6 +272,9 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
     (void)close(report[1]);
     bool has_failed = child->pid < 0 || read(report[0], &error, sizeof error) > 0;
     (void)close(report[0]);
+    br_terminal_meet(child->pid);
+    if (has_failed)
+        (void)br_terminal_close();
     if (has_failed && error == ENOENT && br_child_find(argv[0], why) == 0) {
         (void)snprintf(why, BR_WHY_MAX, "Cannot start '%.300s': its interpreter is missing; see its first line",
                        argv[0]);
@@ -277,6 +293,12 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
     return 0;
 }
 
+/* `kill %1` continues a suspended wrapper, whose other thread may not have taken the signal yet. */
+static bool is_stopping(void)
+{
+    return br_child_early_stop() != 0 || atomic_load(&has_stop);
+}
+
 static bool has_died_of_stop(const struct br_child *child)
 {
     return WIFSIGNALED(child->status) && WTERMSIG(child->status) == atomic_load(&stop_signal);
@@ -289,9 +311,15 @@ static bool has_died_of_stop(const struct br_child *child)
 static void collect_children(struct br_child *child)
 {
     int status;
-    for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
+    for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0;) {
         if (pid != child->pid)
             continue;
+        if (WIFSTOPPED(status)) {
+            br_terminal_on_suspension(WSTOPSIG(status), is_stopping());
+            return; /* a command that is suspended again and again must not keep us here */
+        }
+        if (br_terminal_close())
+            follow_ctrl_c();
         child->has_ended = true;
         child->status = status;
         atomic_store(&recipient, getpid() == 1 ? -1 : -pid); /* the end of PID 1 kills the whole container */
@@ -302,11 +330,14 @@ static void collect_children(struct br_child *child)
 
 bool br_child_wait(struct br_child *child, int fd, bruit_time deadline)
 {
-    struct pollfd ready[] = {{.fd = fd, .events = POLLIN}, {.fd = signal_pipe[0], .events = POLLIN}};
+    struct pollfd ready[] = {{fd, POLLIN, 0}, {signal_pipe[0], POLLIN, 0}, {br_terminal_fd(), POLLIN, 0}};
     BR_ASSERT(!child->has_ended);
-    int count = poll(ready, 2, br_clock_poll_timeout(deadline));
-    for (char bytes[64]; read(signal_pipe[0], bytes, sizeof bytes) > 0;)
-        continue;
+    int count = poll(ready, 3, br_clock_poll_timeout(br_time_min(deadline, br_terminal_deadline())));
+    for (unsigned char number; read(signal_pipe[0], &number, 1) > 0;)
+        if (number != 0)
+            br_terminal_on_signal(number);
+    if (br_terminal_update(is_stopping()))
+        follow_ctrl_c();
     collect_children(child);
     return count > 0 && ready[0].revents != 0;
 }

@@ -17,6 +17,7 @@
 #include "cli/service/notes.h"
 #include "cli/service/signals.h"
 #include "cli/service/systemd.h"
+#include "cli/service/terminal.h"
 
 #include "agent/check/pid.h"
 #include "cli/dial.h"
@@ -46,6 +47,9 @@
  * cluster, after which the others drop the instance themselves. With the default drain it fits into `docker stop`.
  */
 #define REMOVAL_PATIENCE (4 * BRUIT_SECOND)
+
+/* Time for a command to ask for a passphrase before we take its terminal back. OpenSSL cannot ask without it. */
+#define QUESTION_TIME (300 * BRUIT_MILLISECOND)
 
 #define RESERVED_PAUSE_MS 50
 
@@ -79,6 +83,7 @@ struct wrapper {
     const char *id;
     char token[33]; /* the time of our start, so that a successor's sorts behind it, and 64 random bits */
     char port[300]; /* "host:port" to wait for, or "" */
+    bool has_checks;
     enum phase phase;
     bruit_time started_at, drained_at;
     bruit_time complain_at;        /* about a slow start, or BRUIT_NEVER */
@@ -119,7 +124,7 @@ static void start_drain(struct wrapper *w, const char *how)
     char drain[32];
     br_duration_format(length, drain);
     if (br_child_stop_count() > 1)
-        br_note("%s %s; the command has got the second signal", w->id, how);
+        br_note("%s %s; the command has got the signal already", w->id, how);
     else
         br_note("%s %s; the command gets the signal in %s, or at the next one", w->id, how, drain);
     w->drained_at = br_time_add(now, length);
@@ -133,10 +138,19 @@ static void accept_removal(struct wrapper *w)
     w->is_removed = true;
 }
 
+/* From now on a stop begins with a drain, so Ctrl-C must reach us and not the command. */
+static void expect_requests(struct wrapper *w)
+{
+    const struct options *options = w->cli->options;
+    if (options->drain > 0)
+        br_terminal_keep();
+}
+
 static void on_agent_record(void *context, struct br_reply record)
 {
     struct wrapper *w = context;
     if (br_reply_is(record, "State", "registered")) {
+        expect_requests(w);
         br_note("%s is registered", w->id);
         w->complain_at = BRUIT_NEVER;
         w->may_be_listed = true;
@@ -305,6 +319,13 @@ static bool does_port_accept(const struct wrapper *w)
     return fd >= 0;
 }
 
+static bool has_started(const struct wrapper *w)
+{
+    if (w->port[0] != 0)
+        return does_port_accept(w);
+    return w->has_checks || !br_terminal_is_lent() || br_clock_now() >= w->started_at + QUESTION_TIME;
+}
+
 static void complain_of_slow_start(struct wrapper *w)
 {
     w->complain_at = BRUIT_NEVER;
@@ -365,8 +386,10 @@ static void supervise(struct wrapper *w)
     const struct br_session *session = &w->cli->session;
     w->holds_signal = true;
     while (!w->child.has_ended) {
-        if (w->phase == STARTING && (w->port[0] == 0 || does_port_accept(w)))
+        if (w->phase == STARTING && has_started(w))
             w->phase = SERVING;
+        if (w->phase == SERVING && w->may_be_listed)
+            expect_requests(w);
         follow_stop_signals(w);
         if (w->phase >= DRAINING || w->is_removed)
             w->loopback.look_at = BRUIT_NEVER;
@@ -444,6 +467,7 @@ static int run_command(struct wrapper *w, const sigset_t *stops)
     w->started_at = br_clock_now();
     code = br_child_start(&w->child, cli->words, why); /* the words are the end of argv */
     if (code != 0) {
+        br_unit_unlink_relay();
         if (error == 0)
             (void)report_process(w, false, why); /* the service is critical in any case */
         (void)br_cli_error(cli, "%s", why);
@@ -499,7 +523,8 @@ static int read_service(struct wrapper *w, json_t **set, char *why)
     w->id = br_schema_text(service, "id");
     w->loopback.port = port;
     br_loopback_set_address(&w->loopback, br_bytes_string(br_schema_text(service, "address")));
-    if (port != 0 && !options->skips_port && json_object_size(json_object_get(*set, "checks")) == 0)
+    w->has_checks = json_object_size(json_object_get(*set, "checks")) > 0;
+    if (port != 0 && !options->skips_port && !w->has_checks)
         (void)snprintf(w->port, sizeof w->port, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, port);
     br_cli_warn_of_definitions(w->cli, *set);
     error = refuse_foreign_checks(*set, w->id, why);

@@ -4,13 +4,17 @@
 #include "agent/check/pid.h"
 #include "cli/service/notes.h"
 
+#include <bruit/cipher.h>
+
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -55,28 +59,76 @@ void br_unit_close_sockets(void)
 
 static struct {
     int fd; /* -1 without a relay */
-    struct sockaddr_un manager;
+    struct sockaddr_un manager, own; /* the path of `own` is the command's $NOTIFY_SOCKET */
     socklen_t manager_size;
     pid_t command;
     pthread_t thread;
 } relay = {.fd = -1, .manager.sun_family = AF_UNIX};
 
-/* The kernel chooses an abstract name, which needs no writable folder and leaves no file behind. */
+/* Can a command that drops to another user reach the files of this folder? `folder` has no symbolic links. */
+static bool is_open_to_all(char *folder)
+{
+    struct stat status;
+    for (char *slash; (slash = strrchr(folder, '/')) != NULL; *slash = 0)
+        if (stat(folder, &status) != 0 || (status.st_mode & S_IXOTH) == 0)
+            return false;
+    return true;
+}
+
+/* Nobody can guess the name, and bind() neither replaces a file nor follows a link. */
+static bool bind_in_folder(const char *folder, bool must_be_open)
+{
+    struct sockaddr_un own = {.sun_family = AF_UNIX};
+    char real[PATH_MAX];
+    unsigned long long random;
+    if (folder == NULL || realpath(folder, real) == NULL ||
+        bruit_entropy_os(NULL, (uint8_t *)&random, sizeof random) != 0)
+        return false;
+    int size = snprintf(own.sun_path, sizeof own.sun_path, "%s/bruit-notify-%016llx", real, random);
+    if (size >= (int)sizeof own.sun_path || (must_be_open && !is_open_to_all(real)))
+        return false;
+    mode_t mask = umask(0111); /* may_notify() judges the senders */
+    bool is_bound = bind(relay.fd, (struct sockaddr *)&own, sizeof own) == 0;
+    (void)umask(mask);
+    if (is_bound)
+        relay.own = own;
+    return is_bound;
+}
+
+/* Puma and others can only send to a path, and an abstract name does not reach into another network namespace. */
+static bool bind_relay(void)
+{
+    const char *folders[] = {getenv("RUNTIME_DIRECTORY"), getenv("TMPDIR"), "/run", "/tmp", "/dev/shm",
+                             getenv("XDG_RUNTIME_DIR")};
+    for (int pass = 0; pass < 2; pass++)
+        for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++)
+            if (bind_in_folder(folders[i], pass == 0))
+                return true;
+    relay.own.sun_family = AF_UNIX; /* the kernel chooses an abstract name */
+    bool is_bound = bind(relay.fd, (struct sockaddr *)&relay.own, sizeof relay.own.sun_family) == 0 &&
+                    getsockname(relay.fd, (struct sockaddr *)&relay.own, &(socklen_t){sizeof relay.own}) == 0;
+    relay.own.sun_path[0] = '@';
+    return is_bound;
+}
+
+void br_unit_unlink_relay(void)
+{
+    if (relay.own.sun_path[0] == '/')
+        (void)unlink(relay.own.sun_path);
+}
+
 void br_unit_open_relay(void)
 {
     const char *path = getenv("NOTIFY_SOCKET");
-    struct sockaddr_un own = {.sun_family = AF_UNIX};
-    if (path == NULL || (path[0] != '/' && path[0] != '@') || strlen(path) >= sizeof own.sun_path)
+    if (path == NULL || (path[0] != '/' && path[0] != '@') || strlen(path) >= sizeof relay.manager.sun_path)
         return;
     memcpy(relay.manager.sun_path, path, strlen(path) + 1);
     relay.manager.sun_path[0] = path[0] == '@' ? 0 : '/';
     relay.manager_size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + strlen(path));
     relay.fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     bool is_bound = relay.fd >= 0 && setsockopt(relay.fd, SOL_SOCKET, SO_PASSCRED, &(int){1}, sizeof(int)) == 0 &&
-                    bind(relay.fd, (struct sockaddr *)&own, sizeof own.sun_family) == 0 &&
-                    getsockname(relay.fd, (struct sockaddr *)&own, &(socklen_t){sizeof own}) == 0;
-    own.sun_path[0] = '@';
-    if (!is_bound || setenv("NOTIFY_SOCKET", own.sun_path, 1) != 0)
+                    bind_relay();
+    if (!is_bound || setenv("NOTIFY_SOCKET", relay.own.sun_path, 1) != 0)
         br_note("cannot relay to systemd (%s): set NotifyAccess=all in the unit", strerror(errno));
 }
 
@@ -95,12 +147,37 @@ static size_t drop_main_pid(char *text, size_t size)
     return kept;
 }
 
-/* Any user can write to an abstract socket. Our own user could as well kill the command. */
+/* Returns 0 if the process has gone. Its name, in brackets, may have any bytes. */
+static pid_t parent_of(pid_t pid)
+{
+    char path[32], text[128] = "";
+    (void)snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return 0;
+    const char *end = read(fd, text, sizeof text - sizeof ") S") > 0 ? strrchr(text, ')') : NULL;
+    (void)close(fd);
+    return end == NULL ? 0 : (pid_t)strtol(end + strlen(") S"), NULL, 10);
+}
+
+/* On a terminal the command shares our session with strangers. Its own processes descend from us, even as orphans. */
+static bool is_in_session_of_command(pid_t pid)
+{
+    if (getsid(pid) == relay.command || getpgid(pid) == relay.command)
+        return true;
+    if (getsid(pid) != getsid(0))
+        return false;
+    while (pid > 1 && pid != getpid())
+        pid = parent_of(pid);
+    return pid == getpid();
+}
+
+/* Any user can write to the socket. Our own user could as well kill the command. */
 static bool may_notify(const struct cmsghdr *credentials)
 {
     struct ucred sender;
     memcpy(&sender, CMSG_DATA(credentials), sizeof sender);
-    return sender.pid == relay.command || getsid(sender.pid) == relay.command || sender.uid == getuid();
+    return sender.pid == relay.command || sender.uid == getuid() || is_in_session_of_command(sender.pid);
 }
 
 /* Linux puts the sender first, and then the descriptors of FDSTORE=1 or BARRIER=1. Returns false after shutdown(). */
@@ -155,6 +232,7 @@ void br_unit_close_relay(void)
     struct timespec deadline = {0};
     (void)clock_gettime(CLOCK_REALTIME, &deadline);
     deadline.tv_sec++;
+    br_unit_unlink_relay();
     if (relay.fd >= 0 && shutdown(relay.fd, SHUT_RD) == 0)
         (void)pthread_timedjoin_np(relay.thread, NULL, &deadline);
 }
@@ -163,6 +241,7 @@ void br_unit_close_relay(void)
 
 void br_unit_open_relay(void) {}
 void br_unit_start_relay(pid_t command) { (void)command; }
+void br_unit_unlink_relay(void) {}
 void br_unit_close_relay(void) {}
 
 #endif

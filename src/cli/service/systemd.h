@@ -25,7 +25,10 @@ void br_unit_open_relay(void);
 /* Call it while signals are blocked. A thread relays, so that a silent agent does not trip the watchdog. */
 void br_unit_start_relay(pid_t command);
 
-/* Waits until the last messages are relayed, but at most a second. */
+/* Removes the file of the relay's socket, if it has one. */
+void br_unit_unlink_relay(void);
+
+/* Removes that file, and waits until the last messages are relayed, but at most a second. */
 void br_unit_close_relay(void);
 
 #endif
