@@ -487,6 +487,38 @@ def test_a_nearly_full_store_takes_its_own_backup(lab):
     same(contents(node), saved)
 
 
+@discovery()
+def test_a_restore_that_is_one_byte_too_large_changes_nothing(lab):
+    large, small = Node(lab), Node(lab, name="small", flags=["-kv-memory=100kB"])
+    limit = call(small, "kv-stat")["bytes_max"]
+    put(large, b"a", bytes(999))
+    put(large, b"b", bytes(limit - 1001))
+    backup = command(lab, large, "backup", "-")
+    put(small, b"b", bytes(50000))
+    put(small, b"c", b"")
+    before = contents(small)
+    for flags in ([], ["-dry-run"]):
+        assert f"at least {limit + 1} bytes" in command(lab, small, "restore", *flags, "-", code=1, data=backup)
+    same(contents(small), before)
+    for flags in (["-prefix=b", "-dry-run"], ["-missing"], ["-prune", "-prefix="], []):
+        command(lab, small, "restore", *flags, "-", data=backup)
+    same(contents(small), contents(large))
+
+
+@discovery()
+def test_a_snapshot_with_too_many_keys_changes_nothing(lab):
+    """Flags take a key of their own."""
+    large, small = Node(lab), Node(lab, name="small", flags=["-kv-memory=4KiB"])
+    for number in range(call(small, "kv-stat")["keys_max"] // 2):
+        put(large, b"%d" % number, b"", Flags=1)
+    backup = command(lab, large, "backup", "-")
+    command(lab, small, "restore", "-dry-run", "-", data=backup)
+    put(large, b"more", b"")
+    backup = command(lab, large, "backup", "-")
+    assert "keys, and this agent's limit" in small.request("PUT", "snapshot", backup).text
+    same(contents(small), {})
+
+
 @discovery(once=True)
 def test_a_backup_does_not_replace_a_link_that_leads_nowhere(lab):
     node, link = Node(lab), folder(lab) + "/latest"

@@ -11,6 +11,7 @@
 #include "cli/backup/writer.h"
 
 #include "agent/consul/flags.h"
+#include "cli/backup/growth.h"
 #include "cli/backup/revocations.h"
 #include "cli/member.h"
 #include "text/why.h"
@@ -81,6 +82,7 @@ struct restoring {
 
     uint64_t planned[CHANGE_COUNT], expired, orphaned;
     uint64_t kept; /* keys that differ from the backup, and stay because of -missing */
+    struct br_backup_growth growth;
     bool can_make_room;
     bool has_met_prefix; /* in a record of the file */
     bool is_blind; /* the agent had a caveat when the plan was made */
@@ -200,6 +202,7 @@ struct stored_key {
     bool is_orphaned; /* the owner of one of its values is not alive */
     bool may_hide;    /* it may also have such values that do not show */
     struct bruit_bytes replaceable; /* names the other values; in `names` of the restore */
+    struct br_backup_usage usage;   /* of all values that show */
 };
 
 static int compare_values(struct restoring *r, struct stored_key *out)
@@ -216,6 +219,7 @@ static int compare_values(struct restoring *r, struct stored_key *out)
         int error = br_backup_source_value(&r->source, i, &stored);
         if (error != 0)
             return error;
+        br_backup_usage_add(&out->usage, &stored, false);
         is_orphan = lacks_owner(r, &stored);
         out->is_orphaned |= is_orphan;
         if (is_orphan)
@@ -250,6 +254,14 @@ static void plan_change(struct restoring *r, enum change change, struct bruit_by
     br_blob_printf(&r->cli->text, "%-7s  ", change_names[change]);
     br_kv_quote_key(&r->cli->text, key);
     br_blob_text(&r->cli->text, "\n");
+}
+
+static void plan_growth(struct restoring *r, enum change change, const struct stored_key *stored)
+{
+    struct br_backup_usage usage = {0};
+    for (size_t i = 0; change != CHANGE_DELETE && i < r->count; i++)
+        br_backup_usage_add(&usage, &r->values[i], stored->usage.keys > 1);
+    br_backup_growth_add(&r->growth, stored->usage, usage);
 }
 
 /* Only a write tells how many members hold a key. An equal one may be left from a restore that too few confirmed. */
@@ -312,6 +324,8 @@ static int visit_key(struct restoring *r, enum walk walk)
     is_wanted &= !is_kept;
     bool makes_room = change == CHANGE_DELETE || (change == CHANGE_REPLACE && stored.shrinks);
     r->can_make_room |= is_wanted && makes_room;
+    if (is_wanted && walk == WALK_PLAN && change != CHANGE_NONE)
+        plan_growth(r, change, &stored);
     if (is_wanted && walk == WALK_PLAN)
         plan_change(r, change, key);
     else if (walk == WALK_VERIFY)
@@ -519,7 +533,7 @@ static void tell_caveat(struct restoring *r)
 /* Returns the exit code. */
 static int plan_and_restore(struct restoring *r)
 {
-    if (make_plan(r) != 0 || plan_revocations(r) != 0)
+    if (make_plan(r) != 0 || br_backup_growth_check(&r->growth, &r->source) != 0 || plan_revocations(r) != 0)
         return br_cli_error(r->cli, "Nothing was changed: %s", r->source.why);
     tell_plan(r);
     if (r->options->dry_run) {

@@ -157,6 +157,13 @@ int br_backup_source_check(struct br_backup_source *source, const struct br_cli 
         return error;
     source->caveat = caveat > source->caveat ? caveat : source->caveat;
     source->key_count = br_reply_uint(stat, "keys");
+    source->byte_count = br_reply_uint(stat, "bytes");
+    if (br_reply_type(stat, "bytes_max") != BR_MP_INVALID) {
+        source->bytes_max = br_reply_uint(stat, "bytes_max");
+        source->keys_max = br_reply_uint(stat, "keys_max");
+    }
+    if (br_reply_type(stat, "service_keys") != BR_MP_INVALID)
+        source->service_count = br_reply_uint(stat, "service_keys");
     source->merged_count = br_reply_uint(stat, "merged");
     uint64_t hidden = br_reply_type(stat, "hidden") == BR_MP_INVALID ? 0 : br_reply_uint(stat, "hidden");
     source->hidden_count = hidden > source->hidden_count ? hidden : source->hidden_count;
