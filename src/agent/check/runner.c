@@ -64,13 +64,27 @@ static void time_out_run(struct br_runner *runner)
     BR_ASSERT(runner->state == BR_RUNNER_FINISHED);
 }
 
-/* Each interval varies by 5 % in both directions, so that checks which started together drift apart. */
+/*
+ * Returns the time from the start of the last run to that of the next. Each check draws its place in the interval once,
+ * and returns to it after a late or hurried run. Otherwise checks that began together, or that a stall of the agent has
+ * gathered, would hit their servers in waves.
+ */
+static bruit_time advance_turn(struct br_runner *runner)
+{
+    bruit_time interval = runner->config.interval, started_at = runner->started_at_ms * BRUIT_MILLISECOND;
+    bruit_time served_until = br_time_add(started_at, interval / 20); /* the grid may start a run before its turn */
+    if (runner->turn_at == 0)
+        runner->turn_at = br_time_add(uv_now(runner->runners->loop) * BRUIT_MILLISECOND,
+                                      br_rng_time_below(&runner->runners->rng, interval));
+    if (runner->turn_at <= served_until)
+        runner->turn_at = br_time_add(served_until, interval - (served_until - runner->turn_at) % interval);
+    return runner->turn_at - started_at;
+}
+
 static void report_result(struct br_runner *runner)
 {
     struct br_runners *runners = runner->runners;
-    bruit_time interval = runner->config.interval;
-    bruit_time period =
-        br_time_add(interval - interval / 20, br_rng_time_below(&runners->rng, interval / 10));
+    bruit_time period = advance_turn(runner);
     runner->successes = runner->status == BR_RUNNER_CRITICAL ? 0 : runner->successes + 1;
     if (runner->status == BR_RUNNER_PASSING && runner->successes >= runner->successes_wanted)
         runner->hurried_at_ms = 0;

@@ -46,7 +46,7 @@ typedef void br_runner_fn(void *context, enum br_runner_status status, struct br
 
 /*
  * Returns NULL without memory. `shell_prelude`, which is borrowed until the close, has the shell commands that precede
- * each script, or is "". `seed` decides the jitter.
+ * each script, or is "". `seed` decides the place of each check in its interval.
  */
 struct br_runners *br_runners_new(uv_loop_t *loop, const char *shell_prelude, uint64_t seed);
 

@@ -249,8 +249,30 @@ static void test_first_run_comes_soon_and_later_ones_keep_the_interval(void **st
     config.interval = 86400 * BRUIT_SECOND;
     start_check(&rare, config);
     RUN_UNTIL(rare.count > 0 && frequent.count >= 5);
-    assert_true(frequent.count <= 1 + (uv_now(&loop) - start_ms) / 95);
+    assert_true(frequent.count <= 2 + (uv_now(&loop) - start_ms) / 95);
     assert_int_equal(rare.count, 1);
+}
+
+static void count_due_timer(uv_handle_t *handle, void *hours)
+{
+    if (handle->type == UV_TIMER && handle != (uv_handle_t *)&tick && uv_is_active(handle))
+        ((unsigned *)hours)[uv_timer_get_due_in((uv_timer_t *)handle) / 3600000 % 4]++;
+}
+
+static void test_checks_that_start_together_spread_over_their_interval(void **state)
+{
+    static struct check checks[100];
+    unsigned hours[4] = {0};
+    (void)state;
+    for (size_t i = 0; i < 100; i++)
+        start_check(&checks[i], (struct br_runner_config){.kind = BR_RUNNER_TCP,
+                                                          .target = with_port("127.63.0.1"),
+                                                          .interval = BRUIT_SECOND * 4 * 3600});
+    for (size_t i = 0; i < 100; i++)
+        RUN_UNTIL(checks[i].count > 0);
+    uv_walk(&loop, count_due_timer, hours);
+    for (size_t i = 0; i < 4; i++)
+        assert_in_range(hours[i], 12, 38);
 }
 
 static void test_invalid_checks_are_refused_with_a_reason(void **state)
@@ -319,6 +341,7 @@ int main(void)
         TEST(test_script_gets_its_arguments_unchanged),
         TEST(test_stop_kills_a_script_with_its_children),
         TEST(test_first_run_comes_soon_and_later_ones_keep_the_interval),
+        TEST(test_checks_that_start_together_spread_over_their_interval),
         TEST(test_invalid_checks_are_refused_with_a_reason),
         TEST(test_hanging_lookups_take_one_thread_each_and_delay_nothing),
     };
