@@ -26,11 +26,11 @@ groups:
         annotations:
           summary: All instances of {{ $labels.service }} are critical or gone.
       - alert: BruitAgentCutOff
-        expr: sum without (state) (bruit_members{state="failed"}) > sum without (state) (bruit_members{state="alive"})
+        expr: bruit_cut_off == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: This agent has lost most members. Check its network.
+          summary: This agent reaches at most half of the members. Check its network.
       - alert: BruitAgentDown
         expr: up{job=~"bruit.*"} == 0
         for: 1m

@@ -3,13 +3,25 @@
 rule_files: [alerts.yml]
 
 tests:
+  - name: hosts that were replaced one by one are no partition
+    interval: 1m
+    input_series:
+      - series: bruit_members{job="bruit", instance="a", state="failed"}
+        values: 0+1x9
+      - series: bruit_members{job="bruit", instance="a", state="alive"}
+        values: 3x9
+      - series: bruit_cut_off{job="bruit", instance="a"}
+        values: 0x9
+    alert_rule_test:
+      - {alertname: BruitAgentCutOff, eval_time: 8m}
+
   - name: the view of one agent is no majority
     interval: 1m
     input_series:
       - series: bruit_members{job="bruit", instance="a", state="failed"}
         values: 0 0 2x8
-      - series: bruit_members{job="bruit", instance="a", state="alive"}
-        values: 3 3 1x8
+      - series: bruit_cut_off{job="bruit", instance="a"}
+        values: 0 0 1x8
       - series: bruit_members{job="bruit", instance="b", state="failed"}
         values: 0x5 1x4
       - series: bruit_members{job="bruit", instance="c", state="failed"}
@@ -21,7 +33,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: bruit, instance: a, severity: critical}
             exp_annotations:
-              summary: This agent has lost most members. Check its network.
+              summary: This agent reaches at most half of the members. Check its network.
       - {alertname: BruitMemberFailed, eval_time: 6m}
       - alertname: BruitMemberFailed
         eval_time: 7m
