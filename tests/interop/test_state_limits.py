@@ -49,6 +49,18 @@ def test_kv_rate_slows_a_transfer(lab):
             raise Failure(f"-kv-rate={size}: {code}, {out + err!r}")
 
 
+# Who: an operator who writes sizes as for Kubernetes, or in bytes.
+@interop(ours_only=True, needs_serf=False)
+def test_sizes_are_typed_as_elsewhere(lab):
+    exit_codes = {'"64Ki"': 0, '"63Ki"': 1, '"256Mi"': 0, '"64Gi"': 0, '"65Gi"': 1, 65536: 0, 65535: 1}
+    for size, wanted in exit_codes.items():
+        with tempfile.NamedTemporaryFile("w", suffix=".json") as file:
+            print(f'{{"kv_memory": {size}, "kv_rate": {size}, "topic_memory": {size}}}', file=file, flush=True)
+            code, out, err = lab.command("ours", "validate", file.name)
+        if code != wanted:
+            raise Failure(f"{size}: {code}, {out + err!r}")
+
+
 # Runs a command that sees a control group of 8 MiB, in a mount namespace of its own.
 IN_SMALL_CONTAINER = ["unshare", "-rm", "sh", "-ec", """
     group=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)

@@ -116,7 +116,8 @@ static int read_size(const struct br_options *options, const char *flag, const c
         const char *name;
         uint32_t bytes;
     } units[] = {{"", 1},           {"B", 1},          {"kB", 1000},     {"MB", 1000000}, {"GB", 1000000000},
-                 {"KiB", 1u << 10}, {"MiB", 1u << 20}, {"GiB", 1u << 30}};
+                 {"KiB", 1u << 10}, {"MiB", 1u << 20}, {"GiB", 1u << 30}, {"Ki", 1u << 10}, {"Mi", 1u << 20},
+                 {"Gi", 1u << 30}};
     char *unit;
     if (text == NULL)
         return 0;

@@ -213,6 +213,16 @@ static void read_duration(struct reader *reader, const struct field *field, brui
                      advice);
 }
 
+/* A size may be a plain number of bytes. check.c reads it as text, like one with a unit. */
+static const char *read_text_option(struct reader *reader, const struct field *field)
+{
+    char digits[32];
+    if (!json_is_number(field->value) || !br_word_is_one_of(field->option->key, "kv_memory|kv_rate|topic_memory"))
+        return read_text(reader, field, "");
+    (void)snprintf(digits, sizeof digits, "%.15g", json_number_value(field->value));
+    return keep_value(reader, field, br_bytes_string(digits));
+}
+
 static void read_definitions(struct reader *reader, const struct field *field)
 {
     char why[BR_WHY_MAX];
@@ -230,7 +240,7 @@ static void read_option(struct reader *reader, const struct field *field)
     double number = json_number_value(field->value);
     bool is_int = json_is_number(field->value) && number >= -0x1p63 && number < 0x1p63;
     switch (option->flag.kind) {
-    case BR_FLAG_TEXT: *(const char **)member = read_text(reader, field, ""); break;
+    case BR_FLAG_TEXT: *(const char **)member = read_text_option(reader, field); break;
     case BR_FLAG_SIGNED_DURATION:
     case BR_FLAG_DURATION: read_duration(reader, field, member); break;
     case BR_FLAG_SWITCH:

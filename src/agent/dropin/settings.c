@@ -216,7 +216,9 @@ static int store_setting(struct br_settings_reader *reader, const char *name, js
 static int add_value(struct br_settings_reader *reader, const char *name, json_t *value, int line)
 {
     enum br_consul_type type = br_setting_row(name)->type;
-    json_t *converted = convert_value(type, br_setting(reader->settings, name), value);
+    json_t *converted = json_is_number(value) && strcmp(name, "kv_memory") == 0 /* a size needs no unit */
+                            ? json_sprintf("%.15g", json_number_value(value))
+                            : convert_value(type, br_setting(reader->settings, name), value);
     if (converted != NULL)
         return store_setting(reader, name, converted, line);
     BR_ASSERT(type < BR_CONSUL_BLOCKS);

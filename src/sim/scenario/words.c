@@ -272,7 +272,10 @@ uint64_t br_words_size(struct br_words *w, const char *after)
                                         {"MB", 1000000},
                                         {"MiB", 1024 * 1024},
                                         {"GB", 1000000000},
-                                        {"GiB", 1024 * 1024 * 1024}};
+                                        {"GiB", 1024 * 1024 * 1024},
+                                        {"Ki", 1024},
+                                        {"Mi", 1024 * 1024},
+                                        {"Gi", 1024 * 1024 * 1024}};
     char what[100];
     uint64_t value = 0;
     if (w->failed || take_quantity(w, units, sizeof units / sizeof units[0], UINT64_C(1) << 50, &value))
