@@ -57,7 +57,7 @@ storage:
   size: 1Gi
   className: ""
 
-# Keys of docs/reference/options.md. A change rolls the pods. Give sizes with a unit, such as 256MiB.
+# Keys of docs/reference/options.md. A change rolls the pods.
 settings:
   # The services of an agent keep their state for this long while its pod is replaced.
   service_grace: 2m

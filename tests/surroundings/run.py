@@ -11,6 +11,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in (".", "docs", "release")]
 
+import chart_settings  # noqa: E402
 import chart_values  # noqa: E402
 import trial_backups  # noqa: E402
 import trial_certificates  # noqa: E402
@@ -98,6 +99,7 @@ def main() -> int:
         os.environ["PATH"] += f":{FOLDER}/programs/bin"
         print(output_of([str(ROOT / "packaging/render-manifests"), "--check"]))
         chart_values.run()
+        chart_settings.run(str(ROOT / "build/release/bruit"))
         return 0
     except (Skip, unittest.SkipTest) as reason:
         print(reason)

@@ -21,4 +21,6 @@ metadata:
   {{- include "bruit.metadata" (dict "top" .) | nindent 2 }}
 data:
   settings.json: |
-    {{- toPrettyJson .Values.settings | nindent 4 }}
+    {{- $settings := deepCopy .Values.settings }}
+    {{- include "bruit.convertSettings" (dict "in" $settings "prefix" "" "types" (.Files.Get "setting-types.yaml" | fromYaml)) }}
+    {{- toPrettyJson $settings | nindent 4 }}
