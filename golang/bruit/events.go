@@ -119,7 +119,7 @@ func (m *Member) takeEvent(event *C.struct_bruit_event) {
 	case C.BRUIT_EVENT_NAME_LOST:
 		m.events.add(NameLost{})
 	case C.BRUIT_EVENT_SEEDS_DUE:
-		m.refreshSeeds()
+		m.refreshSeeds(m.now())
 	case C.BRUIT_EVENT_SERVICE_CHANGED:
 		m.takeServiceChanges()
 	}

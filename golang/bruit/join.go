@@ -19,22 +19,13 @@ import (
 )
 
 const (
-	joinTargetsMax = 64   // of one bruit_join()
-	seedNamesMax   = 1024 // beyond this, the oldest kept seeds are dropped
+	joinTargetsMax = 64 // of one bruit_join()
 	failuresShown  = 4
 
 	// The pause between attempts doubles: a seed that is just starting is found soon, and a dead one costs little.
 	joinPauseMin = 50 * time.Millisecond
 	joinPauseMax = 5 * time.Second
 )
-
-// seeds are the names that the member goes on looking up (<bruit/seeds.h>).
-type seeds struct {
-	isOn    bool
-	names   []string // the newest first, since there may be more addresses than the engine takes
-	failing map[string]bool
-	cancel  context.CancelFunc // ends the running lookup; nil without one
-}
 
 // Join contacts the seeds once, and succeeds if one of them answers; that may be this member itself. After a success
 // the seeds are looked up again until the member leaves. A seed is one of:
@@ -144,7 +135,7 @@ func (m *Member) join(ctx context.Context, seeds []string, isInBackground bool) 
 		if isInBackground {
 			C.bruit_kv_expect_join(m.engine, false, now)
 		}
-		m.keepSeeds(seeds)
+		m.keepSeeds(seeds, now)
 	})
 	return nil
 }
@@ -246,59 +237,4 @@ func (m *Member) lookupSeed(ctx context.Context, name string) (found lookup) {
 		note(C.BRUIT_LOOKUP_UNANSWERED)
 	}
 	return found
-}
-
-func (m *Member) keepSeeds(names []string) {
-	if !m.seeds.isOn {
-		return
-	}
-	kept := slices.Clone(names)
-	for _, name := range m.seeds.names {
-		if !slices.Contains(names, name) {
-			kept = append(kept, name)
-		}
-	}
-	m.seeds.names = kept[:min(len(kept), seedNamesMax)]
-	if m.seeds.cancel != nil {
-		m.seeds.cancel()
-		m.seeds.cancel = nil
-	}
-	m.refreshSeeds()
-}
-
-// refreshSeeds begins a round of lookups, unless one is running.
-func (m *Member) refreshSeeds() {
-	names := m.seeds.names
-	if len(names) == 0 || m.seeds.cancel != nil {
-		return
-	}
-	ctx, cancel := context.WithCancel(m.life)
-	m.seeds.cancel = cancel
-	m.spawn(func() {
-		defer cancel()
-		found := m.lookupSeeds(ctx, names)
-		m.input(func(now C.bruit_time) {
-			if ctx.Err() == nil {
-				m.seeds.cancel = nil
-				m.setSeeds(names, found, now)
-			}
-		})
-	})
-}
-
-func (m *Member) setSeeds(names []string, found []lookup, now C.bruit_time) {
-	var addrs []C.struct_bruit_seed
-	failing := map[string]bool{}
-	for i, name := range names {
-		failing[name] = found[i].err != nil
-		if failing[name] && !m.seeds.failing[name] {
-			C.bruit_seeds_lookup_failed(m.engine, borrow(shown(name)), borrow(found[i].err.Error()))
-		}
-		for _, addr := range found[i].addrs {
-			addrs = append(addrs, C.struct_bruit_seed{addr: addrToC(addr), is_literal: C.bool(m.resolver.IsLiteral(name))})
-		}
-	}
-	m.seeds.failing = failing
-	// Without memory this round is lost, and the next one comes.
-	C.bruit_seeds_set(m.engine, unsafe.SliceData(addrs), C.size_t(min(len(addrs), C.BRUIT_SEEDS_MAX)), 0, now)
 }

@@ -9,6 +9,8 @@
 #define LOOKS_MAX 32
 /* The whole cluster calls a seed that has failed or left about this often. */
 #define CALL_INTERVAL BRUIT_SECOND
+/* The longest time between two costly lookups of one member. */
+#define LOOKUP_INTERVAL_MAX (600 * BRUIT_SECOND)
 
 void br_seeds_init(struct bruit_engine *engine)
 {
@@ -62,7 +64,8 @@ static uint32_t insert_seed(const struct br_seeds *seeds, struct br_seed *items,
     if (place == count || !br_addr_equal(&items[place].addr, &addr)) {
         const struct br_seed *known = find_seed(seeds, &addr);
         memmove(&items[place + 1], &items[place], (count++ - place) * sizeof *items);
-        items[place] = known != NULL ? *known : (struct br_seed){.addr = addr, .is_due = true};
+        items[place] = known != NULL ? *known : (struct br_seed){.addr = addr};
+        items[place].is_due |= !items[place].is_literal; /* the round began without it */
         items[place].is_literal = true;
     }
     if (!given->is_literal) { /* a lookup vouches for the address, even if it is also written down */
@@ -339,6 +342,18 @@ int bruit_seeds_set(struct bruit_engine *engine, const struct bruit_seed *given,
     arm_step(seeds, engine->core.now);
     hasten_round(engine, true);
     return 0;
+}
+
+bruit_time bruit_seeds_lookup_pause(const struct bruit_engine *engine, bool is_first)
+{
+    bruit_time round = engine->core.config.retry_interval;
+    uint32_t live = br_view_live_count(&engine->core.view);
+    bruit_time pause = br_time_min(br_time_mul(round, live), br_time_since(round, LOOKUP_INTERVAL_MAX));
+    if (live <= 1)
+        return 0;
+    struct br_rng phase; /* begins anew, so that each round gets the same answer */
+    br_rng_init(&phase, engine->core.config.seed, "lookups");
+    return is_first ? pause / 1024 * (1 + br_rng_below(&phase, 1024)) : pause;
 }
 
 void bruit_seeds_lookup_failed(struct bruit_engine *engine, struct bruit_bytes seed, struct bruit_bytes why)

@@ -60,9 +60,14 @@ static const char *after(const char *text, const char *scheme)
     return strncmp(text, scheme, strlen(scheme)) == 0 ? text + strlen(scheme) : NULL;
 }
 
+bool br_uv_seed_is_command(const char *text)
+{
+    return after(text, "exec://") != NULL;
+}
+
 struct bruit_bytes br_uv_seed_shown(const char *text)
 {
-    return br_bytes(text, after(text, "exec://") == NULL ? strlen(text) : strcspn(text, " \t\n="));
+    return br_bytes(text, br_uv_seed_is_command(text) ? strcspn(text, " \t\n=") : strlen(text));
 }
 
 static bool has_scheme(const char *text)
@@ -218,6 +223,8 @@ bool br_uv_lookups_start(struct br_uv_lookups *list, uv_loop_t *loop, br_uv_work
 {
     for (size_t i = 0; i < list->count; i++) {
         struct br_uv_lookup *lookup = &list->items[i];
+        if (lookup->is_skipped)
+            continue;
         lookup->needs_thread = has_scheme(lookup->text) || br_uv_host_needs_resolver(lookup->text);
         if (!lookup->needs_thread)
             look_up(lookup);

@@ -33,6 +33,7 @@ struct br_uv_lookup {
     struct bruit_addr *addrs; /* with ports; at most BRUIT_SEEDS_MAX */
     size_t count;
     bool is_trusted; /* it may be a file or a command; the caller sets it before the start */
+    bool is_skipped; /* it gets neither addresses nor an error; likewise */
     bool is_literal;
     bool needs_thread;
     bool is_unanswered; /* a resolver, file or command has not said which addresses there are, or that there are none */
@@ -52,6 +53,8 @@ struct br_uv_lookups {
     size_t count;
     struct br_uv_lookup items[];
 };
+
+bool br_uv_seed_is_command(const char *text);
 
 /* What a message may show of a seed: of a command only the first word, because its arguments may be credentials. */
 struct bruit_bytes br_uv_seed_shown(const char *text);

@@ -4,6 +4,8 @@
 #include "base/check.h"
 #include "driver/uv/driver.h"
 
+#include <bruit/kv.h>
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -34,19 +36,46 @@ static void report_failures(struct bruit_uv *uv)
     BR_ASSERT(seeds->lookups->count == seeds->count);
     for (size_t i = 0; i < seeds->count; i++) {
         const struct br_uv_lookup *lookup = &seeds->lookups->items[i];
+        if (lookup->is_skipped)
+            continue;
         if (lookup->error != 0 && !seeds->items[i].is_failing)
             bruit_seeds_lookup_failed(uv->engine, br_uv_seed_shown(lookup->text), bruit_text(lookup->reason));
         seeds->items[i].is_failing = lookup->error != 0;
     }
 }
 
+static bruit_time pause_of_command(const struct bruit_uv *uv, const struct br_uv_seed *seed)
+{
+    return seed->run_count == 0 || bruit_kv_is_held_back(uv->engine, NULL, 0)
+               ? 0
+               : bruit_seeds_lookup_pause(uv->engine, seed->run_count == 1);
+}
+
+/* A failed run leaves the addresses as they are, or a throttled API would cost us the seeds for a whole pause. */
+static void remember_run(struct bruit_uv *uv, struct br_uv_seed *seed, const struct br_uv_lookup *lookup)
+{
+    seed->run_count++;
+    seed->ran_at = bruit_uv_now(uv);
+    if (lookup->is_unanswered && lookup->count == 0 && pause_of_command(uv, seed) > 0)
+        return;
+    free(seed->remembered);
+    seed->remembered = calloc(lookup->count + 1, sizeof *lookup->addrs);
+    seed->remembered_count = seed->remembered == NULL ? 0 : lookup->count;
+    for (size_t i = 0; i < seed->remembered_count; i++)
+        seed->remembered[i] = lookup->addrs[i];
+}
+
 /* Newer seeds come first, since there may be more addresses than the engine takes. */
-static size_t collect_addresses(const struct br_uv_lookups *lookups, struct bruit_seed *out, size_t room)
+static size_t collect_addresses(const struct br_uv_seeds *seeds, struct bruit_seed *out, size_t room)
 {
     size_t count = 0;
-    for (size_t i = lookups->count; i-- > 0;)
-        for (size_t k = 0; k < lookups->items[i].count && count < room; k++)
-            out[count++] = (struct bruit_seed){lookups->items[i].addrs[k], lookups->items[i].is_literal};
+    for (size_t i = seeds->count; i-- > 0;) {
+        const struct br_uv_lookup *lookup = &seeds->lookups->items[i];
+        for (size_t k = 0; k < lookup->count && count < room; k++)
+            out[count++] = (struct bruit_seed){lookup->addrs[k], lookup->is_literal};
+        for (size_t k = 0; lookup->count == 0 && k < seeds->items[i].remembered_count && count < room; k++)
+            out[count++] = (struct bruit_seed){seeds->items[i].remembered[k], .is_literal = true};
+    }
     return count;
 }
 
@@ -55,14 +84,18 @@ static void end_lookups(struct bruit_uv *uv)
 {
     struct br_uv_seeds *seeds = &uv->seeds;
     size_t room = 0;
-    for (size_t i = 0; i < seeds->lookups->count; i++)
-        room += seeds->lookups->items[i].count;
+    for (size_t i = 0; i < seeds->count; i++) {
+        const struct br_uv_lookup *lookup = &seeds->lookups->items[i];
+        if (br_uv_seed_is_command(lookup->text) && !lookup->is_skipped)
+            remember_run(uv, &seeds->items[i], lookup);
+        room += lookup->count + seeds->items[i].remembered_count;
+    }
     room = room < BRUIT_SEEDS_MAX ? room : BRUIT_SEEDS_MAX;
     struct bruit_seed *found = calloc(room + 1, sizeof *found);
     br_uv_seeds_note_lookups(uv, seeds->lookups, true);
     report_failures(uv);
     if (found != NULL)
-        (void)bruit_seeds_set(uv->engine, found, collect_addresses(seeds->lookups, found, room), seeds->flags,
+        (void)bruit_seeds_set(uv->engine, found, collect_addresses(seeds, found, room), seeds->flags,
                               bruit_uv_now(uv));
     free(found);
     cancel_lookups(seeds);
@@ -85,8 +118,11 @@ bool br_uv_seeds_look_up(struct bruit_uv *uv)
     seeds->lookups = br_uv_lookups_new(names, seeds->count, uv->seed_port);
     if (seeds->lookups == NULL)
         return true;
-    for (size_t i = 0; i < seeds->count; i++)
-        seeds->lookups->items[i].is_trusted = seeds->items[i].is_trusted;
+    for (size_t i = 0; i < seeds->count; i++) {
+        const struct br_uv_seed *seed = &seeds->items[i];
+        seeds->lookups->items[i].is_trusted = seed->is_trusted;
+        seeds->lookups->items[i].is_skipped = bruit_uv_now(uv) - seed->ran_at < pause_of_command(uv, seed);
+    }
     if (!br_uv_lookups_start(seeds->lookups, uv->loop, on_looked_up, uv))
         end_lookups(uv);
     return true;
@@ -97,6 +133,7 @@ bool br_uv_seeds_look_up(struct bruit_uv *uv)
 static void remove_seed(struct br_uv_seeds *seeds, size_t index)
 {
     free(seeds->items[index].text);
+    free(seeds->items[index].remembered);
     seeds->count--;
     memmove(&seeds->items[index], &seeds->items[index + 1], (seeds->count - index) * sizeof *seeds->items);
 }
@@ -159,8 +196,8 @@ void br_uv_seeds_close(struct bruit_uv *uv)
 {
     struct br_uv_seeds *seeds = &uv->seeds;
     cancel_lookups(seeds);
-    for (size_t i = 0; i < seeds->count; i++)
-        free(seeds->items[i].text);
+    while (seeds->count > 0)
+        remove_seed(seeds, seeds->count - 1);
     free(seeds->items);
     *seeds = (struct br_uv_seeds){.count = 0};
 }

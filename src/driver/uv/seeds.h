@@ -8,6 +8,12 @@ struct br_uv_seed {
     char *text;
     bool is_trusted;
     bool is_failing; /* its last lookup failed, and the trace has the reason */
+
+    /* Of a command, which does not run in each round: */
+    struct bruit_addr *remembered; /* owned; its last answer */
+    size_t remembered_count;
+    uint64_t run_count;
+    bruit_time ran_at;
 };
 
 struct br_uv_seeds {

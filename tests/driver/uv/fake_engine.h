@@ -19,6 +19,8 @@
 #include "codec/addr.h"
 #include "driver/uv/driver.h"
 
+#include <bruit/kv.h>
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -332,6 +334,18 @@ void bruit_address_present(struct bruit_engine *engine, bool is_present, bruit_t
 void bruit_address_lost(struct bruit_engine *engine, const struct bruit_addr *replacement, bruit_time now)
 {
     (void)engine, (void)replacement, (void)now;
+}
+
+bruit_time bruit_seeds_lookup_pause(const struct bruit_engine *engine, bool is_first)
+{
+    (void)engine, (void)is_first;
+    return 0;
+}
+
+bool bruit_kv_is_held_back(const struct bruit_engine *engine, char *why, size_t why_size)
+{
+    (void)engine, (void)why, (void)why_size;
+    return false;
 }
 
 void bruit_seeds_lookup_failed(struct bruit_engine *engine, struct bruit_bytes seed, struct bruit_bytes why)

@@ -1,0 +1,28 @@
+"""Seeds from a command, which may call the API of a cloud."""
+import socket
+import tempfile
+from pathlib import Path
+
+from support import Failure, interop, until
+
+
+# Who: one of four agents, whose command also lists a host that is down. It dials that host without a run for each dial.
+@interop(ours_only=True, needs_serf=False)
+def test_a_seed_that_is_down_is_dialled_without_its_command(lab):
+    first = lab.agent("ours")
+    lab.agent("ours", join=first)
+    lab.agent("ours", join=first)
+    with tempfile.TemporaryDirectory() as folder, socket.create_server((first.address, 0)) as down:
+        runs, seeds = Path(folder, "runs"), Path(folder, "seeds")
+        seeds.write_text(first.gossip_address)
+        lab.agent("ours", flags=[f"-retry-join=exec://echo >>{runs}; cat {seeds}", "-retry-interval=1s"])
+        lab.agree()
+        until(lambda: len(runs.read_text()) >= 2, 30, "the seeds are kept")
+        seeds.write_text(f"{first.gossip_address} {first.address}:{down.getsockname()[1]}")
+        down.settimeout(60)
+        counts = []
+        for _ in range(7):
+            down.accept()[0].close()
+            counts.append(len(runs.read_text()))
+        if counts[-1] - counts[0] > 3:
+            raise Failure(f"the runs of the command at each dial: {counts}")
