@@ -97,7 +97,7 @@ static void most_make(const uint32_t *members, uint32_t count)
 
 static uint32_t rendezvous_find(uint64_t key)
 {
-    (void)br_owner_map_find(&map, br_bytes(&key, sizeof key), owners, wanted);
+    (void)br_owner_map_find(&map, br_bytes(&key, sizeof key), NULL, owners, wanted);
     return owners[0];
 }
 

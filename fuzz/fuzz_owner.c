@@ -91,12 +91,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         add(&map, entries, i, take(&at, &left, length));
     }
     br_owner_map_finish(&map);
-    size_t count = br_owner_map_find(&map, key, owners, wanted);
+    size_t count = br_owner_map_find(&map, key, NULL, owners, wanted);
     must(count == (wanted < map.count ? wanted : map.count));
     check_spread(&map, owners, count);
     reverse(&map);
     for (size_t fewer = 1; fewer <= wanted; fewer++) {
-        must(br_owner_map_find(&map, key, others, fewer) == (fewer < map.count ? fewer : map.count));
+        must(br_owner_map_find(&map, key, NULL, others, fewer) == (fewer < map.count ? fewer : map.count));
         for (size_t i = 0; i < fewer && i < map.count; i++)
             must(owners[i] == others[i]);
     }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unsafe"
 )
 
 // Peer is a member of the cluster as this member saw it at one moment.
@@ -236,12 +237,26 @@ func (m *Member) RoundTrip(from, to string) (estimate time.Duration, err error) 
 // the same answer. The tags "weight" and "zone" set a member's share, and keep the owners of a key apart.
 // Owners waits as [Member.WaitSynced] does, because a member that has not joined yet would own everything.
 func (m *Member) Owners(ctx context.Context, key string, count int) (owners []Peer, err error) {
+	return m.OwnersAmong(ctx, key, count, nil)
+}
+
+// OwnersAmong is like [Member.Owners], but chooses only among the members that have all these tags, with exactly these
+// values. If no member has them, there are no owners.
+func (m *Member) OwnersAmong(ctx context.Context, key string, count int, tags map[string]string) ([]Peer, error) {
 	if count < 1 || count > C.BRUIT_OWNERS_MAX {
 		return nil, inOp("owners", fail(ErrInvalid, "count is %d: write 1 to %d", count, C.BRUIT_OWNERS_MAX))
 	}
-	err = m.whenSynced(ctx, func() error {
+	var a arena
+	defer a.free()
+	var wanted []C.struct_bruit_owner_tag
+	for name, value := range tags {
+		wanted = append(wanted, C.struct_bruit_owner_tag{key: a.bytes([]byte(name)), value: a.bytes([]byte(value))})
+	}
+	var owners []Peer
+	err := m.whenSynced(ctx, func() error {
 		nodes := make([]C.bruit_node, count)
-		found := C.bruit_owner_find(m.engine, borrow(key), &nodes[0], C.size_t(count))
+		found := C.bruit_owner_find_among(m.engine, borrow(key), unsafe.SliceData(wanted), C.size_t(len(wanted)),
+			&nodes[0], C.size_t(count))
 		for _, node := range nodes[:max(found, 0)] {
 			peer, _ := m.peerAt(node)
 			owners = append(owners, peer)

@@ -162,6 +162,16 @@ func TestAggregatesCoverAllMembers(t *testing.T) {
 	expect(t, must(a.Aggregate("version", bruit.Count)).Value, 0.0)
 }
 
+func TestOwnersAreChosenAmongTheMembersWithTheTags(t *testing.T) {
+	ctx := begin(t)
+	_, b := pair(ctx, t)
+	tags := map[string]string{"pool": "mail", "spare": ""}
+	expect(t, len(must(b.OwnersAmong(ctx, "key", 2, tags))), 0)
+	expect(t, b.SetTags(ctx, tags), nil)
+	owners := must(b.OwnersAmong(ctx, "key", 2, tags))
+	expect(t, []any{len(owners), owners[0].Name}, []any{1, "b"})
+}
+
 func TestAMemberOfWeightZeroOwnsNothing(t *testing.T) {
 	ctx := begin(t)
 	a, b := pair(ctx, t)

@@ -3,6 +3,8 @@
 
 #include "base/check.h"
 
+#include <bruit/wire.h>
+
 static int pack_node(struct br_py_context *c, bruit_node node)
 {
     struct bruit_status_member member;
@@ -90,7 +92,12 @@ static int find_owners(struct br_py_context *c)
 {
     bruit_node owners[BRUIT_OWNERS_MAX];
     BR_ASSERT(c->call->number <= BRUIT_OWNERS_MAX);
-    int count = bruit_owner_find(c->engine, c->call->name, owners, (size_t)c->call->number);
+    struct bruit_owner_tag tags[BRUIT_META_MAX / 2], tag; /* a tag takes at least two bytes */
+    size_t tag_count = 0;
+    BR_ASSERT(c->call->value.size <= BRUIT_META_MAX);
+    while (c->call->value.size > 0 && bruit_wire_tag(c->call->value, tag_count, &tag.key, &tag.value) == 0)
+        tags[tag_count++] = tag;
+    int count = bruit_owner_find_among(c->engine, c->call->name, tags, tag_count, owners, (size_t)c->call->number);
     if (count == BRUIT_EBUSY)
         (void)snprintf(c->why, sizeof c->why, "this member has not joined yet: call kv.wait_synced() first");
     for (int i = 0; i < count; i++)

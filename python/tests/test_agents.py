@@ -77,6 +77,9 @@ def test_state_owners_and_aggregates_are_those_of_the_agent():
         keys = [f"user:{number}" for number in range(40)]
         owners = [line.split()[1] for line in command("owner", *keys).splitlines()]
         assert owners == [member.owners(key)[0].name for key in keys]
+        assert member.owners("job", tags={"pool": "mail"}) == []
+        member.set_tags({"pool": "mail"})
+        assert [peer.name for peer in member.owners("job", 2, tags={"pool": "mail"})] == [member.name]
 
         member.services.register("web", 80)
         wait_until(lambda: "web" in command("service list"))

@@ -100,6 +100,7 @@ def test_owners_aggregates_and_keys(lab):
     node = Node(lab)
     same(node.read("bruit/owners?key=a&key=b&count=2"),
          node.rpc().call("owner", {"Keys": ["a", "b"], "Count": 2}, has_answer=True))
+    same(node.read("bruit/owners?key=a&tag=pool=mail")["Owners"], [[]])
     same(node.read("bruit/shares")["Members"][0]["Share"], 1)
     node.put("bruit/aggregate/heat?number=-1.5")
     node.put("bruit/aggregate/version?text=v2")

@@ -48,6 +48,12 @@ def test_owners_are_the_same_at_every_agent(lab):
     shares = {row["name"]: row["share_percent"] for row in ask(lab, first, "-share")["members"]}
     if shares != {"first": 50, "second": 16.667, "third": 16.667, "fourth": 16.667, "fifth": 0}:
         raise Failure("the shares are %r" % shares)
+    rows = ask(lab, first, "-n=5", "-tag=zone=b", *KEYS)["keys"]
+    if any({owner["name"] for owner in row["owners"]} != {"second", "third"} for row in rows):
+        raise Failure("the owners in zone b are %r" % rows)
+    shares = {row["name"]: row["share_percent"] for row in ask(lab, first, "-share", "-tag=zone=a")["members"]}
+    if shares != {"first": 75, "fourth": 25, "fifth": 0}:
+        raise Failure("the shares in zone a are %r" % shares)
     step("300 keys are placed alike by three agents")
     for agent in (second, fourth):
         code, _, err = lab.command("ours", "owner", "-rpc-addr=" + agent.rpc_text, *KEYS)

@@ -80,15 +80,17 @@ class LocalMember:
         """The estimated round-trip time to a member in seconds, or None until we have probed it."""
         return next(iter(self._engine.call("rtt", name)), None)
 
-    def owners(self, key: Data, count: int = 1) -> list[Peer]:
+    def owners(self, key: Data, count: int = 1, *, tags: Mapping[str, str] | None = None) -> list[Peer]:
         """Up to `count` live members that own `key`, the first owner first. The tags `weight` and `zone` count.
+        With `tags`, it chooses only among members that have all these values, so the list may be empty.
 
         Raises Unsynced, as reads of keys do, while a join in the background has not succeeded. Before that it
         blocks for the first attempt, until at most a second after the start.
         """
         count = to_count("count", count, 1, lib.BRUIT_OWNERS_MAX)
+        wanted = encode_tags(tags) if tags else b""
         try:
-            return [Peer(*fields) for fields in self._engine.call_joined("owners", key, number=count)]
+            return [Peer(*fields) for fields in self._engine.call_joined("owners", key, wanted, number=count)]
         except Error as error:
             if error.code == Unsynced.code:
                 raise Unsynced(f"the owners of {key!r} are unknown, because {error}") from None

@@ -70,6 +70,8 @@ static const struct br_api_command commands[VARIANTS] = {
         {"until", "Until", BR_API_TEXT, "responded"}), .records = BR_API_COLLECTED},
     [OWNERS] = {"owner", 400, FIELDS(
         {"key", "Keys", BR_API_LIST, NULL},
+        {"tag", "Tags", BR_API_PAIRS, NULL},
+        {"shares", "Shares", BR_API_FLAG, "false"},
         {"count", "Count", BR_API_COUNT, "1"})},
     [SHARES] = {"owner-shares", 503, FIELDS({0})},
     [VALUES] = {"agg-list", 400, FIELDS(ANY_NAME)},

@@ -4,44 +4,78 @@
 #include "agent/core/gate.h"
 
 #include "codec/addr.h"
+#include "module/owner_filter.h"
 
 /* Maximum number of keys in a request. At 10,000 members they take about 10 ms of the loop
  * (docs/concepts/sharding.md). */
 #define KEYS_MAX 256
+/* As for the filter of `members`. */
+#define FILTER_TAGS_MAX 64
 
 struct owner_args {
-    struct br_mp_list keys;
+    struct br_mp_list keys, tags;
     uint32_t count;
+    bool wants_shares;
 };
 
 static const struct br_mp_field fields[] = {
     BR_RPC_FIELD(owner_args, count, "Count", U32, 1),
     BR_RPC_FIELD(owner_args, keys, "Keys", LIST, 0),
+    BR_RPC_FIELD(owner_args, wants_shares, "Shares", FLAG, BR_MP_NO_PLACE),
+    BR_RPC_FIELD(owner_args, tags, "Tags", PAIRS, BR_MP_NO_PLACE),
 };
 
-/* Writes a live member's address, name and zone, and on request its share and weight. Returns 0 or an error. */
-static int write_owner(struct br_blob *out, struct bruit_engine *engine, bruit_node node, bool with_share)
+/* Writes a live member's address, name and zone, and its weight and share of `*total_weight` unless that is NULL. */
+static void write_owner(struct br_blob *out, struct bruit_engine *engine, bruit_node node, const uint64_t *total_weight)
 {
     struct bruit_member member = {.node = 0};
     struct bruit_owner_info info = {.share = 0};
     char text[BRUIT_ADDR_TEXT_MAX];
     (void)bruit_member_get(engine, node, &member);
     BR_ASSERT(member.node == node);
-    int error = bruit_owner_get(engine, node, &info);
+    (void)bruit_owner_get(engine, node, &info); /* the caller has just asked the module */
     struct bruit_addr addr = br_addr_unmapped(&member.addr);
     br_addr_format(&addr, text);
-    br_pack_map(out, NULL, with_share ? 5 : 3);
+    br_pack_map(out, NULL, total_weight != NULL ? 5 : 3);
     br_pack_string(out, "Addr", text);
     br_pack_text(out, "Name", member.name);
-    if (with_share) {
-        br_pack_float(out, "Share", info.share);
+    if (total_weight != NULL) {
+        br_pack_float(out, "Share", *total_weight == 0 ? 0 : info.site.weight / (double)*total_weight);
         br_pack_uint(out, "Weight", info.site.weight);
     }
     br_pack_text(out, "Zone", info.site.zone);
-    return error;
 }
 
-/* `owner`: lists the owners of each key. */
+/* The next live member that the filter admits, or 0. */
+static bruit_node next_candidate(const struct br_owner_filter *filter, bruit_node node)
+{
+    struct bruit_member member;
+    while ((node = bruit_member_next(filter->engine, node)) != 0)
+        if (bruit_member_get(filter->engine, node, &member) == 0 &&
+            (member.state == BRUIT_ALIVE || member.state == BRUIT_SUSPECT) && br_owner_filter_admits(filter, node))
+            break;
+    return node;
+}
+
+/* Writes the field "Members". Returns NULL or an error. */
+static const char *write_shares(struct br_request *request, const struct br_owner_filter *filter)
+{
+    struct bruit_owner_info info;
+    uint64_t total_weight = 0;
+    size_t count = 0;
+    for (bruit_node node = 0; (node = next_candidate(filter, node)) != 0; count++) {
+        int error = bruit_owner_get(request->agent->engine, node, &info);
+        if (error != 0)
+            return br_agent_strerror(error);
+        total_weight += info.site.weight;
+    }
+    br_pack_array(request->out, "Members", count);
+    for (bruit_node node = 0; (node = next_candidate(filter, node)) != 0;)
+        write_owner(request->out, request->agent->engine, node, &total_weight);
+    return NULL;
+}
+
+/* `owner`: lists the owners of each key. Older agents ignore tags, so the answer says that we have not. */
 static const char *execute_owner(struct br_request *request)
 {
     struct bruit_engine *engine = request->agent->engine;
@@ -49,40 +83,42 @@ static const char *execute_owner(struct br_request *request)
     bruit_node owners[BRUIT_OWNERS_MAX];
     if (args->count == 0 || args->count > BRUIT_OWNERS_MAX || args->keys.count > KEYS_MAX)
         return "A key has 1 to 32 owners, and a request 256 keys at most";
+    if (args->tags.count > FILTER_TAGS_MAX)
+        return "A request has 64 tags at most";
     const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE); /* or we would own every key */
     if (unsynced != NULL)
         return unsynced;
-    br_pack_map(request->out, NULL, 2);
+    struct bruit_owner_tag tags[FILTER_TAGS_MAX];
+    struct br_owner_filter filter = {.engine = engine, .tags = tags};
+    for (struct bruit_owner_tag tag; br_rpc_next_pair(&args->tags, &tag.key, &tag.value);)
+        tags[filter.count++] = tag;
+    br_pack_map(request->out, NULL, 2u + (filter.count > 0) + args->wants_shares);
+    if (filter.count > 0)
+        br_pack_bool(request->out, "Filtered", true);
     br_pack_array(request->out, "Owners", args->keys.count);
     for (struct bruit_bytes key; br_rpc_next_text(&args->keys, &key);) {
-        int found = bruit_owner_find(engine, key, owners, args->count);
+        int found = bruit_owner_find_among(engine, key, tags, filter.count, owners, args->count);
         if (found < 0)
             return br_agent_strerror(found);
         br_pack_array(request->out, NULL, (size_t)found);
         for (int i = 0; i < found; i++)
-            (void)write_owner(request->out, engine, owners[i], false); /* the module has just named it */
+            write_owner(request->out, engine, owners[i], NULL);
     }
     br_rpc_write_hex(request->out, "View", bruit_view_checksum(engine));
-    return NULL;
+    return args->wants_shares ? write_shares(request, &filter) : NULL;
 }
 
 /* `owner-shares`: lists the live members with the fraction of all keys that each owns. */
 static const char *execute_owner_shares(struct br_request *request)
 {
     struct bruit_engine *engine = request->agent->engine;
-    struct bruit_member member;
-    int error = 0;
     const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE);
     if (unsynced != NULL)
         return unsynced;
     br_pack_map(request->out, NULL, 2);
-    br_pack_array(request->out, "Members", bruit_member_alive_count(engine));
-    for (bruit_node node = 0; error == 0 && (node = bruit_member_next(engine, node)) != 0;)
-        if (bruit_member_get(engine, node, &member) == 0 &&
-            (member.state == BRUIT_ALIVE || member.state == BRUIT_SUSPECT))
-            error = write_owner(request->out, engine, node, true);
+    const char *error = write_shares(request, &(struct br_owner_filter){.engine = engine});
     br_rpc_write_hex(request->out, "View", bruit_view_checksum(engine));
-    return error == 0 ? NULL : br_agent_strerror(error);
+    return error;
 }
 
 /* Has the module read each member's zone and weight from its tags. */

@@ -5,6 +5,7 @@
  * the same answers.
  */
 #include "cli/command.h"
+#include "cli/tags.h"
 
 #include <bruit/owner.h>
 
@@ -13,6 +14,7 @@
 
 struct options {
     int64_t count;
+    struct br_values tags;
     bool share;
 };
 
@@ -22,6 +24,8 @@ static const struct br_flag flags[] = {
     {"share", BR_FLAG_SWITCH, offsetof(struct options, share), NULL, NULL,
      "Show the share of all keys that each live member is the first owner of. Only these keys move when it "
      "leaves."},
+    {"tag", BR_FLAG_LIST, offsetof(struct options, tags), "key=value", NULL,
+     "Choose only among members whose tag has exactly this value; may be repeated, and then all must match."},
 };
 
 /* Writes a member's name, address and zone, and with `has_share` its share and weight. */
@@ -63,16 +67,34 @@ static void write_key_owners(struct br_cli *cli, const char *key, struct br_repl
     br_json_close(&cli->json);
 }
 
+/* Sends the command `owner`. Returns false after printing an error. */
+static bool ask_for_owners(struct br_cli *cli, char **keys, size_t count, struct br_reply *reply)
+{
+    const struct options *options = cli->options;
+    struct br_tag_set tags;
+    if (!br_cli_parse_tags(cli, &options->tags, &tags))
+        return false;
+    br_pack_map(&cli->request, NULL, tags.count > 0 ? 4 : 2);
+    br_pack_uint(&cli->request, "Count", (uint64_t)options->count);
+    br_pack_strings(&cli->request, "Keys", (const char *const *)keys, count);
+    if (tags.count > 0) {
+        br_pack_bool(&cli->request, "Shares", options->share);
+        br_cli_pack_tags(cli, &tags);
+    }
+    if (!br_cli_call(cli, "owner", reply))
+        return false;
+    if (tags.count == 0 || br_reply_bool(*reply, "Filtered"))
+        return true;
+    (void)br_cli_error(cli, "Error asking for owners: the agent is too old for -tag: upgrade it, or ask another");
+    return false;
+}
+
 /* Looks up the owners of the keys in one request, and writes them. Returns false after printing an error. */
 static bool look_up_batch(struct br_cli *cli, char **keys, size_t count)
 {
-    const struct options *options = cli->options;
     struct br_reply reply;
     BR_ASSERT(count > 0 && count <= BATCH_MAX);
-    br_pack_map(&cli->request, NULL, 2);
-    br_pack_uint(&cli->request, "Count", (uint64_t)options->count);
-    br_pack_strings(&cli->request, "Keys", (const char *const *)keys, count);
-    if (!br_cli_call(cli, "owner", &reply))
+    if (!ask_for_owners(cli, keys, count, &reply))
         return false;
     struct br_replies lists = br_reply_list(reply, "Owners");
     struct bruit_bytes view = br_reply_text(reply, "View");
@@ -84,8 +106,10 @@ static bool look_up_batch(struct br_cli *cli, char **keys, size_t count)
 
 static int show_shares(struct br_cli *cli)
 {
+    const struct options *options = cli->options;
     struct br_reply reply;
-    if (!br_cli_call(cli, "owner-shares", &reply))
+    /* The command `owner-shares` has no body, so it cannot take tags. */
+    if (options->tags.count > 0 ? !ask_for_owners(cli, NULL, 0, &reply) : !br_cli_call(cli, "owner-shares", &reply))
         return 1;
     struct br_replies members = br_replies_sort(br_reply_list(reply, "Members"), "Name", NULL);
     br_json_text(&cli->json, "view", br_reply_text(reply, "View"));

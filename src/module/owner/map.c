@@ -56,15 +56,15 @@ void br_owner_map_finish(struct br_owner_map *map)
     arrange(map);
 }
 
-size_t br_owner_map_find(const struct br_owner_map *map, struct bruit_bytes key, bruit_node *owners,
-                         size_t count)
+size_t br_owner_map_find(const struct br_owner_map *map, struct bruit_bytes key, const struct br_owner_subset *subset,
+                         bruit_node *owners, size_t count)
 {
     struct choices chosen = {.count = 0, .limit = DBL_MAX};
     uint64_t hash = br_siphash13(key_key, key);
     BR_ASSERT(count > 0 && count <= BRUIT_OWNERS_MAX);
     for (uint32_t i = 0; i < map->count; i++) {
         double time = draw(hash, &map->entries[i], chosen.limit);
-        if (time <= chosen.limit)
+        if (time <= chosen.limit && (subset == NULL || subset->contains(subset->context, map->entries[i].node)))
             consider(&chosen, &map->entries[i], time, count, map->in_rounds);
     }
     for (size_t i = 0; i < chosen.count; i++)
@@ -146,7 +146,8 @@ static void sort(struct choices *chosen)
  * In round r each zone gives its r-th earliest member. Suppose that all rounds before the last one are complete, and
  * take a member that is later than everybody chosen in the last two rounds. Its zone has given somebody in the round
  * before the last, or it would have no members left. So this member belongs into the last round or beyond, and in the
- * last round all that are chosen are earlier. As long as an earlier round is incomplete there is no limit.
+ * last round all that are chosen are earlier. As long as an earlier round is incomplete there is no limit. A subset
+ * may keep a round incomplete for good, which only costs time.
  */
 static void set_limit(struct choices *chosen, const uint32_t *in_rounds)
 {

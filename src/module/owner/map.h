@@ -46,8 +46,14 @@ struct br_owner_entry br_owner_entry(struct bruit_bytes name, bruit_node node, u
 /* After `entries` and `count` were set: counts, and brings the entries into an order. Cost: two sorts in place. */
 void br_owner_map_finish(struct br_owner_map *map);
 
-/* The owners of a key: see bruit_owner_find(). Returns how many. */
-size_t br_owner_map_find(const struct br_owner_map *map, struct bruit_bytes key, bruit_node *owners,
-                         size_t count);
+/* The members among which owners are chosen. */
+struct br_owner_subset {
+    bool (*contains)(const void *context, bruit_node node);
+    const void *context;
+};
+
+/* The owners of a key: see bruit_owner_find(). `subset` NULL stands for all members. Returns how many. */
+size_t br_owner_map_find(const struct br_owner_map *map, struct bruit_bytes key, const struct br_owner_subset *subset,
+                         bruit_node *owners, size_t count);
 
 #endif

@@ -8,6 +8,7 @@
 #include "module/host.h"
 #include "module/kv_hidden.h"
 #include "module/owner/map.h"
+#include "module/owner_filter.h"
 
 #include <bruit/error.h>
 
@@ -128,15 +129,27 @@ int bruit_owner_configure(struct bruit_engine *engine, bruit_owner_site_fn site,
 
 int bruit_owner_find(struct bruit_engine *engine, struct bruit_bytes key, bruit_node *owners, size_t count)
 {
+    return bruit_owner_find_among(engine, key, NULL, 0, owners, count);
+}
+
+static bool has_owner_tags(const void *filter, bruit_node node)
+{
+    return br_owner_filter_admits(filter, node);
+}
+
+int bruit_owner_find_among(struct bruit_engine *engine, struct bruit_bytes key, const struct bruit_owner_tag *tags,
+                           size_t tag_count, bruit_node *owners, size_t count)
+{
+    struct br_owner_subset subset = {has_owner_tags, &(struct br_owner_filter){engine, tags, tag_count}};
     struct owner *o = bruit_engine_module(engine, &bruit_owner_module);
     if (o == NULL)
         return br_module_missing(engine, &bruit_owner_module);
-    if (count == 0 || count > BRUIT_OWNERS_MAX)
+    if (count == 0 || count > BRUIT_OWNERS_MAX || (tags == NULL && tag_count > 0))
         return BRUIT_EINVAL;
     if (br_kv_awaits_join(engine)) /* or we would own every key */
         return BRUIT_EBUSY;
     int error = refresh(o);
-    return error != 0 ? error : (int)br_owner_map_find(&o->map, key, owners, count);
+    return error != 0 ? error : (int)br_owner_map_find(&o->map, key, tag_count > 0 ? &subset : NULL, owners, count);
 }
 
 int bruit_owner_get(struct bruit_engine *engine, bruit_node node, struct bruit_owner_info *out)

@@ -1,11 +1,22 @@
 /*
- * Reads the weight and the zone of a member from Serf's tags (<bruit/owner.h>). The member itself chooses these
- * bytes.
+ * Reads from Serf's tags whether a member may be an owner, and its weight and zone (<bruit/owner.h>). The member
+ * itself chooses these bytes.
  */
+#include "module/owner_filter.h"
+
 #include "base/bytes.h"
 #include "codec/serf.h"
 
-#include <bruit/owner.h>
+bool br_owner_filter_admits(const struct br_owner_filter *filter, bruit_node node)
+{
+    struct bruit_member member;
+    struct bruit_bytes value;
+    bool is_admitted = bruit_member_get(filter->engine, node, &member) == 0;
+    for (size_t i = 0; is_admitted && i < filter->count; i++)
+        is_admitted =
+            br_serf_tags_find(member.meta, filter->tags[i].key, &value) && br_bytes_equal(value, filter->tags[i].value);
+    return is_admitted;
+}
 
 /* Digits alone; a number that does not fit is the greatest. Anything else: what the caller has. */
 static uint32_t parse_weight(struct bruit_bytes text, uint32_t otherwise)

@@ -149,6 +149,15 @@ static void test_shares_are_sorted_by_name(void **state)
                                 "b  127.0.0.1:7946  25.000 %  weight=1  zone=z1\n");
 }
 
+static void test_an_agent_that_ignores_tags_is_recognised(void **state)
+{
+    (void)state;
+    answer_keys(1);
+    assert_int_equal(RUN("-tag", "role=web", "k"), 1);
+    assert_string_equal(output, "");
+    assert_non_null(strstr(errors, "the agent is too old for -tag"));
+}
+
 /* The words of Serf's own agent, after which it hangs up. */
 static void test_serf_agent_is_recognised(void **state)
 {
@@ -225,6 +234,7 @@ static void test_arguments_are_checked_before_connecting(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_an_agent_that_ignores_tags_is_recognised, setup, teardown),
         cmocka_unit_test_setup_teardown(test_owners_are_printed_a_line_each, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_bar_in_a_key_is_no_column, setup, teardown),
         cmocka_unit_test_setup_teardown(test_owners_in_json_come_with_the_view, setup, teardown),

@@ -394,9 +394,33 @@ static void test_planted_bugs_are_found(void **state)
     expect_test_finds(IGNORES_ZONES, test_tags_decide_weight_and_zone, "owners[0] == n2");
 }
 
+static void test_owners_among_some_are_those_of_a_cluster_without_the_others(void **state)
+{
+    (void)state;
+    static const char *const zones[] = {"a", "b", "c", "a", "a"};
+    const struct bruit_owner_tag tags[] = {{bruit_text("weight"), bruit_text("2")}, {bruit_text("x"), bruit_text("")}};
+    bruit_node among[KEYS][5] = {{0}}, alone[KEYS][5] = {{0}};
+    struct world *w = owner_cluster(1, 14);
+    struct bruit_engine *engine = w->nodes[0].engine;
+    for (uint32_t node = 0; node < w->count; node++)
+        set_meta(w, node, meta_of(zones[node % 5], node % 2 == 0 ? "2" : "20"));
+    world_run(w, 60 * S);
+    assert_int_equal(bruit_owner_find_among(engine, key_of(0), tags, 2, among[0], 1), 0);
+    for (uint32_t key = 0; key < KEYS; key++)
+        assert_int_equal(bruit_owner_find_among(engine, key_of(key), tags, 1, among[key], 1 + key % 5), 1 + key % 5);
+    for (uint32_t node = 1; node < w->count; node += 2)
+        set_meta(w, node, meta_of(NULL, "0"));
+    world_run(w, 60 * S);
+    for (uint32_t key = 0; key < KEYS; key++)
+        assert_int_equal(find(w, 0, key, alone[key], 1 + key % 5), 1 + key % 5);
+    assert_memory_equal(among, alone, sizeof alone);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_owners_among_some_are_those_of_a_cluster_without_the_others),
         cmocka_unit_test(test_equal_checksums_mean_equal_owners),
         cmocka_unit_test(test_time_decides_nothing),
         cmocka_unit_test(test_suspicion_moves_nothing_and_death_the_dead_ones_keys),

@@ -66,7 +66,7 @@ static size_t find(const struct cluster *c, uint32_t key, bruit_node *owners, si
 {
     char text[16];
     int size = snprintf(text, sizeof text, "key-%u", key);
-    return br_owner_map_find(&c->map, br_bytes(text, (size_t)size), owners, count);
+    return br_owner_map_find(&c->map, br_bytes(text, (size_t)size), NULL, owners, count);
 }
 
 static bruit_node first_owner(const struct cluster *c, uint32_t key)
@@ -351,9 +351,9 @@ static void test_equal_hashes_are_told_apart(void **state)
     br_owner_map_finish(&map);
     entries[1].id = entries[0].id;
     memcpy(swapped, (struct br_owner_entry[2]){entries[1], entries[0]}, sizeof swapped);
-    assert_int_equal(br_owner_map_find(&map, br_bytes_text("k"), one, 2), 2);
+    assert_int_equal(br_owner_map_find(&map, br_bytes_text("k"), NULL, one, 2), 2);
     map.entries = swapped;
-    assert_int_equal(br_owner_map_find(&map, br_bytes_text("k"), other, 2), 2);
+    assert_int_equal(br_owner_map_find(&map, br_bytes_text("k"), NULL, other, 2), 2);
     assert_memory_equal(one, other, sizeof one);
 }
 
@@ -382,7 +382,7 @@ static void test_placement_never_changes(void **state)
         add(&c, i, 1 + i % 2, zone);
     }
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        assert_int_equal(br_owner_map_find(&c.map, br_bytes_string(rows[i].key), owners, 4), 4);
+        assert_int_equal(br_owner_map_find(&c.map, br_bytes_string(rows[i].key), NULL, owners, 4), 4);
         if (memcmp(owners, rows[i].owners, sizeof owners) != 0)
             fail_msg("%s: {%u, %u, %u, %u}", rows[i].key, owners[0], owners[1], owners[2], owners[3]);
     }
