@@ -1,7 +1,9 @@
 /*
- * The text writer and the renderings that the trace and the address functions share.
+ * The text writer and the renderings that the trace and the address functions share; and the reader of durations.
  */
 #include "base/text.h"
+
+#include "base/bytes.h"
 
 #include <string.h>
 
@@ -269,4 +271,70 @@ static void text_ip6(struct br_text *t, const uint8_t ip[16])
             br_text_char(t, ':');
         text_group(t, ip + 2 * i);
     }
+}
+
+/* ---- reading Go's durations ---- */
+
+/* A Go duration is 63 bits of nanoseconds. */
+#define GO_DURATION_MAX ((uint64_t)INT64_MAX)
+
+static bool has_digit_at(struct bruit_bytes text, size_t at)
+{
+    return at < text.size && text.data[at] >= '0' && text.data[at] <= '9';
+}
+
+/* Digits, and a fraction in billionths; false when there is neither. */
+static bool read_duration_number(struct bruit_bytes text, size_t *at, uint64_t *whole, uint64_t *billionths)
+{
+    size_t digits = 0;
+    *whole = *billionths = 0;
+    for (; has_digit_at(text, *at); (*at)++, digits++)
+        *whole = *whole > GO_DURATION_MAX / 10 ? GO_DURATION_MAX + 1 : *whole * 10 + (uint64_t)(text.data[*at] - '0');
+    if (*at < text.size && text.data[*at] == '.') {
+        uint64_t scale = 100000000;
+        for ((*at)++; has_digit_at(text, *at); (*at)++, digits++, scale /= 10)
+            *billionths += scale * (uint64_t)(text.data[*at] - '0');
+    }
+    return digits > 0;
+}
+
+/* 0 for an unknown unit. Go writes micro with either of two Unicode letters, and accepts a plain u. */
+static bruit_time duration_of_unit(struct bruit_bytes name)
+{
+    static const struct {
+        char name[4];
+        bruit_time duration;
+    } units[] = {{"ns", 1},       {"us", 1000},        {"\xc2\xb5s", 1000},      {"\xce\xbcs", 1000},
+                 {"ms", 1000000}, {"s", BRUIT_SECOND}, {"m", 60 * BRUIT_SECOND}, {"h", 3600 * BRUIT_SECOND}};
+    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++)
+        if (br_bytes_equal(name, br_bytes_string(units[i].name)))
+            return units[i].duration;
+    return 0;
+}
+
+bool br_duration_read(bruit_time *out, struct bruit_bytes text, struct bruit_bytes *bad_unit)
+{
+    uint64_t total = 0, whole, billionths;
+    *bad_unit = (struct bruit_bytes){NULL, 0};
+    if (text.size == 0)
+        return false;
+    for (size_t at = 0; at < text.size && !br_bytes_equal(text, br_bytes_text("0"));) {
+        if (!read_duration_number(text, &at, &whole, &billionths))
+            return false;
+        struct bruit_bytes name = {text.data + at, 0};
+        for (; at < text.size && text.data[at] != '.' && !has_digit_at(text, at); at++)
+            name.size++;
+        bruit_time unit = duration_of_unit(name);
+        if (unit == 0) {
+            *bad_unit = name;
+            return false;
+        }
+        uint64_t fraction = unit > BRUIT_SECOND ? billionths * (unit / BRUIT_SECOND) : billionths * unit / BRUIT_SECOND;
+        if (whole > GO_DURATION_MAX / unit || fraction > GO_DURATION_MAX - whole * unit ||
+            total > GO_DURATION_MAX - whole * unit - fraction)
+            return false;
+        total += whole * unit + fraction;
+    }
+    *out = total;
+    return true;
 }

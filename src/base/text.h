@@ -41,4 +41,11 @@ void br_text_addr(struct br_text *t, const struct bruit_addr *addr);
 /* Ends the text with its zero and returns the length it needed, which is beyond capacity if cut. */
 size_t br_text_end(struct br_text *t);
 
+/*
+ * Reads a duration as Go writes it: "0", "90s", "1.5h", "1h30m".
+ * `text` has no sign. Returns false if it is no duration, or exceeds Go's 292 years. If a unit is to blame,
+ * `*bad_unit` is that part of `text`, which is empty for a missing unit. Otherwise its data is NULL.
+ */
+bool br_duration_read(bruit_time *out, struct bruit_bytes text, struct bruit_bytes *bad_unit);
+
 #endif

@@ -13,6 +13,12 @@ struct bruit_bytes br_kv_next_deletable(const struct bruit_engine *engine, struc
 uint64_t br_kv_count_hidden(const struct bruit_engine *engine);
 /* The same below `prefix`, of owners that are alive again. Each of these values will soon show or end. */
 uint64_t br_kv_count_returning(const struct bruit_engine *engine, struct bruit_bytes prefix);
+/* The hidden values of owners that are not live, which force-leave would delete. Cost: a walk, if any is hidden. */
+struct br_kv_abandoned {
+    uint64_t count, bytes;
+    struct bruit_bytes owner; /* of one of them, until the next input. The member list may have forgotten it */
+};
+struct br_kv_abandoned br_kv_count_abandoned(const struct bruit_engine *engine);
 /* Has the store had no room for a write of others, which it still lacks? */
 bool br_kv_is_too_small(const struct bruit_engine *engine);
 /* Does it hold more than its limits allow? That takes a call of bruit_kv_set_limits(). */

@@ -1,6 +1,8 @@
 /* Parsing values; see value.h. */
 #include "text/value.h"
 
+#include "base/text.h"
+
 #include <arpa/inet.h>
 #include <bruit/trace.h>
 
@@ -11,100 +13,20 @@
 
 /* ------------------------------------------------------------------ durations */
 
-struct unit {
-    const char *name;
-    uint64_t ns;
-};
-
-/* Go writes micro with either of two Unicode letters, and accepts a plain u. */
-static const struct unit units[] = {
-    {"ns", 1},
-    {"us", 1000},
-    {"\xc2\xb5s", 1000},
-    {"\xce\xbcs", 1000},
-    {"ms", 1000000},
-    {"s", UINT64_C(1000000000)},
-    {"m", 60 * UINT64_C(1000000000)},
-    {"h", 3600 * UINT64_C(1000000000)},
-};
-
-/* A Go duration is 63 bits of nanoseconds, 292 years. */
-#define DURATION_MAX ((uint64_t)INT64_MAX)
-
-static bool is_digit(char c)
-{
-    return c >= '0' && c <= '9';
-}
-
-static int duration_invalid(const char *text, char why[BR_WHY_MAX])
-{
-    (void)snprintf(why, BR_WHY_MAX, "time: invalid duration \"%.100s\"", text);
-    return BRUIT_EINVAL;
-}
-
-/* Digits, and a fraction in billionths; false when there is neither. */
-static bool read_number(const char **at, uint64_t *whole, uint64_t *billionths)
-{
-    const char *start = *at;
-    *whole = 0;
-    *billionths = 0;
-    for (; is_digit(**at); (*at)++)
-        *whole = *whole > DURATION_MAX / 10 ? DURATION_MAX + 1 : *whole * 10 + (uint64_t)(**at - '0');
-    size_t digits = (size_t)(*at - start);
-    if (**at == '.') {
-        uint64_t scale = 100000000;
-        for ((*at)++; is_digit(**at); (*at)++, digits++) {
-            *billionths += scale * (uint64_t)(**at - '0');
-            scale /= 10;
-        }
-    }
-    return digits > 0;
-}
-
-static const struct unit *read_unit(const char **at, size_t *size)
-{
-    *size = strcspn(*at, ".0123456789");
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++)
-        if (strlen(units[i].name) == *size && memcmp(units[i].name, *at, *size) == 0)
-            return &units[i];
-    return NULL;
-}
-
 /* Parses the part of `text` behind its sign, which begins at `at`. */
 static int parse_magnitude(bruit_time *out, const char *text, const char *at, char why[BR_WHY_MAX])
 {
-    uint64_t total = 0;
-    if (strcmp(at, "0") == 0) {
-        *out = 0;
+    struct bruit_bytes unit;
+    if (br_duration_read(out, br_bytes_string(at), &unit))
         return 0;
-    }
-    if (*at == 0 || *at == '-')
-        return duration_invalid(text, why);
-    while (*at != 0) {
-        uint64_t whole, billionths;
-        size_t size;
-        if (!read_number(&at, &whole, &billionths))
-            return duration_invalid(text, why);
-        const struct unit *unit = read_unit(&at, &size);
-        if (size == 0) {
-            (void)snprintf(why, BR_WHY_MAX, "time: missing unit in duration \"%.100s\"", text);
-            return BRUIT_EINVAL;
-        }
-        if (unit == NULL) {
-            (void)snprintf(why, BR_WHY_MAX, "time: unknown unit \"%.*s\" in duration \"%.100s\"",
-                           (int)(size > 40 ? 40 : size), at, text);
-            return BRUIT_EINVAL;
-        }
-        at += size;
-        uint64_t fraction =
-            unit->ns > 1000000000 ? billionths * (unit->ns / 1000000000) : billionths * unit->ns / 1000000000;
-        if (whole > DURATION_MAX / unit->ns || fraction > DURATION_MAX - whole * unit->ns ||
-            total > DURATION_MAX - whole * unit->ns - fraction)
-            return duration_invalid(text, why);
-        total += whole * unit->ns + fraction;
-    }
-    *out = total;
-    return 0;
+    if (unit.data == NULL)
+        (void)snprintf(why, BR_WHY_MAX, "time: invalid duration \"%.100s\"", text);
+    else if (unit.size == 0)
+        (void)snprintf(why, BR_WHY_MAX, "time: missing unit in duration \"%.100s\"", text);
+    else
+        (void)snprintf(why, BR_WHY_MAX, "time: unknown unit \"%.*s\" in duration \"%.100s\"",
+                       (int)(unit.size > 40 ? 40 : unit.size), (const char *)unit.data, text);
+    return BRUIT_EINVAL;
 }
 
 int br_duration_parse(bruit_time *out, const char *text, char why[BR_WHY_MAX])

@@ -56,6 +56,7 @@ package engine
 // #include "module/serf/status/namelist.c"
 // #include "module/serf/status/recent_intents.c"
 // #include "module/serf/status/stale_leaves.c"
+// #include "module/serf/status/timeout_tag.c"
 // #include "module/serf/status/verify.c"
 // #include "module/serf/unseen_events.c"
 // #include "module/serf/vivaldi.c"

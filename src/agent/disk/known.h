@@ -13,6 +13,7 @@ struct br_known_member {
     uint64_t failed_at_s;                                             /* 0: it is alive */
     uint64_t lost_at_s;                                               /* see `loss_age` of struct br_remembered; or 0 */
     uint64_t status_time;                                             /* as in struct br_remembered */
+    uint32_t timeout_s;                                               /* likewise */
     struct br_fate fate;
     uint32_t index;
     size_t name_size;

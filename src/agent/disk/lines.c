@@ -149,6 +149,14 @@ static void take_loss(struct reader *r, struct bruit_bytes line)
         member->lost_at_s = seconds;
 }
 
+static void take_timeout(struct reader *r, struct bruit_bytes line)
+{
+    uint64_t seconds;
+    struct br_known_member *member = take_time(&line, &seconds) ? br_known_find(&r->content->known, line) : NULL;
+    if (member != NULL && seconds <= UINT32_MAX)
+        member->timeout_s = (uint32_t)seconds;
+}
+
 /* A decimal up to 255, and the space after it. */
 static bool take_byte(struct bruit_bytes *line, uint8_t *out)
 {
@@ -186,6 +194,8 @@ static void take_line(struct reader *r, struct bruit_bytes line)
         take_status_time(r, line);
     } else if (take_prefix(&line, "#lost: ")) {
         take_loss(r, line);
+    } else if (take_prefix(&line, "#timeout: ")) {
+        take_timeout(r, line);
     } else if (take_prefix(&line, "not-alive: ")) {
         br_known_forget(&r->content->known, line);
     } else if (take_prefix(&line, "clock: ")) {
@@ -248,6 +258,13 @@ void br_lines_add_loss(struct br_blob *out, const struct br_known_member *member
     br_blob_text(out, "\n");
 }
 
+void br_lines_add_timeout(struct br_blob *out, const struct br_known_member *member)
+{
+    br_blob_printf(out, "#timeout: %u ", (unsigned)member->timeout_s);
+    br_blob_add(out, br_known_name(member));
+    br_blob_text(out, "\n");
+}
+
 void br_lines_add_everything(struct br_blob *out, const struct br_snapshot_content *content)
 {
     for (uint32_t i = 0; i < content->known.count; i++) {
@@ -259,6 +276,8 @@ void br_lines_add_everything(struct br_blob *out, const struct br_snapshot_conte
             br_lines_add_status_time(out, member);
         if (member->lost_at_s != 0)
             br_lines_add_loss(out, member);
+        if (member->timeout_s != 0)
+            br_lines_add_timeout(out, member);
     }
     if (content->has_left)
         br_blob_text(out, "leave\n"); /* Serf forgets it here, and would come back as if it had not left */

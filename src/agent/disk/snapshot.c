@@ -173,6 +173,11 @@ uint64_t br_snapshot_status_time(const struct br_snapshot *s, size_t index)
     return member_at(s, index)->status_time;
 }
 
+uint32_t br_snapshot_timeout(const struct br_snapshot *s, size_t index)
+{
+    return member_at(s, index)->timeout_s;
+}
+
 /* Never 0, which would mean alive. */
 static uint64_t wall_seconds(void)
 {
@@ -373,6 +378,17 @@ void br_snapshot_set_status_time(struct br_snapshot *s, struct bruit_bytes name,
         return;
     member->status_time = time;
     br_lines_add_status_time(&line, member);
+    append(s, &line, now);
+}
+
+void br_snapshot_set_timeout(struct br_snapshot *s, struct bruit_bytes name, uint32_t seconds, bruit_time now)
+{
+    struct br_blob line = BR_BLOB_EMPTY;
+    struct br_known_member *member = s->content.has_left ? NULL : br_known_find(&s->content.known, name);
+    if (member == NULL || member->timeout_s == seconds)
+        return;
+    member->timeout_s = seconds;
+    br_lines_add_timeout(&line, member);
     append(s, &line, now);
 }
 

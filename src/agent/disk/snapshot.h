@@ -10,7 +10,7 @@
  *
  * There are three differences from Serf. A failed member stays known through `#failed: UNIX-SECONDS NAME ADDR`, which
  * is a comment to Serf and to earlier releases; `#fate: CAUSE EVIDENCE DISCOUNTED NAME` may follow it or `alive:`,
- * with the numbers of struct br_fate. So may `#joined: LAMPORT-TIME NAME`,
+ * with the numbers of struct br_fate. So may `#joined: LAMPORT-TIME NAME`, `#timeout: SECONDS NAME` for rc_tm,
  * and `#lost: UNIX-SECONDS NAME` for a member that went out of reach before it failed; 0 takes that back.
  * An incomplete last line is removed before new lines are appended.
  * Names with a line break are omitted, because the format cannot represent them.
@@ -65,6 +65,7 @@ uint64_t br_snapshot_failed_at(const struct br_snapshot *snapshot, size_t index)
 uint64_t br_snapshot_lost_at(const struct br_snapshot *snapshot, size_t index);   /* 0: it has no such time */
 struct br_fate br_snapshot_fate(const struct br_snapshot *snapshot, size_t index); /* zero if it has none */
 uint64_t br_snapshot_status_time(const struct br_snapshot *snapshot, size_t index); /* likewise */
+uint32_t br_snapshot_timeout(const struct br_snapshot *snapshot, size_t index);     /* likewise; seconds */
 
 /* The time since such a failure, by the wall clock. */
 bruit_time br_snapshot_age(uint64_t failed_at_s);
@@ -87,6 +88,7 @@ void br_snapshot_set_loss(struct br_snapshot *snapshot, struct bruit_bytes name,
 void br_snapshot_set_fate(struct br_snapshot *snapshot, struct bruit_bytes name, struct br_fate fate, bruit_time now);
 /* Writes nothing unless the member is known, and has another time. */
 void br_snapshot_set_status_time(struct br_snapshot *snapshot, struct bruit_bytes name, uint64_t time, bruit_time now);
+void br_snapshot_set_timeout(struct br_snapshot *snapshot, struct bruit_bytes name, uint32_t seconds, bruit_time now);
 /* As br_snapshot_not_alive(), but writes nothing about an unknown member. */
 void br_snapshot_forget(struct br_snapshot *snapshot, struct bruit_bytes name, bruit_time now);
 void br_snapshot_member_clock(struct br_snapshot *snapshot, uint64_t time, bruit_time now);

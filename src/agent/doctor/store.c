@@ -6,22 +6,38 @@
 /* As in the log of the store, and in the shipped alert. */
 #define FILLING_PERCENT 80
 
+/* Nobody can list hidden keys, so the finding's advice to delete keys would not be enough. */
+static void describe_hidden_keys(struct br_blob *out, struct br_reply stat)
+{
+    struct bruit_bytes owner = br_reply_text(stat, "failed_owner");
+    if (owner.size > 0)
+        br_blob_printf(out,
+                       "; hidden keys of failed members take %llu bytes in %llu keys: free them with "
+                       "`bruit force-leave` for each member, such as %.*s",
+                       (unsigned long long)br_reply_uint(stat, "failed_bytes"),
+                       (unsigned long long)br_reply_uint(stat, "failed_keys"), BR_PRINT_BYTES(owner));
+}
+
 /* Adds findings for stores that refuse writes: the agent's own, and that of another member. */
 static void find_full_stores(struct br_diagnosis *diagnosis, struct br_reply stat)
 {
     struct bruit_bytes own_limit = br_reply_text(stat, "limit");
     struct bruit_bytes member = br_reply_text(stat, "full_member"), limit = br_reply_text(stat, "full_limit");
+    struct br_blob text = BR_BLOB_EMPTY;
+    describe_hidden_keys(&text, stat);
+    const char *hidden = br_blob_string(&text);
     if (own_limit.size > 0)
-        br_diagnosis_add(diagnosis, BR_FAULT_STORE_FULL, "%.*s (%.*s)", BR_PRINT_BYTES(diagnosis->self->name),
-                         BR_PRINT_BYTES(own_limit));
+        br_diagnosis_add(diagnosis, BR_FAULT_STORE_FULL, "%.*s (%.*s%s)", BR_PRINT_BYTES(diagnosis->self->name),
+                         BR_PRINT_BYTES(own_limit), hidden);
     else if (br_reply_is(stat, "complete", "no")) /* older agents do not name the limit */
         br_diagnosis_add_peer(diagnosis, BR_FAULT_STORE_FULL, diagnosis->self);
     else if (br_reply_uint(stat, "percent_used") >= FILLING_PERCENT)
-        br_diagnosis_add(diagnosis, BR_FAULT_STORE_FILLING, "%.*s (%u %%)", BR_PRINT_BYTES(diagnosis->self->name),
-                         (unsigned)br_reply_uint(stat, "percent_used"));
+        br_diagnosis_add(diagnosis, BR_FAULT_STORE_FILLING, "%.*s (%u %%%s)", BR_PRINT_BYTES(diagnosis->self->name),
+                         (unsigned)br_reply_uint(stat, "percent_used"), hidden);
     if (member.size > 0)
-        br_diagnosis_add(diagnosis, BR_FAULT_STORE_FULL, "%.*s (%.*s)", BR_PRINT_BYTES(member),
-                         BR_PRINT_BYTES(limit));
+        br_diagnosis_add(diagnosis, BR_FAULT_STORE_FULL, "%.*s (%.*s%s)", BR_PRINT_BYTES(member),
+                         BR_PRINT_BYTES(limit), own_limit.size > 0 ? "" : hidden);
+    br_blob_release(&text);
 }
 
 /* Adds a finding for a member whose clock is far from the agent's. Nobody knows which of the two is right. */

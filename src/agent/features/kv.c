@@ -310,6 +310,12 @@ static const char *execute_kv_stat(struct br_request *request)
     uint64_t hidden = br_kv_count_hidden(request->agent->engine);
     if (hidden > 0)
         br_pack_uint(out, "hidden", hidden);
+    struct br_kv_abandoned abandoned = br_kv_count_abandoned(request->agent->engine);
+    if (abandoned.count > 0) {
+        br_pack_uint(out, "failed_keys", abandoned.count);
+        br_pack_uint(out, "failed_bytes", abandoned.bytes);
+        br_pack_string(out, "failed_owner", BR_ESCAPED(abandoned.owner));
+    }
     br_pack_uint(out, "tombstones", stat.tombstones);
     br_pack_uint(out, "bytes", stat.bytes);
     br_pack_uint(out, "bytes_max", stat.bytes_max);

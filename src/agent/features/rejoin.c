@@ -43,6 +43,7 @@ static int add_previous_member(struct br_agent *agent, const struct br_snapshot 
                                    .age = failed_at_s == 0 ? 0 : br_snapshot_age(failed_at_s),
                                    .loss_age = lost_at_s == 0 ? 0 : br_snapshot_age(lost_at_s),
                                    .fate = br_snapshot_fate(file, index),
+                                   .timeout_s = br_snapshot_timeout(file, index),
                                    .status_time = br_snapshot_status_time(file, index)};
     if (member.name.size == 0)
         return 0;

@@ -82,6 +82,7 @@ static void save_fate(struct br_agent *agent, struct bruit_bytes name)
         return;
     br_snapshot_set_fate(br_agent_snapshot(agent), name, member.fate, br_agent_now(agent));
     br_snapshot_set_loss(br_agent_snapshot(agent), name, member.loss_age, br_agent_now(agent));
+    br_snapshot_set_timeout(br_agent_snapshot(agent), name, member.timeout_s, br_agent_now(agent));
     br_snapshot_set_status_time(br_agent_snapshot(agent), name, member.status_time, br_agent_now(agent));
 }
 

@@ -227,6 +227,29 @@ static uint64_t size_of_values(const struct br_kv_store *s, uint32_t key)
     return size;
 }
 
+/* Nobody can list hidden keys, so the advice to delete something would not be enough. */
+static int refuse_as_full(const struct br_kv *kv, bool lacks_keys, char *text, size_t size)
+{
+    struct br_text t;
+    if (size == 0)
+        return BRUIT_EFULL;
+    struct br_kv_abandoned hidden = br_kv_count_abandoned(bruit_host_engine(kv->host));
+    br_text_init(&t, text, size);
+    br_text_string(&t, lacks_keys ? BR_PHRASE_STORE_FULL ": keys_max is " : BR_PHRASE_STORE_FULL ": bytes_max is ");
+    br_text_u64(&t, lacks_keys ? kv->store.limits.keys_max : kv->store.limits.bytes_max);
+    br_text_string(&t, lacks_keys ? " keys: delete some" : " bytes: delete something");
+    if (hidden.count > 0) {
+        br_text_string(&t, ". Hidden keys of failed members take ");
+        br_text_u64(&t, hidden.bytes);
+        br_text_string(&t, " bytes in ");
+        br_text_u64(&t, hidden.count);
+        br_text_string(&t, " keys: free them with a force-leave of each member, such as ");
+        br_text_escaped(&t, hidden.owner);
+    }
+    (void)br_text_end(&t); /* cut is fine: it is for people */
+    return BRUIT_EFULL;
+}
+
 static int check_room(const struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value, char *text,
                       size_t size)
 {
@@ -237,13 +260,11 @@ static int check_room(const struct br_kv *kv, struct bruit_bytes key, struct bru
     uint32_t slot = br_kv_store_find(s, key);
     bool is_new = slot == BR_KV_NONE || br_kv_store_live_count(s, slot) == 0;
     if (is_new && s->live_keys >= s->limits.keys_max)
-        return refuse(BRUIT_EFULL, text, size, BR_PHRASE_STORE_FULL ": keys_max is ", s->limits.keys_max,
-                      " keys: delete some");
+        return refuse_as_full(kv, true, text, size);
     uint64_t less = is_new ? 0 : size_of_values(s, slot);
     uint64_t more = value.size + (is_new ? key.size : 0);
     if (more > less && held + (more - less) > s->limits.bytes_max)
-        return refuse(BRUIT_EFULL, text, size, BR_PHRASE_STORE_FULL ": bytes_max is ", s->limits.bytes_max,
-                      " bytes: delete something");
+        return refuse_as_full(kv, false, text, size);
     return 0;
 }
 

@@ -24,6 +24,7 @@
  */
 #include "base/check.h"
 #include "module/kv/core.h"
+#include "module/kv_hidden.h"
 #include "module/partition/lookup.h"
 
 /* Limits of one tick: values that change, and slots searched. */
@@ -237,6 +238,24 @@ static void clear_deletion_alarm(struct br_kv *kv, uint32_t sibling)
     (void)br_kv_store_set_alarm(&kv->store, sibling, BRUIT_NEVER); /* that needs no memory */
 }
 
+/* The value keeps the timeout of an owner that has crashed, because the member list forgets that owner before the
+ * delete is due. Returns whether the timeout has changed. */
+static bool note_crash_timeout(struct br_kv *kv, uint32_t sibling)
+{
+    uint8_t *place = br_kv_sibling_crash_timeout(br_kv_store_sibling(&kv->store, sibling));
+    uint32_t held = br_load_u32(place), life = named_life(kv, sibling).number;
+    uint32_t seconds = br_status_crash_timeout_s(engine_of(kv), br_kv_store_owner(&kv->store, sibling), life, held);
+    br_store_u32(place, seconds);
+    return seconds != held;
+}
+
+/* The reconnect_timeout of E15 and E16. */
+static bruit_time timeout_of_value(const struct br_kv *kv, uint32_t sibling)
+{
+    uint32_t seconds = br_load_u32(br_kv_sibling_crash_timeout(br_kv_store_sibling(&kv->store, sibling)));
+    return br_time_min(br_kv_forgetting_time(kv), seconds == 0 ? BRUIT_NEVER : seconds * BRUIT_SECOND);
+}
+
 /* Hides or shows the value, and sets or clears its alarm. Returns whether it had to change. */
 static bool judge_value(struct br_kv *kv, uint32_t sibling)
 {
@@ -245,10 +264,11 @@ static bool judge_value(struct br_kv *kv, uint32_t sibling)
     if (absence != held)
         set_absence(kv, sibling, absence);
     bool is_hidden = absence & absence_of(kv, sibling) & BR_KV_HIDDEN;
+    bool has_new_delay = note_crash_timeout(kv, sibling) || absence & ~held & BR_KV_LEFT;
     if (!is_hidden)
         clear_deletion_alarm(kv, sibling);
-    else if (absence & ~held & BR_KV_LEFT || !br_kv_store_has_alarm(&kv->store, sibling))
-        set_deletion_alarm(kv, sibling, absence & BR_KV_LEFT ? kv->options.owner_grace : br_kv_forgetting_time(kv));
+    else if (has_new_delay || !br_kv_store_has_alarm(&kv->store, sibling))
+        set_deletion_alarm(kv, sibling, absence & BR_KV_LEFT ? kv->options.owner_grace : timeout_of_value(kv, sibling));
     if (is_hidden && is_short_of_room(&kv->store))
         walk_after(kv, RETRY);
     return absence != held;
@@ -256,25 +276,44 @@ static bool judge_value(struct br_kv *kv, uint32_t sibling)
 
 /* Could the owner have returned without our knowledge, for example while we were paused or in a minority? Then we
  * must not delete its values yet: the news needs time to reach us, and the owner may be down again by then. */
-static bool may_have_missed_return(const struct br_kv *kv, struct bruit_bytes owner)
+static bool may_have_missed_return(const struct br_kv *kv, uint32_t sibling)
 {
+    struct bruit_bytes owner = br_kv_store_owner(&kv->store, sibling);
     bruit_time now = br_kv_now(kv), wait = 2 * kv->options.owner_grace;
     return br_host_is_name_held(kv->host) || br_time_since(kv->owned.awake_since, now) < wait ||
-           br_time_since(kv->owned.sure_since, now) < br_time_max(wait, br_kv_forgetting_time(kv) / 8) ||
+           br_time_since(kv->owned.sure_since, now) < br_time_max(wait, timeout_of_value(kv, sibling) / 8) ||
            (find_live_owner(kv, owner) == 0 && bruit_status_is_in_doubt(engine_of(kv), owner));
 }
 
 void br_kv_ephemeral_on_alarm(struct br_kv *kv, uint32_t sibling)
 {
+    bruit_time waited = timeout_of_value(kv, sibling);
     (void)judge_value(kv, sibling); /* the member list may be ahead of the walk */
     uint32_t absence = absence_of(kv, sibling);
-    if (!br_kv_store_has_alarm(&kv->store, sibling))
+    if (!br_kv_store_has_alarm(&kv->store, sibling) || timeout_of_value(kv, sibling) > waited)
         return;
-    if (kv->catchup.is_awaited ||
-        (!(absence & BR_KV_LEFT) && may_have_missed_return(kv, br_kv_store_owner(&kv->store, sibling))))
+    if (kv->catchup.is_awaited || (!(absence & BR_KV_LEFT) && may_have_missed_return(kv, sibling)))
         set_deletion_alarm(kv, sibling, kv->options.owner_grace / 2 + RETRY);
     else
         delete_value(kv, sibling);
+}
+
+struct br_kv_abandoned br_kv_count_abandoned(const struct bruit_engine *engine)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    struct br_kv_abandoned sum = {0};
+    for (uint32_t slot = 0; kv != NULL && kv->store.hidden.count > 0 && slot < kv->store.siblings.used; slot++) {
+        if (!is_owned_slot(kv, slot) || !(absence_of(kv, slot) & BR_KV_HIDDEN))
+            continue;
+        const struct br_kv_sibling *value = br_kv_store_sibling(&kv->store, slot);
+        struct bruit_bytes owner = br_kv_store_owner(&kv->store, slot);
+        if (!br_bytes_equal(owner, sum.owner) && find_live_owner(kv, owner) != 0)
+            continue;
+        sum.count++;
+        sum.bytes += br_kv_store_name(&kv->store, value->key).size + value->value_size + owner.size;
+        sum.owner = owner;
+    }
+    return sum;
 }
 
 /* We set BR_KV_LEFT as for a leave message. If the disk has no room for the delete now, the alarm then repeats it. */

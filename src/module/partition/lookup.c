@@ -14,6 +14,28 @@ bool br_status_has_said_goodbye(const struct bruit_engine *engine, struct bruit_
     return copy != NULL && copy->is_life_over && copy->life == life;
 }
 
+bruit_time br_status_reconnect_timeout_of(const struct bruit_engine *engine, struct bruit_bytes name)
+{
+    const struct br_status *s = br_status_of(engine);
+    uint32_t entry = s == NULL ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
+    return s == NULL ? 0 : br_status_shorten_timeout(s, entry == BR_ROLL_NONE ? 0 : br_timeout_tag_seconds(s, entry));
+}
+
+/* An announced restart ends like a crash, but the next process continues the run ID and keeps its values. */
+uint32_t br_status_crash_timeout_s(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life,
+                                   uint32_t unlisted)
+{
+    const struct br_status *s = br_status_of(engine);
+    uint32_t entry = s == NULL || life == 0 ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
+    const struct br_roll_entry *e = entry == BR_ROLL_NONE ? NULL : &s->roll.entries[entry];
+    struct bruit_status_member member;
+    if (e == NULL || life != (e->copy != NULL ? e->copy->life : br_host_life(s->host, e->node)))
+        return unlisted;
+    br_roll_describe(&s->roll, entry, &member);
+    bool has_crashed = e->status >= BRUIT_STATUS_LEFT && member.cause == BRUIT_CAUSE_CRASHED && !e->has_announced;
+    return has_crashed ? br_timeout_tag_seconds(s, entry) : 0;
+}
+
 bool br_status_is_leave_outdated(const struct bruit_engine *engine, struct bruit_bytes name)
 {
     const struct br_status *s = br_status_of(engine);

@@ -11,6 +11,16 @@
 /* Has the process with this run ID sent a leave message? Only for members that the view has forgotten since. */
 bool br_status_has_said_goodbye(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life);
 
+/* Our reconnect_timeout for this member, which its tag rc_tm may shorten. 0 without the status module. */
+bruit_time br_status_reconnect_timeout_of(const struct bruit_engine *engine, struct bruit_bytes name);
+
+/*
+ * The seconds of the tag rc_tm if the process with this run ID has crashed, and 0 if we list it in another way or
+ * without the tag. If we do not list that process, the answer is `unlisted`.
+ */
+uint32_t br_status_crash_timeout_s(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life,
+                                   uint32_t unlisted);
+
 /* Do we list this member as left, although a peer has told of a later join? We have then missed how it ended. */
 bool br_status_is_leave_outdated(const struct bruit_engine *engine, struct bruit_bytes name);
 

@@ -28,11 +28,12 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
         return BRUIT_ECHANGED;
     if (br_roll_kept(&s->roll) >= bruit_host_config(s->host)->members_max)
         return BRUIT_EFULL;
+    uint8_t meta[BR_TIMEOUT_TAG_SIZE_MAX];
     struct bruit_member member = br_host_self(s->host); /* for the versions */
     member.name = remembered->name;
     member.addr = remembered->addr;
     member.incarnation = member.life = 0;
-    member.meta = br_bytes_text("\xff\x80"); /* no tags */
+    member.meta = br_timeout_tag_encode(meta, remembered->timeout_s);
     member.cause = (enum bruit_cause)remembered->fate.cause;
     member.evidence = remembered->fate.evidence;
     uint32_t entry = br_roll_add_forgotten(&s->roll, &member);
@@ -88,6 +89,7 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
         return false;
     br_roll_describe(&s->roll, entry, &member);
     *out = (struct br_remembered){.name = member.name, .addr = member.addr};
+    out->timeout_s = br_timeout_tag_seconds(s, entry);
     /* A leaving member may still refute, so the next process tries to join it. But it no longer counts. */
     out->fate.is_discounted = e->has_announced || e->status == BRUIT_STATUS_LEAVING;
     /* The time of a leaving member is that of its leave. The next process would pass it on as the time of a join. */

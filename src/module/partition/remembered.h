@@ -38,6 +38,7 @@ struct br_remembered {
     bruit_time loss_age;
     struct br_fate fate;
     bool is_presumed; /* only in a sync: the sender has it from its disk, and has not yet found it silent */
+    uint32_t timeout_s; /* its tag rc_tm; or 0 */
     uint64_t status_time; /* the Lamport time of its last join, which outdates older leaves and fates; or 0 */
 };
 
@@ -62,7 +63,7 @@ int br_remembered_add(struct bruit_engine *engine, const struct br_remembered *m
 /* ---- records; `wall_ms` is the present time since 1970 ---- */
 
 #define BR_REMEMBERED_KEY_MAX (1 + BRUIT_NAME_MAX)
-#define BR_REMEMBERED_VALUE_MAX 48
+#define BR_REMEMBERED_VALUE_MAX 52
 
 void br_remembered_write_key(struct br_writer *w, struct bruit_bytes name);
 void br_remembered_write_value(struct br_writer *w, const struct br_remembered *member, uint64_t wall_ms);

@@ -69,6 +69,7 @@ struct br_absence {
     struct br_buf *name;    /* owned */
     bruit_time grace_until; /* 0: its services have turned critical; BRUIT_NEVER: it is back in time */
     bruit_time sweep_from;  /* a sweep may delete its records from then on; BRUIT_NEVER: no sweep has seen it yet */
+    bruit_time timeout;     /* our reconnect_timeout for the member, which may be unlisted by the first sweep */
     uint32_t life;          /* the run ID of the process that has ended; 0: unknown */
 };
 

@@ -81,7 +81,7 @@ static bool may_sweep_member(struct br_services *services, struct bruit_bytes na
     if (br_status_is_leave_outdated(engine, name))
         status = BRUIT_STATUS_FAILED;
     bool has_left = status == BRUIT_STATUS_LEFT || (status == BRUIT_STATUS_NONE && br_status_is_pruned(engine, name));
-    bruit_time kept = has_left ? SWEEP_DELAY : br_time_max(bruit_status_reconnect_timeout(engine), SWEEP_DELAY);
+    bruit_time kept = has_left ? SWEEP_DELAY : br_time_max(absence->timeout, SWEEP_DELAY);
     absence->sweep_from = br_time_min(absence->sweep_from, br_time_add(now, kept));
     return absence->sweep_from <= now && status != BRUIT_STATUS_FAILED && !bruit_status_is_in_doubt(engine, name);
 }

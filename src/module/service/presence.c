@@ -16,6 +16,7 @@
  */
 #include "base/array.h"
 #include "base/num.h"
+#include "module/partition/lookup.h"
 #include "module/service/core.h"
 
 /*
@@ -64,6 +65,7 @@ struct br_absence *br_service_note_absence(struct br_services *services, struct 
     uint32_t index = index_of_absence(services, name);
     memmove(&items[index + 1], &items[index], (services->absence_count++ - index) * sizeof *items);
     items[index] = (struct br_absence){.name = copy, .sweep_from = BRUIT_NEVER};
+    items[index].timeout = br_status_reconnect_timeout_of(bruit_host_engine(services->host), name);
     return &items[index];
 }
 
@@ -193,6 +195,7 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
     if ((absence = br_service_note_absence(services, member->name)) == NULL)
         return;
     absence->life = member->life;
+    absence->timeout = br_status_reconnect_timeout_of(bruit_host_engine(services->host), member->name);
     absence->grace_until = grace > 0 ? br_time_add(bruit_host_now(services->host), grace) : 0;
     if (grace > 0)
         review_by(services, absence->grace_until);

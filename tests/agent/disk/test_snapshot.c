@@ -625,6 +625,19 @@ static void test_the_time_of_a_loss_is_kept_in_a_comment_until_the_member_is_bac
     br_snapshot_close(s);
 }
 
+static void test_the_timeout_of_a_member_is_kept_in_a_comment(void **state)
+{
+    (void)state;
+    struct br_snapshot *s = open_it(false);
+    alive(s, "a peer", "10.0.0.3", BRUIT_SECOND);
+    br_snapshot_set_timeout(s, br_bytes_text("a peer"), 90, BRUIT_SECOND);
+    br_snapshot_close(s);
+    assert_file_ends_with("#timeout: 90 a peer\n");
+    s = open_it(false);
+    assert_int_equal(br_snapshot_timeout(s, 0), 90);
+    br_snapshot_close(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -644,6 +657,7 @@ int main(void)
         TEST(test_an_announced_restart_is_kept_until_the_member_is_back),
         TEST(test_the_time_of_a_join_is_kept_in_a_comment),
         TEST(test_the_time_of_a_loss_is_kept_in_a_comment_until_the_member_is_back),
+        TEST(test_the_timeout_of_a_member_is_kept_in_a_comment),
         TEST(test_hostile_files_are_bounded),
         TEST(test_what_is_no_file_is_refused),
         TEST(test_changes_during_a_slow_write_are_written_later),

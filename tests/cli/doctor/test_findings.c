@@ -328,6 +328,24 @@ static void test_disk_limits_and_clocks_are_findings(void **state)
     assert_contains(output, "b (730 days ahead of this agent): the clocks differ");
 }
 
+static void test_a_full_store_tells_of_the_hidden_keys_of_failed_members(void **state)
+{
+    (void)state;
+    members("alive");
+    stats("bruit 0.2.0", "false");
+    memory(0);
+    pings();
+    views(2, 2);
+    store(4);
+    number("percent_used", 99);
+    number("failed_keys", 8);
+    number("failed_bytes", 24000);
+    pair("failed_owner", "web-7");
+    assert_int_equal(run_doctor(), 0);
+    assert_contains(output, "hidden keys of failed members take 24000 bytes in 8 keys");
+    assert_contains(output, "`bruit force-leave` for each member, such as web-7");
+}
+
 /* Its join has succeeded, so no finding says that it is alone. */
 static void test_an_incomplete_store_without_peers_is_a_finding(void **state)
 {
@@ -423,6 +441,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_invalid_reply_is_an_error, setup, teardown),
         cmocka_unit_test_setup_teardown(test_disk_limits_and_clocks_are_findings, setup, teardown),
         cmocka_unit_test_setup_teardown(test_an_incomplete_store_without_peers_is_a_finding, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_full_store_tells_of_the_hidden_keys_of_failed_members, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_last_honest_key_generation_is_no_finding, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_higher_key_generation_is_a_warning, setup, teardown),
         cmocka_unit_test_setup_teardown(test_checks_without_another_member_are_skipped, setup, teardown),

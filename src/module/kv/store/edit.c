@@ -214,8 +214,10 @@ uint32_t br_kv_sibling_add(struct br_kv_store *s, uint32_t key, const struct br_
     } else {
         count_live(s, sibling, at, 1);
     }
-    if (write->life == BR_KV_OWNED)
+    if (write->life == BR_KV_OWNED) {
         br_kv_store_note_absence(s, at, br_kv_read_absence(write));
+        br_store_u32(br_kv_sibling_crash_timeout(sibling), 0);
+    }
     if (write->life == BR_KV_EXPIRES) {
         /* The formats have no ttl of 0, so a value whose time is over comes with 1 ms. It must not show again. */
         bruit_time expires = write->ttl_ms <= 1 ? now : br_time_add(now, br_time_mul(BRUIT_MILLISECOND, write->ttl_ms));

@@ -48,10 +48,11 @@ struct br_kv_sibling {
     void *block; /* a struct br_kv_pending if it has one, otherwise its data; use the functions below */
 };
 
-/* The data of a sibling is its value, followed by its owner and its absence, or by its times of expiry and removal. */
+/* The data of a sibling is its value, followed by its owner, its absence and its crash timeout, or by its times of
+ * expiry and removal. */
 static inline size_t br_kv_data_size(size_t value_size, size_t owner_size, unsigned life)
 {
-    size_t more = life == BR_KV_EXPIRES ? 2 * sizeof(bruit_time) : life == BR_KV_OWNED ? sizeof(uint32_t) : 0;
+    size_t more = life == BR_KV_EXPIRES ? 2 * sizeof(bruit_time) : life == BR_KV_OWNED ? 2 * sizeof(uint32_t) : 0;
     return value_size + owner_size + more;
 }
 
@@ -87,6 +88,15 @@ static inline uint32_t br_kv_sibling_absence(const struct br_kv_sibling *sibling
         return 0;
     return br_load_u32(br_kv_sibling_data(sibling) + sibling->value_size + sibling->owner_size) |
            (sibling->is_expired ? BR_KV_HIDDEN : 0);
+}
+
+/*
+ * Where an owned sibling has a u32 with the seconds of its owner's tag rc_tm once that has crashed, and otherwise 0.
+ * It reaches neither the disk nor a peer.
+ */
+static inline uint8_t *br_kv_sibling_crash_timeout(const struct br_kv_sibling *sibling)
+{
+    return br_kv_sibling_data(sibling) + sibling->value_size + sibling->owner_size + sizeof(uint32_t);
 }
 
 /* A name of up to so many bytes lies in its key, which saves an allocation and a cache miss in each comparison. */

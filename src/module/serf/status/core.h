@@ -6,6 +6,7 @@
  *     intent.c        join and leave intents: from messages, from push/pulls, and our own
  *     api.c           the functions of <bruit/status.h> that only read
  *     stale_leaves.c  brings back live members that are said to have left
+ *     timeout_tag.c   the tag with which a member shortens its reconnect_timeout
  *     verify.c        the whole-structure check
  *
  * bruit's own rules for partitions and remembered members are in module/partition/; partition.h declares their hooks.
@@ -88,6 +89,12 @@ static inline bruit_time br_status_leave_duration(const struct br_status *s)
     return br_time_mul(s->options.broadcast_timeout, 2);
 }
 
+/* Our reconnect_timeout for a member that asks for `seconds`. It cannot ask for more. */
+static inline bruit_time br_status_shorten_timeout(const struct br_status *s, uint32_t seconds)
+{
+    return br_time_min(s->options.reconnect_timeout, seconds == 0 ? BRUIT_NEVER : seconds * BRUIT_SECOND);
+}
+
 /* ---- module.c ---- */
 
 /* Starts the timers that have something to do now. */
@@ -123,6 +130,16 @@ void br_stale_leave_review_later(struct br_status *s);
 void br_stale_leave_review(struct br_status *s);
 /* A member that is not in the table, for example after a prune, has acked a probe. */
 void br_stale_leave_member_answered(struct br_status *s, bruit_node node);
+
+/* ---- timeout_tag.c ---- */
+
+/* The timeout that this member asks for, rounded up. 0: none. */
+uint32_t br_timeout_tag_seconds(const struct br_status *s, uint32_t entry);
+/* Logs a warning if the entry is our own, and its tag is no duration. */
+void br_timeout_tag_check(const struct br_status *s, uint32_t entry);
+/* Metadata with only this tag, or with no tag for 0. */
+#define BR_TIMEOUT_TAG_SIZE_MAX 24
+struct bruit_bytes br_timeout_tag_encode(uint8_t buffer[BR_TIMEOUT_TAG_SIZE_MAX], uint32_t seconds);
 
 /* ---- verify.c ---- */
 

@@ -108,6 +108,7 @@ static void report_join(struct br_status *s, uint32_t entry)
 {
     struct bruit_status_member member = describe_status(s, entry);
     BR_TRACE(s->tracer, member_join, .name = member.name, .ip = member.addr);
+    br_timeout_tag_check(s, entry);
     emit_status(s, entry, BRUIT_MEMBER_JOIN);
 }
 
@@ -133,6 +134,7 @@ static void report_failed(struct br_status *s, uint32_t entry)
 static void report_update(struct br_status *s, uint32_t entry)
 {
     BR_TRACE(s->tracer, member_update, .name = br_roll_name(&s->roll, entry));
+    br_timeout_tag_check(s, entry);
     emit_status(s, entry, BRUIT_MEMBER_UPDATE);
 }
 
@@ -474,7 +476,8 @@ static bruit_time retention_of(const struct br_status *s, uint32_t entry)
 {
     const struct bruit_env *env = br_host_env(s->host);
     bool has_left = s->roll.entries[entry].status == BRUIT_STATUS_LEFT;
-    bruit_time usual = has_left ? s->options.tombstone_timeout : s->options.reconnect_timeout;
+    bruit_time usual =
+        has_left ? s->options.tombstone_timeout : br_status_shorten_timeout(s, br_timeout_tag_seconds(s, entry));
     bruit_time kept = br_reach_must_remember(s, entry) ? BRUIT_NEVER : usual;
     if (env->reconnect_timeout == NULL)
         return kept;
