@@ -150,6 +150,7 @@ func (m *Member) contact(ctx context.Context, addrs []netip.AddrPort) (failures 
 		kind:  C.BRUIT_EVENT_JOIN_DONE,
 		state: fmt.Sprintf("%v did not answer in time", addrs[:min(len(addrs), failuresShown)]),
 		start: func(number *C.uint32_t, now C.bruit_time) error {
+			m.advertised.Store(m.address.MeetSeeds(unsafe.Pointer(m.engine), addrs, uint64(now)))
 			return check(C.bruit_join(m.engine, &targets[0], C.size_t(len(targets)), 0, number, now),
 				whys{ErrFull: "16 joins are under way: try again later"})
 		},

@@ -137,6 +137,13 @@ static int refute(struct bruit_engine *engine, uint32_t accused, const char *wha
     return 0;
 }
 
+static int refute_failure(struct bruit_engine *engine, uint32_t accused, const char *what, struct bruit_bytes from,
+                          uint8_t cause)
+{
+    engine->address_evidence.accusations++;
+    return refute(engine, accused, what, from, cause);
+}
+
 /* ---- capabilities ---- */
 
 static void tell_peer(struct bruit_engine *engine, uint32_t slot)
@@ -560,7 +567,7 @@ int br_claim_suspect(struct bruit_engine *engine, const struct br_suspect *suspe
     case BR_CONFIRM:
         return has_missed_refutation(engine, slot, suspect) ? become_suspect(engine, slot, suspect)
                                                             : confirm_suspect(engine, slot, suspect);
-    case BR_REFUTE: return refute(engine, suspect->incarnation, "a suspect", suspect->from, suspect->cause);
+    case BR_REFUTE: return refute_failure(engine, suspect->incarnation, "a suspect", suspect->from, suspect->cause);
     case BR_IGNORE: break;
     }
     return 0;
@@ -599,6 +606,10 @@ static int become_dead(struct bruit_engine *engine, uint32_t slot, const struct 
 {
     BR_ASSERT(!is_self(engine, slot) || engine->core.leaving);
     BR_ASSERT_SLOW(dead->incarnation >= engine->core.view.incarnation[slot]);
+    /* If neither side can reach the other's address, no accusation arrives. Then the last member falls silent. */
+    if (!engine->address_evidence.was_pinged && state == BRUIT_DEAD &&
+        br_cause_kind(dead->cause) != BRUIT_CAUSE_CRASHED && br_view_live_count(&engine->core.view) == 2)
+        engine->address_evidence.accusations = BR_ACCUSATIONS_UNREACHED;
     struct br_core *core = &engine->core;
     uint64_t checksum_before = core->view.checksum;
     int status = tell_verdict(engine, slot, dead, telling);
@@ -678,7 +689,7 @@ int br_claim_dead(struct bruit_engine *engine, const struct br_dead *claim)
         if (state == BRUIT_DEAD && br_cause_kind(dead.cause) != BRUIT_CAUSE_CRASHED && br_watch_is_on(&engine->watch))
             return take_verdict_of_silence(engine, slot, &dead);
         return become_dead(engine, slot, &dead, state, BR_TELL_DEAD);
-    case BR_REFUTE: return refute(engine, dead.incarnation, "a dead", dead.from, dead.cause);
+    case BR_REFUTE: return refute_failure(engine, dead.incarnation, "a dead", dead.from, dead.cause);
     case BR_CONFIRM:
     case BR_IGNORE:
         learn_cause(engine, slot, &dead);

@@ -259,6 +259,7 @@ struct bruit_engine {
     bool is_catching_up;      /* a state is being merged that has many more members than ours */
     bool is_join_partial;     /* a partial sync follows the join at hand */
     bool is_address_lost;     /* so the program says, and no ping has come since */
+    struct br_address_evidence address_evidence;
     bruit_time stalled_until; /* when the last stall was noticed; deadlines before it do not count again */
     bruit_time stalled_for;   /* in all stalls together */
     bruit_time owes_others_at; /* the last reason for bruit_host_owes_others(), or 0 */

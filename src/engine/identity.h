@@ -25,6 +25,16 @@ struct br_identity {
     struct bruit_addr addr; /* advertised, IPv4 in 4 bytes; size 0: nobody */
 };
 
+/* For bruit_address_evidence(). The engine decides nothing by it. */
+struct br_address_evidence {
+    struct bruit_addr peer, claimed;
+    uint32_t accusations; /* since the last ping from another host */
+    bool was_pinged;      /* ever, by another host */
+};
+
+/* A restart or a pause earns a member one accusation, and pings then follow. */
+#define BR_ACCUSATIONS_UNREACHED 2
+
 enum br_look_reason {
     BR_LOOK_RECONNECT, /* a sync follows */
     BR_LOOK_JOIN,      /* the join of a target follows */
@@ -136,5 +146,10 @@ void br_name_rival_seen(struct bruit_engine *engine, const struct bruit_addr *ri
 /* Does the cluster know another, live member by our name? Our goodbye would then remove that one. */
 bool br_name_is_anothers(const struct bruit_engine *engine);
 void br_name_tick(struct bruit_engine *engine);
+
+/* These collect struct br_address_evidence: from each state, and from each ping by datagram. */
+void br_look_note_sender(struct bruit_engine *engine, const struct br_stream *stream,
+                         const struct br_their_state *state);
+void br_name_note_ping(struct bruit_engine *engine, struct bruit_bytes target);
 
 #endif

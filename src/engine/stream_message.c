@@ -377,6 +377,7 @@ static bool screen_state(struct bruit_engine *engine, struct br_stream *stream,
                          const struct br_their_state *state)
 {
     char why[BR_DATACENTER_WHY_MAX];
+    br_look_note_sender(engine, stream, state);
     if (stream->purpose == BR_STREAM_THEIRS && br_look_is_misaddressed(engine, stream, state))
         refuse_misaddressed(engine, stream);
     else if (!br_datacenter_admits(engine, state, why))

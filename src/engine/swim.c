@@ -50,6 +50,7 @@ static int take_ping(struct bruit_engine *engine, struct bruit_bytes body)
         return malformed(engine);
     (void)br_answer_ping(&engine->answer, &ping, engine->packet_from); /* counts what it does not answer */
     engine->is_address_lost = false; /* pings go to the address that we advertise */
+    br_name_note_ping(engine, ping.node);
     br_attempts_note_caller(engine, &ping);
     if (!cares_for_peers(engine))
         return 0;

@@ -79,7 +79,7 @@ func Advertise(bound, wanted netip.AddrPort, isEncrypted bool) (netip.AddrPort, 
 	var why reason
 	var out C.struct_bruit_addr
 	bind, advertise := addrOf(bound), addrOf(wanted)
-	code := C.br_advertise_find(&bind, &advertise, C.bool(isEncrypted), &out, &why[0], C.size_t(len(why)))
+	code := C.br_advertise_find(&bind, &advertise, C.bool(isEncrypted), nil, 0, &out, &why[0], C.size_t(len(why)))
 	ip, _ := netip.AddrFromSlice(C.GoBytes(unsafe.Pointer(&out.ip), C.int(out.size)))
 	return netip.AddrPortFrom(ip, uint16(out.port)), why.failure(code)
 }
@@ -98,6 +98,21 @@ func WatchAddress(bound, wanted, advertised netip.AddrPort, isEncrypted bool) *A
 // Check tells the engine of a change, and returns the address that is advertised now.
 func (w *AddressWatch) Check(engine unsafe.Pointer, now uint64) netip.AddrPort {
 	C.br_address_watch_check(&w.state, (*C.struct_bruit_engine)(engine), C.bruit_time(now))
+	return w.advertised()
+}
+
+// MeetSeeds precedes a join. It moves the member to a local bridge that has one of the seeds, and returns as Check.
+func (w *AddressWatch) MeetSeeds(engine unsafe.Pointer, seeds []netip.AddrPort, now uint64) netip.AddrPort {
+	addrs := make([]C.struct_bruit_addr, len(seeds))
+	for i, seed := range seeds {
+		addrs[i] = addrOf(seed)
+	}
+	C.br_address_watch_meet_seeds(&w.state, (*C.struct_bruit_engine)(engine), unsafe.SliceData(addrs),
+		C.size_t(len(addrs)), C.bruit_time(now))
+	return w.advertised()
+}
+
+func (w *AddressWatch) advertised() netip.AddrPort {
 	own := &w.state.advertised
 	ip, _ := netip.AddrFromSlice(C.GoBytes(unsafe.Pointer(&own.ip), C.int(own.size)))
 	return netip.AddrPortFrom(ip.Unmap(), uint16(own.port))

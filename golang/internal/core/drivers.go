@@ -10,6 +10,8 @@ package core
 // #include "driver/disk/wal.c"
 // #include "driver/thread/modules.c"
 // #include "driver/uv/advertise.c"
+// #include "driver/uv/bridges.c"
+// #include "driver/uv/misadvertised.c"
 // #include "driver/uv/sock.c"
 // #include "text/blob.c"
 import "C"

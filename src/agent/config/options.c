@@ -581,6 +581,26 @@ static int merge_invitation(struct br_options *options, const struct br_options 
     return error;
 }
 
+bool br_options_has_address(const struct br_options *options)
+{
+    char host[256], why[BR_WHY_MAX];
+    uint16_t port = BR_GOSSIP_PORT;
+    return options->advertise != NULL || (br_endpoint_parse(options->bind, host, &port, why) == 0 && host[0] != 0 &&
+                                          !br_word_is_one_of(host, "0.0.0.0|::"));
+}
+
+/* `init` and `accept` only guess the interface, so an address that the operator gives later replaces it. */
+static void drop_guessed_interface(struct br_options *options)
+{
+    const struct br_config_value *origin =
+        options->iface == NULL ? NULL : br_config_origin(&options->files, options, options->iface);
+    if (origin == NULL || !br_options_has_address(options))
+        return;
+    const char *slash = strrchr(origin->path, '/');
+    if (strcmp(slash != NULL ? slash + 1 : origin->path, BR_MEMBER_SETTINGS) == 0)
+        options->iface = NULL;
+}
+
 int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
 {
     struct br_options flags = *options;
@@ -605,6 +625,8 @@ int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
         error = merge_invitation(options, &flags, why);
     if (error == 0)
         error = merge_source(options, &flags, why);
+    if (error == 0)
+        drop_guessed_interface(options);
     br_options_release(&flags);
     options->has_datacenter = options->datacenter != NULL;
     if (!options->has_datacenter)

@@ -6,6 +6,7 @@
 #include "agent/disk/saved.h"
 #include "base/list.h"
 #include "codec/addr.h"
+#include "driver/uv/driver.h"
 
 #include <stdlib.h>
 
@@ -56,6 +57,16 @@ static void on_engine_event(struct bruit_uv *uv, void *context, const struct bru
             agent->features[i]->engine_event(agent, event);
 }
 
+/* The start waits for no lookup. If a name leads to a local bridge, the join moves the agent there. */
+static int open_driver(struct br_agent *agent, const struct bruit_uv_options *options, struct bruit_uv **out)
+{
+    const struct br_values *join = &agent->options.join, *retry = &agent->options.retry_join;
+    struct bruit_addr seeds[BR_JOIN_ADDRESSES_MAX];
+    size_t count = br_uv_literal_seeds(join->items, join->count, seeds, BR_JOIN_ADDRESSES_MAX);
+    count += br_uv_literal_seeds(retry->items, retry->count, seeds + count, BR_JOIN_ADDRESSES_MAX - count);
+    return br_uv_new_with_seeds(out, &agent->loop, options, seeds, count, agent->why, sizeof agent->why);
+}
+
 /* Creates the engine with the modules and settings of all features, and opens its sockets. */
 static bool create_engine(struct br_agent *agent)
 {
@@ -84,7 +95,7 @@ static bool create_engine(struct br_agent *agent)
             return false;
     }
     struct bruit_uv *uv;
-    if (!check_step(agent, bruit_uv_new(&uv, &agent->loop, &setup.uv, agent->why, sizeof agent->why), NULL))
+    if (!check_step(agent, open_driver(agent, &setup.uv, &uv), NULL))
         return false;
     agent->uv = uv;
     agent->engine = bruit_uv_engine(uv);

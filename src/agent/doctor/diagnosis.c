@@ -9,7 +9,7 @@
 /* A finding lists this many subjects and counts the others. */
 #define SUBJECTS_MAX 5
 
-_Static_assert(BR_FAULT_COUNT <= 64, "br_doctor_peer.faults has one bit for each fault");
+_Static_assert(BR_FAULT_SUSPENDED < 64, "br_doctor_peer.faults has one bit for each fault that a member can have");
 
 void br_diagnosis_release(struct br_diagnosis *diagnosis)
 {
@@ -65,6 +65,7 @@ void br_diagnosis_add(struct br_diagnosis *diagnosis, enum br_fault fault, const
 void br_diagnosis_add_peer(struct br_diagnosis *diagnosis, enum br_fault fault, struct br_doctor_peer *peer)
 {
     BR_ASSERT(peer != NULL);
+    BR_ASSERT(fault <= BR_FAULT_SUSPENDED);
     if ((peer->faults & UINT64_C(1) << fault) == 0)
         br_diagnosis_add(diagnosis, fault, "%.*s (%s%s)", BR_PRINT_BYTES(peer->name), peer->address,
                          fault == BR_FAULT_FAILED ? peer->cause : "");
@@ -93,6 +94,9 @@ void br_diagnose_network(struct br_diagnosis *diagnosis, struct br_reply stats)
 {
     struct bruit_bytes size = br_reply_text(br_reply_field(stats, "network"), "packet_size");
     struct bruit_bytes size_max = br_reply_text(br_reply_field(stats, "network"), "packet_size_max");
+    struct bruit_bytes fault = br_reply_text(br_reply_field(stats, "advertise"), "fault");
+    if (fault.size > 0)
+        br_diagnosis_add(diagnosis, BR_FAULT_ADVERTISE, "%.*s", BR_PRINT_BYTES(fault));
     if (size.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_MTU, "%.*s bytes arrive, %.*s do not", BR_PRINT_BYTES(size),
                          BR_PRINT_BYTES(size_max));
@@ -261,6 +265,16 @@ static void diagnose_refused_member(struct br_diagnosis *diagnosis, enum br_faul
         }
 }
 
+/* The advice for these symptoms would send the user to the network or the firewall. */
+static void diagnose_wrong_address(struct br_diagnosis *diagnosis)
+{
+    static const enum br_fault symptoms[] = {BR_FAULT_CUT_OFF, BR_FAULT_MINORITY, BR_FAULT_NO_UDP_HERE,
+                                             BR_FAULT_NO_UDP, BR_FAULT_NO_LINK};
+    for (size_t i = 0; i < sizeof symptoms / sizeof symptoms[0]; i++)
+        if (diagnosis->findings[BR_FAULT_ADVERTISE].count > 0)
+            diagnosis->findings[symptoms[i]].count = 0;
+}
+
 /* Only where no other finding gives the cause. */
 static void diagnose_flaps(struct br_diagnosis *diagnosis)
 {
@@ -277,6 +291,7 @@ void br_diagnosis_conclude(struct br_diagnosis *diagnosis, struct br_json *json)
     diagnose_refused_member(diagnosis, BR_FAULT_ADDRESS);
     diagnose_refused_member(diagnosis, BR_FAULT_NO_LINK);
     diagnose_flaps(diagnosis);
+    diagnose_wrong_address(diagnosis);
     if (diagnosis->findings[BR_FAULT_CUT_OFF].count > 0)
         diagnosis->findings[BR_FAULT_MINORITY].count = 0;
     br_json_bool(json, "healthy", br_diagnosis_count(diagnosis) == 0);

@@ -102,6 +102,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"own-key", "no other member answers this agent, and it cannot decrypt what they send",
          "If the other members still see each other, this agent missed a key change. Nothing is wrong with them.",
          "Stop this agent. " GIVE_KEYS},
+    [BR_FAULT_ADVERTISE] =
+        {"advertise", "an advertised address is wrong",
+         "What others send to that address does not arrive, so members join and then declare each other failed.",
+         "Restart each such member with -advertise=ADDRESS or -iface=NAME, for the network that the hosts share."},
     [BR_FAULT_ALONE] =
         {"alone", "this agent is alone",
          "It has tried to join a cluster and reached no other member. Events and writes stay on this agent.",

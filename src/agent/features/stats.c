@@ -13,6 +13,7 @@
 #include "agent/service/feature.h"
 #include "agent/topic/feature.h"
 #include "agent/trust/feature.h"
+#include "driver/uv/driver.h"
 
 #include <dirent.h>
 #include <jansson.h>
@@ -137,6 +138,16 @@ static void write_network_stats(struct br_blob *out, const struct br_agent *agen
     br_rpc_write_decimal(out, "packet_size_max", (uint64_t)agent->options.packet_size);
 }
 
+/* Writes the map "advertise", while our advertised address, or another member's, is known to be wrong. */
+static void write_address_fault(struct br_blob *out, struct bruit_uv *uv)
+{
+    br_address_watch_diagnose(&uv->address, uv->engine);
+    if (uv->address.fault[0] == 0)
+        return;
+    br_pack_map(out, "advertise", 1);
+    br_pack_string(out, "fault", uv->address.fault);
+}
+
 /* Writes the map "http", while other hosts need no token. */
 static void write_http_stats(struct br_blob *out, const struct br_agent *agent)
 {
@@ -184,6 +195,7 @@ static const char *execute_stats(struct br_request *request)
     struct bruit_stats stats;
     BR_ASSERT(out->size == 0);
     bruit_stats_get(agent->engine, &stats);
+    write_address_fault(out, agent->uv);
     br_pack_map(out, "agent", 1);
     br_pack_string(out, "name", agent->options.name);
     write_drop_stats(out, &stats);

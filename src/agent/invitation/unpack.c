@@ -117,6 +117,8 @@ static void format_settings(const struct br_invitation *invitation, const struct
         br_json_string(&json, "data_dir", how->data_dir);
     if (how->http_addr != NULL)
         br_json_string(&json, "http_addr", how->http_addr);
+    if (how->interface != NULL)
+        br_json_string(&json, "interface", how->interface);
     br_json_string(&json, "tls_mode", "require");
     br_json_text(&json, "tls_name", invitation->pattern);
     for (int i = 0; i < SETTINGS; i++)

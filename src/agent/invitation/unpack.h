@@ -12,6 +12,7 @@
 struct br_unpacking {
     const char *folder;               /* is made if its parent exists */
     const char *data_dir, *http_addr; /* settings to add, or NULL */
+    const char *interface;            /* likewise */
     bool makes_token;                 /* a file of tokens that exists already is used as it is */
     bool has_owner;                   /* the agent runs as another user, who must read the secrets */
     uid_t user;

@@ -89,8 +89,10 @@ static int run_accept(struct br_cli *cli)
     int result = br_host_open(&host, options->config_dir, options->node, why);
     if (result == 0)
         result = read_invitation(cli, &invitation, why);
-    if (result == 0)
+    if (result == 0) {
+        br_host_choose_interface(&host, invitation.seeds);
         result = br_host_settle(&host, &invitation, why);
+    }
     if (result == BR_UNPACKED_OTHER)
         result = br_why(why, BRUIT_EINVAL,
                         "%.300s has another certificate of this member already, and no file is ever replaced. To use "

@@ -129,6 +129,7 @@ int br_host_settle(const struct br_host *host, const struct br_invitation *invit
     const struct br_unpacking how = {.folder = host->folder,
                                      .data_dir = options->data_dir == NULL ? host->data_dir : NULL,
                                      .http_addr = options->http_addr == NULL ? HTTP_ADDR : NULL,
+                                     .interface = host->interface[0] != 0 ? host->interface : NULL,
                                      .makes_token = options->token_file == NULL,
                                      .has_owner = user != NULL,
                                      .user = user != NULL ? user->pw_uid : 0,
@@ -139,6 +140,8 @@ int br_host_settle(const struct br_host *host, const struct br_invitation *invit
 
 void br_host_tell(const struct br_host *host, const struct br_invitation *invitation, struct br_cli *cli)
 {
+    if (host->interface[0] != 0)
+        br_cli_line(cli, "The seeds are reached through %s, so the agent will use that interface.", host->interface);
     br_cli_line(cli, "%s has the files of the member %.*s. Start its agent:\n", host->folder,
                 BR_PRINT_BYTES(invitation->name));
     if (is_package_folder(host) && getpwnam(PACKAGE_USER) != NULL)

@@ -127,6 +127,7 @@ static int found_cluster(struct founding *job, const struct br_cli *cli, char *w
         error = write_cluster_file(job, why);
     if (error == 0)
         error = br_draft_record(&job->draft, why);
+    br_host_choose_interface(&job->host, job->draft.invitation.seeds);
     struct br_invitation own = job->draft.invitation;
     if (cli->word_count == 0) /* the settings have the seeds already, or this host is the only one */
         own.seeds = br_bytes(NULL, 0);

@@ -3,6 +3,7 @@
  *
  *     draft.c   makes an invitation, where the CA's key is
  *     host.c    gives this host the files of one
+ *     interface.c   finds the interface that leads to the seeds
  *
  * Functions return 0, or an error with a sentence in `why`.
  */
@@ -12,6 +13,7 @@
 #include "agent/invitation/unpack.h"
 #include "cli/authority.h"
 #include "cli/command.h"
+#include "driver/uv/advertise.h"
 
 #define BR_HOST_FOLDER "/etc/bruit"
 #define BR_HOST_FOLDER_HELP "The agent's directory of settings, which gets the files of this member."
@@ -42,12 +44,15 @@ struct br_host {
     bool is_named;  /* by -node or by the settings; otherwise `name` is the host name */
     bool is_member; /* the folder has the files of an invitation */
     char data_dir[PATH_MAX];
+    char interface[BR_INTERFACE_NAME_MAX]; /* for the new settings, or empty */
 };
 
 /* Reads the settings in `folder`, and refuses those that do not go with an invitation. Close `host` in any case. */
 int br_host_open(struct br_host *host, const char *folder, const char *node, char why[BR_WHY_MAX]);
 /* The address at which the others will reach this host, as a seed. */
 int br_host_find_address(const struct br_host *host, char out[BRUIT_ADDR_TEXT_MAX], char why[BR_WHY_MAX]);
+/* Sets `interface` if the agent would choose one that leads to none of this list of seeds. */
+void br_host_choose_interface(struct br_host *host, struct bruit_bytes seeds);
 /* Returns enum br_unpacked, or an error. */
 int br_host_settle(const struct br_host *host, const struct br_invitation *invitation, char why[BR_WHY_MAX]);
 /* Says what the host has now, and how to start its agent. */

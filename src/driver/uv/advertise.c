@@ -16,8 +16,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define CANDIDATES_MAX 256
-
 struct network {
     uint8_t ip[16];
     uint8_t bits;
@@ -155,11 +153,13 @@ static bool read_candidate(struct br_candidate *out, const struct ifaddrs *at, c
     out->addr.scope = 0;
     out->prefix = prefix_of(at->ifa_netmask, out->addr.size);
     out->interface = if_nametoindex(at->ifa_name);
+    out->is_loopback = (at->ifa_flags & IFF_LOOPBACK) != 0;
+    (void)snprintf(out->name, sizeof out->name, "%s", at->ifa_name); /* fits */
     out->is_default = strcmp(at->ifa_name, default_interface) == 0;
     return true;
 }
 
-static size_t list_candidates(struct br_candidate *out, size_t max)
+size_t br_candidates_list(struct br_candidate out[BR_CANDIDATES_MAX])
 {
     struct ifaddrs *all;
     char default_interface[64];
@@ -167,7 +167,7 @@ static size_t list_candidates(struct br_candidate *out, size_t max)
     if (getifaddrs(&all) != 0)
         return 0;
     find_default_interface(default_interface, sizeof default_interface);
-    for (const struct ifaddrs *at = all; at != NULL && count < max; at = at->ifa_next) {
+    for (const struct ifaddrs *at = all; at != NULL && count < BR_CANDIDATES_MAX; at = at->ifa_next) {
         if (read_candidate(&out[count], at, default_interface))
             count++;
     }
@@ -189,10 +189,70 @@ static bool choose_among(struct bruit_addr *out, const struct br_candidate *cand
     return true;
 }
 
-static bool choose_here(struct bruit_addr *out, bool ipv6, bool is_sealed)
+/* To connect a datagram socket sends nothing, but makes the kernel choose a route and a source. */
+const struct br_candidate *br_candidates_route(const struct br_candidate *candidates, size_t count,
+                                               const struct bruit_addr *target)
 {
-    struct br_candidate candidates[CANDIDATES_MAX];
-    return choose_among(out, candidates, list_candidates(candidates, CANDIDATES_MAX), ipv6, is_sealed);
+    union br_sockaddr name = {0};
+    socklen_t size = sizeof name;
+    struct bruit_addr source;
+    int fd = target->size == 0 ? -1 : br_socket_connect(target, SOCK_DGRAM);
+    if (fd < 0)
+        return NULL;
+    bool is_known = getsockname(fd, &name.any, &size) == 0 && br_sockaddr_read(&source, &name);
+    (void)close(fd); /* never used */
+    return is_known ? br_candidates_find(candidates, count, &source) : NULL;
+}
+
+static bool leads_to_any(const struct br_candidate *candidates, size_t count, unsigned interface,
+                         const struct bruit_addr *targets, size_t target_count)
+{
+    for (size_t i = 0; i < target_count; i++) {
+        const struct br_candidate *route = br_candidates_route(candidates, count, &targets[i]);
+        if (route != NULL && route->interface == interface)
+            return true;
+    }
+    return false;
+}
+
+/* Every host with Docker has 172.17.0.1. So a local bridge without a seed is taken only if nothing else will do. */
+static bool choose_here(struct bruit_addr *out, bool ipv6, bool is_sealed, const struct bruit_addr *seeds,
+                        size_t seed_count)
+{
+    struct br_candidate candidates[BR_CANDIDATES_MAX];
+    size_t count = br_candidates_list(candidates);
+    if (!choose_among(out, candidates, count, ipv6, is_sealed))
+        return false;
+    for (struct bruit_addr next; choose_among(&next, candidates, count, ipv6, is_sealed);) {
+        const struct br_candidate *best = br_candidates_find(candidates, count, &next);
+        BR_ASSERT(best != NULL);
+        if (best->is_default || !br_is_local_bridge(best->interface) ||
+            leads_to_any(candidates, count, best->interface, seeds, seed_count)) {
+            *out = next;
+            break;
+        }
+        size_t index = (size_t)(best - candidates);
+        memmove(&candidates[index], &candidates[index + 1], (--count - index) * sizeof *candidates);
+    }
+    return true;
+}
+
+void br_advertise_suggest_interface(const struct bruit_addr *seeds, size_t seed_count,
+                                    char out[BR_INTERFACE_NAME_MAX])
+{
+    struct br_candidate candidates[BR_CANDIDATES_MAX];
+    struct bruit_addr usual = {.size = 0};
+    size_t count = br_candidates_list(candidates);
+    (void)choose_among(&usual, candidates, count, false, false); /* without any choice, each interface is better */
+    const struct br_candidate *chosen = br_candidates_find(candidates, count, &usual);
+    out[0] = 0;
+    if (chosen != NULL && leads_to_any(candidates, count, chosen->interface, seeds, seed_count))
+        return;
+    for (size_t i = 0; i < seed_count && out[0] == 0; i++) {
+        const struct br_candidate *route = br_candidates_route(candidates, count, &seeds[i]);
+        if (route != NULL && !route->is_loopback && br_advertise_choose_public(route, 1) != NULL)
+            memcpy(out, route->name, sizeof route->name);
+    }
 }
 
 /* ------------------------------------------------------------------ the rule */
@@ -219,11 +279,12 @@ static void map(struct bruit_addr *addr)
 int bruit_uv_advertise(const struct bruit_addr *bind, const struct bruit_addr *advertise,
                        struct bruit_addr *out, char *why, size_t why_size)
 {
-    return br_advertise_find(bind, advertise, false, out, why, why_size);
+    return br_advertise_find(bind, advertise, false, NULL, 0, out, why, why_size);
 }
 
 int br_advertise_find(const struct bruit_addr *bind, const struct bruit_addr *advertise, bool is_sealed,
-                      struct bruit_addr *out, char *why, size_t why_size)
+                      const struct bruit_addr *seeds, size_t seed_count, struct bruit_addr *out, char *why,
+                      size_t why_size)
 {
     struct bruit_addr result;
     bool is_given = advertise != NULL && advertise->size != 0;
@@ -235,7 +296,7 @@ int br_advertise_find(const struct bruit_addr *bind, const struct bruit_addr *ad
     if (is_given || !br_addr_is_unspecified(bind)) {
         result = br_addr_unmapped(is_given ? advertise : bind);
     } else {
-        if (!choose_here(&result, br_addr_unmapped(bind).size == 16, is_sealed))
+        if (!choose_here(&result, br_addr_unmapped(bind).size == 16, is_sealed, seeds, seed_count))
             return refuse(BRUIT_ENOENT,
                           "this host has no private address to advertise: "
                           "bind to, or advertise, one that the other members can reach. "
@@ -256,8 +317,8 @@ int br_advertise_find(const struct bruit_addr *bind, const struct bruit_addr *ad
 
 _Static_assert(sizeof((struct br_address_watch *)0)->interface_name >= IF_NAMESIZE, "if_indextoname() needs that");
 
-static const struct br_candidate *find_candidate(const struct br_candidate *candidates, size_t count,
-                                                 const struct bruit_addr *addr)
+const struct br_candidate *br_candidates_find(const struct br_candidate *candidates, size_t count,
+                                              const struct bruit_addr *addr)
 {
     struct bruit_addr plain = br_addr_unmapped(addr);
     for (size_t i = 0; i < count; i++)
@@ -269,9 +330,9 @@ static const struct br_candidate *find_candidate(const struct br_candidate *cand
 void br_address_watch_init(struct br_address_watch *watch, const struct bruit_addr *bind,
                            const struct bruit_addr *advertised, bool is_given, bool is_sealed)
 {
-    struct br_candidate candidates[CANDIDATES_MAX];
+    struct br_candidate candidates[BR_CANDIDATES_MAX];
     const struct br_candidate *own =
-        find_candidate(candidates, list_candidates(candidates, CANDIDATES_MAX), advertised);
+        br_candidates_find(candidates, br_candidates_list(candidates), advertised);
     bool is_routed = own != NULL && br_advertise_choose_public(own, 1) != NULL;
     *watch = (struct br_address_watch){.bind = *bind,
                                        .advertised = *advertised,
@@ -282,14 +343,45 @@ void br_address_watch_init(struct br_address_watch *watch, const struct bruit_ad
         (void)if_indextoname(own->interface, watch->interface_name); /* without a name, the index stays */
 }
 
+/* Would each live member still reach us on this interface? */
+static bool serves_all_members(const struct bruit_engine *engine, const struct br_candidate *candidates, size_t count,
+                               unsigned interface)
+{
+    struct bruit_member member;
+    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
+        if (bruit_member_get(engine, node, &member) == 0 && member.state <= BRUIT_SUSPECT &&
+            br_candidates_find(candidates, count, &member.addr) == NULL &&
+            !leads_to_any(candidates, count, interface, &member.addr, 1))
+            return false;
+    return true;
+}
+
+void br_address_watch_meet_seeds(struct br_address_watch *watch, struct bruit_engine *engine,
+                                 const struct bruit_addr *seeds, size_t seed_count, bruit_time now)
+{
+    struct br_candidate candidates[BR_CANDIDATES_MAX];
+    struct bruit_addr addr, bind = watch->bind;
+    if (!watch->is_chosen ||
+        br_advertise_find(&bind, NULL, watch->is_sealed, seeds, seed_count, &addr, NULL, 0) != 0 ||
+        br_addr_same_host(&addr, &watch->advertised))
+        return;
+    size_t count = br_candidates_list(candidates);
+    const struct br_candidate *bridge = br_candidates_find(candidates, count, &addr);
+    addr.port = watch->advertised.port;
+    if (bridge != NULL && br_is_local_bridge(bridge->interface) && !br_is_local_bridge(watch->interface) &&
+        leads_to_any(candidates, count, bridge->interface, seeds, seed_count) &&
+        serves_all_members(engine, candidates, count, bridge->interface) && bruit_set_address(engine, &addr, now) == 0)
+        br_address_watch_init(watch, &bind, &addr, false, watch->is_sealed);
+}
+
 /* The best address of our family on the first interface, or else on that of the default route. */
 static bool choose_on(struct bruit_addr *out, const struct br_address_watch *watch,
                       const struct br_candidate *candidates, size_t count, bool is_first)
 {
-    struct br_candidate eligible[CANDIDATES_MAX];
+    struct br_candidate eligible[BR_CANDIDATES_MAX];
     size_t eligible_count = 0;
     uint8_t size = br_addr_unmapped(&watch->advertised).size;
-    for (size_t i = 0; i < count && eligible_count < CANDIDATES_MAX; i++) {
+    for (size_t i = 0; i < count && eligible_count < BR_CANDIDATES_MAX; i++) {
         const struct br_candidate *at = &candidates[i];
         if (at->addr.size == size && (is_first ? at->interface == watch->interface : at->is_default))
             eligible[eligible_count++] = *at;
@@ -304,12 +396,12 @@ static bool choose_on(struct bruit_addr *out, const struct br_address_watch *wat
 static enum br_address_news choose_again(struct br_address_watch *watch, const struct br_candidate *candidates,
                                          size_t count, bool is_overdue, struct bruit_addr *out)
 {
-    const struct br_candidate *own = find_candidate(candidates, count, &watch->advertised);
+    const struct br_candidate *own = br_candidates_find(candidates, count, &watch->advertised);
     if (own != NULL && own->interface == watch->interface)
         return BR_ADDRESS_SAME;
     bool is_found = choose_on(out, watch, candidates, count, true) ||
                     (is_overdue && choose_on(out, watch, candidates, count, false));
-    if (!is_found || find_candidate(candidates, count, out) == own)
+    if (!is_found || br_candidates_find(candidates, count, out) == own)
         return BR_ADDRESS_SAME;
     map(out);
     out->port = watch->advertised.port;
@@ -322,7 +414,7 @@ enum br_address_news br_address_watch_compare(struct br_address_watch *watch, co
                                               size_t count, bruit_time now, struct bruit_addr *out)
 {
     BR_ASSERT(watch->interface != 0);
-    bool is_present = find_candidate(candidates, count, &watch->advertised) != NULL;
+    bool is_present = br_candidates_find(candidates, count, &watch->advertised) != NULL;
     watch->gone_since = is_present ? 0 : watch->gone_since == 0 ? now : watch->gone_since;
     bool is_overdue = !is_present && now - watch->gone_since >= LOSS_PATIENCE;
     if (watch->is_chosen)
@@ -357,21 +449,22 @@ static bool is_bind_refused(struct bruit_addr addr)
 
 void br_address_watch_check(struct br_address_watch *watch, struct bruit_engine *engine, bruit_time now)
 {
-    struct br_candidate candidates[CANDIDATES_MAX];
+    struct br_candidate candidates[BR_CANDIDATES_MAX];
     struct bruit_addr old = watch->advertised, addr;
+    br_address_watch_diagnose(watch, engine);
     if (watch->interface == 0)
         return;
     unsigned interface = if_nametoindex(watch->interface_name); /* a tunnel that is made anew has another index */
     if (interface != 0)
         watch->interface = interface;
-    size_t count = list_candidates(candidates, CANDIDATES_MAX);
+    size_t count = br_candidates_list(candidates);
     enum br_address_news news = br_address_watch_compare(watch, candidates, count, now, &addr);
     if (news == BR_ADDRESS_MOVED && bruit_set_address(engine, &addr, now) == 0) {
         watch->is_gone = false;
         return;
     }
     watch->advertised = old; /* the engine refuses a move during a stop, or without memory; a later check tries again */
-    bool is_gone = find_candidate(candidates, count, &old) == NULL && (watch->is_lost || is_bind_refused(old));
+    bool is_gone = br_candidates_find(candidates, count, &old) == NULL && (watch->is_lost || is_bind_refused(old));
     if (is_gone != watch->is_gone)
         bruit_address_present(engine, !is_gone, now);
     watch->is_gone = is_gone;

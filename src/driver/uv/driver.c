@@ -123,8 +123,8 @@ static int complete(struct bruit_config *config, struct bruit_env *env, struct b
 {
     bool is_sealed = config->key_count > 0 && config->verify_incoming;
     bool is_given = config->advertise.size != 0;
-    int error =
-        br_advertise_find(&uv->bound, &config->advertise, is_sealed, &config->advertise, why, why_size);
+    int error = br_advertise_find(&uv->bound, &config->advertise, is_sealed, uv->first_seeds, uv->first_seed_count,
+                                  &config->advertise, why, why_size);
     if (error != 0)
         return error;
     br_address_watch_init(&uv->address, &uv->bound, &config->advertise, is_given, is_sealed);
@@ -261,6 +261,12 @@ static int open_and_make(struct bruit_uv *uv, const struct bruit_uv_options *opt
 int bruit_uv_new(struct bruit_uv **out, uv_loop_t *loop, const struct bruit_uv_options *options, char *why,
                  size_t why_size)
 {
+    return br_uv_new_with_seeds(out, loop, options, NULL, 0, why, why_size);
+}
+
+int br_uv_new_with_seeds(struct bruit_uv **out, uv_loop_t *loop, const struct bruit_uv_options *options,
+                         const struct bruit_addr *seeds, size_t seed_count, char *why, size_t why_size)
+{
     int listener = -1;
     *out = NULL;
     if (options->struct_size != sizeof *options || options->config == NULL ||
@@ -271,6 +277,8 @@ int bruit_uv_new(struct bruit_uv **out, uv_loop_t *loop, const struct bruit_uv_o
     if (uv == NULL)
         return say(why, why_size, BRUIT_ENOMEM, bruit_strerror(BRUIT_ENOMEM), NULL, "");
     uv->loop = loop;
+    uv->first_seeds = seeds;
+    uv->first_seed_count = seed_count;
     uv->on_event = options->on_event;
     uv->context = options->context;
     uv->store.write = options->store;

@@ -46,6 +46,8 @@ struct bruit_uv {
     uint16_t seed_port; /* for seeds without a port */
     struct br_udp udp;
     struct br_address_watch address;
+    const struct bruit_addr *first_seeds; /* valid only during br_uv_new_with_seeds() */
+    size_t first_seed_count;
     bruit_time address_checked_at;
     uint64_t misaddressed;  /* datagrams for other members, until then */
     uint64_t dialled;       /* streams that the engine had opened, until then */
@@ -77,6 +79,10 @@ struct bruit_uv {
 
     struct bruit_uv_stats stats;
 };
+
+/* bruit_uv_new() for a caller that knows some seeds already, so that no join has to move the advertised address. */
+int br_uv_new_with_seeds(struct bruit_uv **out, uv_loop_t *loop, const struct bruit_uv_options *options,
+                         const struct bruit_addr *seeds, size_t seed_count, char *why, size_t why_size);
 
 /* Pulls and does what the engine wants until it wants nothing, then re-arms the timer. */
 void br_uv_turn(struct bruit_uv *uv);

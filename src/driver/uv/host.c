@@ -98,6 +98,15 @@ bool br_uv_host_needs_resolver(const char *text)
     return br_uv_target_parse(&target, text) == NULL && !is_literal(&addr, &target, host);
 }
 
+size_t br_uv_literal_seeds(const char *const *names, size_t count, struct bruit_addr *out, size_t out_max)
+{
+    size_t found = 0;
+    for (size_t i = 0; i < count && found < out_max; i++)
+        found += strlen(names[i]) <= BR_JOIN_NAME_SIZE_MAX && !br_uv_host_needs_resolver(names[i]) &&
+                 bruit_uv_resolve(names[i], 1, &out[found], NULL, 0) == 0;
+    return found;
+}
+
 /* Has the resolver reported that the name has no address? */
 static bool is_absent(int status)
 {

@@ -65,6 +65,9 @@ const char *br_uv_seed_check(const char *text, bool is_trusted);
 /* Are these 1 to BR_JOIN_NAMES_MAX texts of at most BR_JOIN_NAME_SIZE_MAX bytes? */
 bool br_uv_names_fit(const char *const *names, size_t count);
 
+/* Gives the seeds that are IP addresses, with any port, and returns their number. It never blocks. */
+size_t br_uv_literal_seeds(const char *const *names, size_t count, struct bruit_addr *out, size_t out_max);
+
 /* Copies names that fit. NULL without memory. */
 struct br_uv_lookups *br_uv_lookups_new(const char *const *names, size_t count, uint16_t default_port);
 

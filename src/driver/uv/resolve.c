@@ -199,6 +199,7 @@ static void gather(struct br_uv_join *join, struct bruit_join_target *targets)
 static void finish(struct bruit_uv *uv, struct br_uv_join *join)
 {
     unlink_join(&uv->joins, join);
+    br_address_watch_diagnose(&uv->address, uv->engine);
     struct bruit_uv_joined joined = {join->contacted, join->result_count, join->results};
     if (join->done != NULL)
         join->done(uv, join->context, &joined);
@@ -218,6 +219,10 @@ static void go_on(struct bruit_uv *uv, struct br_uv_join *join)
         finish(uv, join);
         return;
     }
+    struct bruit_addr addrs[BR_JOIN_ADDRESSES_MAX];
+    for (uint32_t i = 0; i < join->asked_count; i++)
+        addrs[i] = targets[i].addr;
+    br_address_watch_meet_seeds(&uv->address, uv->engine, addrs, join->asked_count, bruit_uv_now(uv));
     int error =
         bruit_join(uv->engine, targets, join->asked_count, join->flags, &join->request, bruit_uv_now(uv));
     uv->again = true;

@@ -80,6 +80,29 @@ static bool begins_with_sender(const struct listing *listing)
     return listing->pushpull.header.capabilities.size > 0 || listing->pushpull.header.lives.size > 0;
 }
 
+/* Only the sender is known to run. Any other member that is listed at our address may be our predecessor. */
+void br_look_note_sender(struct bruit_engine *engine, const struct br_stream *stream,
+                         const struct br_their_state *state)
+{
+    struct bruit_addr home = br_core_addr(&engine->core, engine->core.self);
+    struct listing listing;
+    struct br_identity first;
+    struct bruit_bytes name;
+    bool is_local = br_addr_same_host(&stream->peer, &home) || (stream->peer.size == 4 && stream->peer.ip[0] == 127);
+    if (is_local || (!state->join && stream->purpose != BR_STREAM_JOIN))
+        return;
+    listing_begin(&listing, state);
+    if (!listing_next(&listing, &name, &first))
+        return;
+    bool is_whole = state->heartbeats == NULL && br_exchange_sums(state->body).size == 0;
+    bool is_sender = is_whole && (begins_with_sender(&listing) || listing.pushpull.header.nodes == 1);
+    if (is_sender && br_bytes_equal(name, engine->core.config.name))
+        return;
+    engine->address_evidence.peer = stream->peer;
+    if (is_sender && !br_addr_same_host(&first.addr, &stream->peer))
+        engine->address_evidence.claimed = first.addr;
+}
+
 /* ---- looks ---- */
 
 void br_look_write(const struct bruit_engine *engine, struct br_writer *w)

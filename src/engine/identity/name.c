@@ -250,6 +250,32 @@ enum br_reception br_reception_of(const struct bruit_engine *engine)
     return wait->former.size != 0 ? BR_RECEPTION_MOVING : BR_RECEPTION_NAME_HELD;
 }
 
+/* Our own host reaches any address of ours, so its pings prove nothing. */
+void br_name_note_ping(struct bruit_engine *engine, struct bruit_bytes target)
+{
+    struct br_address_evidence *evidence = &engine->address_evidence;
+    if (evidence->was_pinged && evidence->accusations == 0)
+        return;
+    struct bruit_addr home = br_core_addr(&engine->core, engine->core.self);
+    if (!br_bytes_equal(target, engine->core.config.name) || br_addr_same_host(engine->packet_from, &home))
+        return;
+    evidence->was_pinged = true;
+    evidence->accusations = 0;
+}
+
+bool bruit_address_evidence(const struct bruit_engine *engine, struct bruit_addr *peer, struct bruit_addr *claimed)
+{
+    *peer = engine->address_evidence.peer;
+    *claimed = engine->address_evidence.claimed;
+    return engine->core.config.detector == BRUIT_DETECTOR_SWIM &&
+           engine->address_evidence.accusations >= BR_ACCUSATIONS_UNREACHED;
+}
+
+void bruit_address_warn(struct bruit_engine *engine, struct bruit_bytes why)
+{
+    BR_TRACE(&engine->core.tracer, address_wrong, .why = why);
+}
+
 void bruit_address_lost(struct bruit_engine *engine, const struct bruit_addr *replacement, bruit_time now)
 {
     const struct br_core *core = &engine->core;

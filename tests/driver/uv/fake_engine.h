@@ -21,6 +21,8 @@
 
 #include <bruit/kv.h>
 
+#include <bruit/status.h>
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -329,6 +331,36 @@ int bruit_set_address(struct bruit_engine *engine, const struct bruit_addr *addr
 void bruit_address_present(struct bruit_engine *engine, bool is_present, bruit_time now)
 {
     (void)engine, (void)is_present, (void)now;
+}
+
+bool bruit_address_evidence(const struct bruit_engine *engine, struct bruit_addr *peer, struct bruit_addr *claimed)
+{
+    (void)engine;
+    *peer = *claimed = (struct bruit_addr){.size = 0};
+    return false;
+}
+
+bool bruit_status_next(const struct bruit_engine *engine, size_t *position, struct bruit_status_member *out)
+{
+    (void)engine, (void)position, (void)out;
+    return false;
+}
+
+void bruit_address_warn(struct bruit_engine *engine, struct bruit_bytes why)
+{
+    (void)engine, (void)why;
+}
+
+bruit_node bruit_member_next(const struct bruit_engine *engine, bruit_node previous)
+{
+    (void)engine, (void)previous;
+    return 0;
+}
+
+int bruit_member_get(const struct bruit_engine *engine, bruit_node node, struct bruit_member *out)
+{
+    (void)engine, (void)node, (void)out;
+    return BRUIT_ENOENT;
 }
 
 void bruit_address_lost(struct bruit_engine *engine, const struct bruit_addr *replacement, bruit_time now)
