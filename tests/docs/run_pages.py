@@ -26,7 +26,7 @@ import recovery  # noqa: E402, F401
 import revocations  # noqa: E402, F401
 import tokens  # noqa: E402, F401
 from hosts import Network  # noqa: E402
-from manual import DOCS, TRIAL_SECTIONS, blocks_of, shell_blocks  # noqa: E402
+from manual import DOCS, TRIAL_SECTIONS, blocks_of, sections_of, shell_blocks  # noqa: E402
 from rig.waiting import Skip  # noqa: E402
 from sections import FOLLOWERS  # noqa: E402
 from sentences import find_untested_commands  # noqa: E402
@@ -43,6 +43,8 @@ PROCEDURE_PAGES = ["spec/backups.md", "spec/certificates.md", "spec/from-consul.
 OPERATING_PAGES = sorted(str(path.relative_to(DOCS)) for path in DOCS.glob("operating/*.md")) + PROCEDURE_PAGES
 # This block shows a report about a real Consul, with which tests/discovery/test_move.py compares it.
 PREFLIGHT = ("operating/from-consul.md", "Is it for your cluster?")
+# tests/discovery/test_resolvers.py follows these.
+RESOLVERS = sections_of("dns.md", "The agent", "systemd-resolved", "dnsmasq", "CoreDNS", "Try it")
 # The PID namespace ends all agents with the test.
 ISOLATED = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
 
@@ -69,7 +71,8 @@ def run_sections(network: Network, words: str) -> None:
 
 
 def find_untested_sections() -> list[str]:
-    followed = {PREFLIGHT, *FOLLOWERS, *(section for sections in TRIAL_SECTIONS.values() for section in sections)}
+    followed = {PREFLIGHT, *RESOLVERS, *FOLLOWERS,
+                *(section for sections in TRIAL_SECTIONS.values() for section in sections)}
     return [f"{page}, {block.heading}" for page in OPERATING_PAGES for block in blocks_of(page)
             if (page, block.heading) not in followed and block.language != "console"    # outputs.py runs those
             and not (block.language == "sh" and page in PAGES + LONG_PAGES)]

@@ -11,6 +11,8 @@
 #include <unistd.h>
 
 #define DEFAULT_PORT 8600
+/* One setting mends all such services, so a few examples will do. */
+#define UNRESOLVED_SHOWN_MAX 10
 
 struct dns {
     struct br_dns_server *servers[BR_LISTEN_ADDRS_MAX];
@@ -147,6 +149,42 @@ const struct br_dns_stats *br_agent_dns_stats(const struct br_agent *agent)
 {
     const struct dns *dns = br_feature_state(agent, &br_feature_dns);
     return dns->server_count > 0 ? &dns->stats : NULL;
+}
+
+/* Returns the address of an instance that is a host name outside our domains, or NULL. */
+static const char *find_foreign_host(const struct br_dns_zone *zone, const struct br_catalog_service *service)
+{
+    for (size_t i = 0; i < service->instance_count; i++) {
+        const char *address = br_instance_address(service->instances[i]);
+        struct bruit_addr ip;
+        struct br_dns_name name;
+        struct br_dns_subject subject;
+        if (address[0] == 0 || br_addr_parse_ip(&ip, address) == 0 || !br_dns_host_parse(&name, address))
+            continue;
+        br_dns_zone_classify(zone, &name, BR_DNS_A, &subject);
+        if (subject.kind == BR_DNS_OUTSIDE)
+            return address;
+    }
+    return NULL;
+}
+
+void br_dns_write_stats(struct br_agent *agent, struct br_blob *out)
+{
+    const struct dns *dns = br_feature_state(agent, &br_feature_dns);
+    const char *names[UNRESOLVED_SHOWN_MAX], *hosts[UNRESOLVED_SHOWN_MAX];
+    size_t count = 0;
+    if (dns->server_count == 0 || dns->zone->recursor_count > 0 || !br_agent_prepare_catalog(agent))
+        return;
+    const struct br_catalog *catalog = br_agent_catalog(agent);
+    for (size_t i = 0; i < catalog->service_count && count < UNRESOLVED_SHOWN_MAX; i++) {
+        names[count] = catalog->services[i]->name;
+        hosts[count] = find_foreign_host(dns->zone, catalog->services[i]);
+        count += hosts[count] != NULL;
+    }
+    if (count > 0)
+        br_pack_map(out, "no_recursor", count);
+    for (size_t i = 0; i < count; i++)
+        br_pack_string(out, names[i], hosts[i]);
 }
 
 const struct br_feature br_feature_dns = {

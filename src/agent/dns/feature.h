@@ -9,6 +9,9 @@ extern const struct br_feature br_feature_dns;
 /* The counters of the DNS server; NULL without -dns-addr. */
 const struct br_dns_stats *br_agent_dns_stats(const struct br_agent *agent);
 
+/* Writes the map "no_recursor" of `stats`: some services whose host name we cannot resolve, each with that name. */
+void br_dns_write_stats(struct br_agent *agent, struct br_blob *out);
+
 /* br_dns_server_resume() for each server. */
 void br_agent_resume_dns(struct br_agent *agent);
 

@@ -106,6 +106,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"advertise", "an advertised address is wrong",
          "What others send to that address does not arrive, so members join and then declare each other failed.",
          "Restart each such member with -advertise=ADDRESS or -iface=NAME, for the network that the hosts share."},
+    [BR_FAULT_NO_RECURSOR] =
+        {"no-recursor", "the service has a host name as its address, and this agent has no recursor",
+         "DNS answers with a CNAME alone. Most programs cannot resolve the service then, also behind dnsmasq.",
+         "Set recursors to a name server that knows the host, and reload. Or register the service with an IP address."},
     [BR_FAULT_ALONE] =
         {"alone", "this agent is alone",
          "It has tried to join a cluster and reached no other member. Events and writes stay on this agent.",

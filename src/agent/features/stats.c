@@ -4,6 +4,7 @@
  */
 #include "agent/config/cautions.h"
 #include "agent/consul/feature.h"
+#include "agent/dns/feature.h"
 #include "agent/events/feature.h"
 #include "agent/events/handler.h"
 #include "agent/features/list.h"
@@ -206,6 +207,7 @@ static const char *execute_stats(struct br_request *request)
     br_local_write_stats(br_agent_local(request->agent), out);
     write_network_stats(out, agent, &stats);
     write_ineffective_settings(out, &agent->options);
+    br_dns_write_stats(request->agent, out);
     write_open_rpc(out, &agent->options);
     br_reload_write_stats(agent, out);
     write_rpc_stats(out, agent->rpc);
