@@ -307,6 +307,9 @@ static const char *execute_kv_stat(struct br_request *request)
     br_rpc_write_hex(out, "root", stat.root);
     br_pack_uint(out, "keys", stat.keys);
     br_pack_uint(out, "values", stat.values);
+    uint64_t reserved = br_kv_count_reserved(request->agent->engine);
+    if (reserved > 0)
+        br_pack_uint(out, "service_keys", reserved);
     uint64_t hidden = br_kv_count_hidden(request->agent->engine);
     if (hidden > 0)
         br_pack_uint(out, "hidden", hidden);

@@ -188,6 +188,12 @@ uint64_t br_kv_count_hidden(const struct bruit_engine *engine)
     return count;
 }
 
+uint64_t br_kv_count_reserved(const struct bruit_engine *engine)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    return kv == NULL ? 0 : kv->store.reserved.live_keys;
+}
+
 uint64_t br_kv_count_returning(const struct bruit_engine *engine, struct bruit_bytes prefix)
 {
     const struct br_kv *kv = br_kv_of(engine);
