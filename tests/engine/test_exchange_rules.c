@@ -66,7 +66,7 @@ static bool refuses(const char *datacenter)
 static void test_each_kind_of_exchange_gives_its_datacenter_if_it_has_merged_a_member(void **state)
 {
     begin();
-    for (unsigned run = 0; run < EXCHANGES * CONTENTS; run++) {
+    for (unsigned run = 0; run < (unsigned)EXCHANGES * CONTENTS; run++) {
         begin_anew(state);
         exchange_with("east", (enum exchange)(run / CONTENTS), (enum content)(run % CONTENTS));
         assert_int_equal(refuses("west"), run % CONTENTS == A_MEMBER);

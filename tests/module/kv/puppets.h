@@ -29,7 +29,7 @@
 #define ANSWER (BR_KV_ANSWER | BR_KV_LAST)
 
 /* The kinds of messages, and behind them those that a kind does not tell apart. */
-enum { OFFER = BR_KV_KIND_END + BR_KV_OFFER, PULL, BATCH, FULL, CLOCK, ASKED_WRITE, PING, TURN, KINDS };
+enum { OFFER = (int)BR_KV_KIND_END + BR_KV_OFFER, PULL, BATCH, FULL, CLOCK, ASKED_WRITE, PING, TURN, KINDS };
 
 /* The newest message of one kind that a peer has got. */
 struct heard {

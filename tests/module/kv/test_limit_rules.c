@@ -436,7 +436,7 @@ static void test_a_relay_passes_on_only_a_whole_message_for_a_peer(void **state)
     begin(2);
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         uint64_t before = malformed(), sent = stat_now().bytes_out;
-        begin_extension(1, BR_KV_KIND_END + BR_KV_RELAY);
+        begin_extension(1, (int)BR_KV_KIND_END + BR_KV_RELAY);
         br_write_bytes(&out, cases[i].body);
         hand(1);
         assert_int_equal(malformed() - before, cases[i].malformed);

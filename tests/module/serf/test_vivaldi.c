@@ -197,7 +197,7 @@ static void test_members_on_a_ring_find_their_places(void **state)
         uint32_t a = br_rng_below(&dice, N);
         uint32_t b = (a + 1 + br_rng_below(&dice, N - 1)) % N;
         uint32_t apart = a < b ? b - a : a - b;
-        double rtt = 0.0025 + 0.04 * sin(M_PI * (double)apart / N);
+        double rtt = 0.0025 + 0.04 * sin(M_PI * (double)apart / (double)N);
         struct bruit_coordinate other = clients[b].place;
         double estimate = (double)bruit_coord_distance(&clients[a].place, &other) / 1e9;
         (void)br_vivaldi_update(&clients[a], &filters[a][b], &other, 8, (int64_t)(rtt * 1e9), &rng);
