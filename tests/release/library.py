@@ -145,8 +145,18 @@ class Programs(Case):
         run_programs(self, ROOT, self.build,
                      [source for source in programs_of(self.release.tree) if source.read_bytes() not in earlier])
 
+
+class Binaries(Case):
+    releases = [FIRST, *RELEASES[-2:]]
+
     def test_released_binaries_run_with_todays_libraries(self):
         run_programs(self, self.release.tree, self.build, programs_of(self.release.tree))
+
+
+class OtherBinaries(Binaries):
+    """These are long tests, so that the quick ones do not grow with each release."""
+
+    releases = RELEASES[1:-2]
 
 
 def grown(struct):

@@ -7,10 +7,11 @@ import unittest
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-QUICK = ["library.Interface", "library.Wrappers", "library.Programs", "agents.Commands", "agents.Routes",
-         "agents.DirectRoutes", "stored.State", "stored.Services", "stored.Members", "stored.ConsulAgent",
-         "stored.Backup", "stored.Sealed", "stored.SealedBackup", "stored.Invited", "stored.Migration"]
-LONG = ["library.GrownStructs", "mixed.MixedCluster", "mixed.ServicesThroughTheFirstRelease",
+QUICK = ["library.Interface", "library.Wrappers", "library.Programs", "library.Binaries", "agents.Commands",
+         "agents.Routes", "agents.DirectRoutes", "stored.State", "stored.Services", "stored.Members",
+         "stored.ConsulAgent", "stored.Backup", "stored.Sealed", "stored.SealedBackup", "stored.Invited",
+         "stored.Migration"]
+LONG = ["library.OtherBinaries", "library.GrownStructs", "mixed.MixedCluster", "mixed.ServicesThroughTheFirstRelease",
         "mixed.CrlWithDistributionPoint",
         "rolling.RollingUpgrade", "rolling.ThereAndBack", "rolling.Rollback", "rolling.Backup",
         "rolling.TiedServices", "rolling.LargeValues", "mixtures.Mixtures"]
