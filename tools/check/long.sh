@@ -20,7 +20,7 @@ determinism() {
         for optimum in 0 3; do
             folder=build/determinism-$compiler-O$optimum
             cmake -S . -B "$folder" -G Ninja -DCMAKE_C_COMPILER=$compiler -DCMAKE_BUILD_TYPE=None \
-                -DCMAKE_C_FLAGS=-O$optimum -DBRUIT_AGENT=OFF -DBRUIT_UV=OFF &&
+                -DCMAKE_C_FLAGS=-O$optimum -DBRUIT_AGENT=OFF -DBRUIT_UV=OFF -DBRUIT_WERROR=ON &&
                 cmake --build "$folder" --target determinism --parallel "$jobs" &&
                 "$folder/determinism" >"$logs/hash-$compiler-O$optimum" || return 1
         done
@@ -42,7 +42,7 @@ foreign_hash() {
     fi
     folder=$PWD/build/determinism-$cpu
     cmake -S . -B "$folder" -G Ninja -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_C_COMPILER="$compiler" -DCMAKE_BUILD_TYPE=None \
-        -DCMAKE_C_FLAGS=-O1 -DBRUIT_AGENT=OFF -DBRUIT_UV=OFF -DBRUIT_TESTS=OFF &&
+        -DCMAKE_C_FLAGS=-O1 -DBRUIT_AGENT=OFF -DBRUIT_UV=OFF -DBRUIT_TESTS=OFF -DBRUIT_WERROR=ON &&
         cmake --build "$folder" --target br-sim br-cipher --parallel "$jobs" || return 1
     (cd "$folder" && $compiler -std=c17 -O1 -static -D_GNU_SOURCE= -I../../include -I../../src -I../../tests \
         -o determinism ../../tests/determinism/*.c ../../tests/support/world.c ../../tests/support/memory.c \
@@ -99,6 +99,12 @@ part_surroundings() {
     for trial in systemd wrapper production backups tarball compose chart kubernetes certificates; do
         step "real surroundings: $trial" python3 tests/surroundings/run.py $trial
     done
+}
+
+part_compilers() {
+    step "demo and check with the newest gcc, without root" python3 tools/test-newest-compilers readme
+    step "every file with the newest clang" python3 tools/test-newest-compilers clang
+    step "syntax of every file with the newest gcc" python3 tools/test-newest-compilers syntax
 }
 
 part_ports() {
