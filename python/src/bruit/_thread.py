@@ -16,7 +16,7 @@ from ._unpatched import RLock
 
 SEEDS_MAX = 1024  # of bruit_uv_keep_seeds()
 FIRST_JOIN_TIME = 1.0  # a call may block an event loop until so long after the start
-LAST_GOODBYE_NANOSECONDS = 500_000_000  # for each stage of the leave at exit
+GOODBYE_SLACK_NANOSECONDS = 50_000_000
 
 # Of the running members. The collector would otherwise free a dropped member before it has flushed.
 pointers: set[Any] = set()
@@ -31,8 +31,9 @@ def open_wakeup() -> tuple[int, ...]:
 
 
 class EngineThread(Engine):
-    def __init__(self, name: str, has_disk: bool) -> None:
+    def __init__(self, name: str, has_disk: bool, gossip_interval: int) -> None:
         self._name, self._has_disk = name, has_disk
+        self._last_goodbye = gossip_interval + GOODBYE_SLACK_NANOSECONDS  # at exit, a round for each stage of a leave
         self.log_level_max = logging.CRITICAL
         self.why_closed = "the member has not started: use it in a `with` or `async with` block, or call start()"
         self.is_inherited = False
@@ -80,7 +81,7 @@ class EngineThread(Engine):
             if self._has_disk:
                 self.call("stop to restart", number=lib.BRUIT_STOP_LIMIT)
             else:
-                self.call("stop to leave", number=LAST_GOODBYE_NANOSECONDS)
+                self.call("stop to leave", number=self._last_goodbye)
 
     def has_stopped(self) -> bool:
         try:
