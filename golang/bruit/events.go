@@ -119,7 +119,11 @@ func (m *Member) takeEvent(event *C.struct_bruit_event) {
 	case C.BRUIT_EVENT_NAME_LOST:
 		m.events.add(NameLost{})
 	case C.BRUIT_EVENT_SEEDS_DUE:
-		m.refreshSeeds(m.now())
+		if C.bruit_is_stopping(m.engine) {
+			m.beginLastJoin()
+		} else {
+			m.refreshSeeds(m.now())
+		}
 	case C.BRUIT_EVENT_SERVICE_CHANGED:
 		m.takeServiceChanges()
 	}

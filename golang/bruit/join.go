@@ -78,6 +78,7 @@ func (m *Member) joinInBackground(seeds []string, now C.bruit_time) {
 		return
 	}
 	seeds = slices.Clone(seeds)
+	m.expectSeeds(seeds)
 	C.bruit_kv_expect_join(m.engine, true, now)
 	m.spawn(func() {
 		var lastWhy string
@@ -135,6 +136,7 @@ func (m *Member) join(ctx context.Context, seeds []string, isInBackground bool) 
 		if isInBackground {
 			C.bruit_kv_expect_join(m.engine, false, now)
 		}
+		m.expectSeeds(seeds)
 		m.keepSeeds(seeds, now)
 	})
 	return nil
@@ -231,7 +233,9 @@ func (m *Member) lookupSeed(ctx context.Context, name string) (found lookup) {
 		}
 	}
 	note(C.BRUIT_LOOKUP_BEGUN)
+	m.input(func(C.bruit_time) { m.lastJoin.running[name]++ })
 	found.addrs, found.err = m.resolver.Lookup(ctx, name)
+	m.input(func(now C.bruit_time) { m.endLookup(name, found, now) })
 	if seed.IsAnswer(found.err) {
 		note(C.BRUIT_LOOKUP_ANSWERED)
 	} else {

@@ -50,6 +50,7 @@ type Member struct {
 	streams   streams
 	disk      disk
 	seeds     seeds
+	lastJoin  lastJoin
 	events    eventQueue
 	parking   parking
 	requests  map[requestKey]*request
@@ -73,6 +74,7 @@ func Start(ctx context.Context, config Config) (*Member, error) {
 		events: newEventQueue(config.Backlog), requests: map[requestKey]*request{},
 		parking: parking{byName: map[string]map[*Subscription]struct{}{}},
 	}
+	m.lastJoin = lastJoin{running: map[string]int{}, awaited: map[string]bool{}}
 	m.life, m.endLife = context.WithCancel(context.Background())
 	if err := m.open(ctx, &config); err != nil {
 		m.Close()
@@ -185,6 +187,9 @@ func (m *Member) spawn(work func()) {
 // context's deadline, or 30 seconds without one. If the hand-over fails, the error matches ErrUnsent and says what
 // stays behind. The leave of the last member succeeds, and logs a warning with what ends with it. After another error,
 // some members may see a failure instead of a leave.
+//
+// A member that has not joined yet first tries its seeds, if it holds messages or lasting writes. If none answers
+// within 8 seconds, the error is ErrUnsent, unless the member is a seed itself, or its disk has everything.
 //
 // Do not pass the context whose end made the program stop.
 func (m *Member) Leave(ctx context.Context) error {

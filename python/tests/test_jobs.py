@@ -2,11 +2,12 @@
 import socket
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from support import HOST, PATIENCE, blocking_member, wait_until
+from support import HOST, NOBODY, PATIENCE, blocking_member, wait_until
 
 import bruit
 
@@ -81,3 +82,62 @@ def test_the_exit_of_a_forked_child_leaves_the_member_alone(seed: bruit.Blocking
 def test_a_dropped_member_frees_its_port_for_the_next(seed: bruit.BlockingMember) -> None:
     text = f"import gc; options['bind'] = '{HOST}:17956'\nasyncio.run(work_on_a_loop()); gc.collect(); work('next')"
     assert run(text, seed.addr).returncode == 0
+
+
+def test_all_members_share_the_time_of_the_exit_and_report_their_loss(mute: str) -> None:
+    result = run("for name in 'abcde': work(name, join_in_background=True)", mute)
+    assert result.returncode == 0 and result.stderr.count("writes: 50; this member could not join") == 5
+    assert float(result.stdout) < 4  # two seconds, and as much for a loaded machine
+
+
+@pytest.mark.parametrize("count", [4, pytest.param(200, marks=pytest.mark.long)])
+def test_jobs_in_a_row_lose_nothing(seed: bruit.BlockingMember, count: int) -> None:
+    """Half of them have to look their seed up, and half end without leave()."""
+    reports = seed.topic("reports", timeout=PATIENCE)
+    for n in range(count):
+        result = run(f"job = bruit.BlockingMember('job{n}', **options, join_in_background=True).start()\n"
+                     "job.kv.put(job.name, 'done'); job.topic('reports').publish(job.name)" + "; job.leave()" * (n % 2),
+                     f"exec://sleep 0.05; echo {seed.addr}" if n & 2 else seed.addr)
+        assert (result.returncode, result.stderr) == (0, "")
+        assert seed.kv.get(f"job{n}") == b"done"
+        assert next(reports).payload == f"job{n}".encode()
+
+
+def test_a_job_with_nothing_to_deliver_does_not_wait() -> None:
+    with blocking_member("job", join="exec://sleep 20", join_in_background=True) as job:
+        job.kv.put("online/job", "", owned=True)
+        job.kv.put("draft", "")
+        job.kv.delete("draft")
+        job.services.register("web", port=80)
+        begun = time.monotonic()
+    assert time.monotonic() - begun < 6
+
+
+def test_a_disk_excuses_writes_but_no_messages(tmp_path: Path) -> None:
+    with blocking_member("job", join=NOBODY, join_in_background=True, data_dir=tmp_path) as job:
+        job.kv.put("report", "done")
+    job = blocking_member("job", join=NOBODY, join_in_background=True, data_dir=tmp_path).start()
+    job.topic("reports").publish("done")
+    with pytest.raises(bruit.Unsent, match=r"\(messages on topics: 1"):
+        job.leave()
+
+
+def test_a_seed_is_excused_also_at_another_address_than_it_advertises() -> None:
+    own = f"{HOST}:17958"
+    with blocking_member("job", bind=own, advertise="127.61.0.3", join=[own, NOBODY], join_in_background=True) as job:
+        job.kv.put("report", "done")
+
+
+def test_a_stop_finishes_a_running_lookup(seed: bruit.BlockingMember, tmp_path: Path) -> None:
+    command = f"exec://echo run >>{tmp_path}/runs; sleep 1.2; echo {seed.addr}"
+    with blocking_member("job", join=command, join_in_background=True) as job:
+        job.kv.put("report", "done")
+    assert seed.kv.get("report") == b"done" and (tmp_path / "runs").read_text() == "run\n"
+
+
+def test_the_same_event_of_two_jobs_arrives_twice(seed: bruit.BlockingMember) -> None:
+    events = (event for event in seed.events(PATIENCE) if isinstance(event, bruit.UserEvent))
+    for name in "first", "second":
+        with blocking_member(name, join=f"exec://sleep 0.05; echo {seed.addr}", join_in_background=True) as job:
+            job.send("reload")
+        assert next(events).name == "reload"

@@ -1,4 +1,5 @@
 """Replicated state."""
+import contextlib
 import subprocess
 import sys
 
@@ -37,8 +38,9 @@ async def test_a_stop_logs_a_removed_database(tmp_path, caplog):
 async def test_a_lone_member_whose_seed_is_down_stops_and_logs_its_keys(tmp_path, caplog, has_disk):
     async with member("seed") as seed:
         address = seed.addr
-    async with member("a", join=address, join_in_background=True, data_dir=tmp_path if has_disk else None) as a:
-        await a.kv.put("only", "here", timeout=PATIENCE)
+    with contextlib.nullcontext() if has_disk else pytest.raises(bruit.Unsent, match="could not join"):
+        async with member("a", join=address, join_in_background=True, data_dir=tmp_path if has_disk else None) as a:
+            await a.kv.put("only", "here", timeout=PATIENCE)
     where = "its disk keeps" if has_disk else "it has only in memory"
     assert [record.levelname for record in caplog.records if f"keys, which {where}: 1" in record.message] == ["WARNING"]
 

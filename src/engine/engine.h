@@ -115,7 +115,11 @@ struct br_dials {
     uint32_t capacity;
     uint32_t open;        /* dials that are under way */
     bruit_time listed_by; /* the last member that has answered should be live by then */
+    bool is_own_seed;     /* one of our seeds is this member */
 };
+
+/* stop/unjoined.c */
+enum br_last_lookup { BR_LAST_LOOKUP_NONE, BR_LAST_LOOKUP_PROMISED, BR_LAST_LOOKUP_ASKED, BR_LAST_LOOKUP_DONE };
 
 /* stop/ports.c */
 struct br_ports {
@@ -273,6 +277,7 @@ struct bruit_engine {
     size_t ticks_to_verify; /* with BRUIT_SLOW_CHECKS only */
 
     enum br_leave_stage leave_stage;
+    enum br_last_lookup last_lookup;
     struct br_stop stop;
     struct br_absent absent;
     struct br_claimant claimant;
@@ -597,6 +602,7 @@ void br_claimant_call(struct bruit_engine *engine);
 void br_dials_fini(struct bruit_engine *engine);
 /* As br_host_note_failed(). */
 void br_dials_add(struct bruit_engine *engine, struct br_identity member, bruit_time silent_since);
+void br_dials_add_seed(struct bruit_engine *engine, struct bruit_addr addr, struct br_identity last_seen);
 void br_dials_add_seeds(struct bruit_engine *engine);
 /* The state or the process of this member may have changed. */
 void br_dials_review(struct bruit_engine *engine, uint32_t slot);
@@ -605,6 +611,15 @@ bruit_time br_dials_silent_since(const struct bruit_engine *engine);
 /* Makes the next dials, and adds to `*progress`. Returns whether an answer to one, or to a join, is worth the wait. */
 bool br_dials_go_on(struct bruit_engine *engine, uint64_t *progress);
 void br_dials_looked(struct bruit_engine *engine, const struct br_look *look, int error);
+
+/* ---- stop/unjoined.c ---- */
+
+/* Does this member have seeds, and has it never met another member? */
+bool br_is_unjoined(const struct bruit_engine *engine);
+/* Begins the last attempt to join, unless it has begun. */
+void br_unjoined_ask_seeds(struct bruit_engine *engine);
+/* Would the stop fail for want of a join, if it ended with the modules' last counts? */
+bool br_unjoined_would_fail(const struct bruit_engine *engine);
 
 /* ---- stop/ports.c ---- */
 

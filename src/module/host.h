@@ -174,7 +174,11 @@ void br_host_note_failed(struct bruit_host *host, struct bruit_bytes name, const
                          bruit_time silent_since);
 /* A member that stops hands over to us. */
 void br_host_note_giver(struct bruit_host *host);
-/* For hand_over() of a restart: our disk keeps what the module counts, so that fails no stop. */
+/* Has this member met nobody, while its first attempt to join or the last one of its stop is under way? */
+bool br_host_is_about_to_join(const struct bruit_host *host);
+/* For hand_over(): `has_unreached` means only that this member has not joined its seeds yet (H28). */
+bool br_host_lacks_only_seeds(const struct bruit_host *host);
+/* For hand_over() of a restart, or in that case: our disk keeps what the module counts, so that fails no stop. */
 void br_host_note_kept(struct bruit_host *host);
 /* For on_restart() in a stop: the stop lasts BRUIT_RESTART_LEAD more, in which the module can try its disk again. */
 void br_host_note_disk_failed(struct bruit_host *host);

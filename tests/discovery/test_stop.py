@@ -244,8 +244,20 @@ def test_an_agent_that_gives_up_on_its_seeds_logs_what_it_holds(lab: Any) -> Non
     seed.kill()
     node = Node(lab, flags=["-retry-join=" + seed.address, "-retry-interval=1s", "-retry-max=2"])
     node.put("kv/order", b"paid")
-    same(exit_code(node), 1)
+    same(exit_code(node), UNSENT)
     becomes(lambda: len(node.log_since(0, "what it holds: keys.*: 1")), 1)
+
+
+@discovery()
+def test_an_agent_that_has_not_joined_tries_its_seeds_when_it_stops(lab: Any) -> None:
+    seed, path = Node(lab, "seed"), folder(lab) + "/seeds"
+    node = Node(lab, flags=["-retry-join=file://" + path])
+    node.put("kv/order", b"paid")
+    with open(path, "w") as file:
+        file.write(seed.address)
+    begin_stop(node, "SIGINT")
+    same(exit_code(node), 0)
+    same(seed.get("kv/order").status, 200)
 
 
 @discovery({"stays full": {"gets_room": False}, "gets room": {"gets_room": True}})

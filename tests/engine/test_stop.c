@@ -876,8 +876,8 @@ static void test_member_without_the_status_module_tells_alone_from_cut_off(void 
     }
 }
 
-/* n0's seed refuses or is silent. n0 keeps it as a seed, or its join is under way or has failed. */
-static void test_lone_member_succeeds_at_once_whatever_its_seeds_do(void **state)
+/* n0's seed refuses or is silent. n0 keeps it as a seed, or only its single join is under way or has failed. */
+static void test_lone_member_fails_only_for_a_seed_that_it_keeps(void **state)
 {
     for (unsigned round = 0; round < 32; round++) {
         struct world *w = watching_world(state, 1, round & 1);
@@ -888,8 +888,29 @@ static void test_lone_member_succeeds_at_once_whatever_its_seeds_do(void **state
         world_run(w, round & 8 ? 45 * S : MS);
         accept_one_of_each(w, 0);
         begin(w, 0, round & 16 ? BRUIT_STOP_LEAVE : BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
-        assert_int_equal(await_end(w, 0, round & 2 ? 520 * MS : 20 * MS), 0);
+        bruit_time silence = round & 4 ? 8 * S : 500 * MS;
+        assert_int_equal(await_end(w, 0, (round & 2 ? silence : 0) + 20 * MS), round & 4 ? BRUIT_EUNSENT : 0);
         assert_true(has_logged_one_of_each(w, 0));
+        world_free(w);
+    }
+}
+
+/* n0 has not begun to join. The lookup of its seed n1 ends just in time, which is sooner if n0 is a seed too (H28). */
+static void test_unjoined_member_joins_during_its_stop(void **state)
+{
+    for (unsigned round = 0; round < 8; round++) {
+        struct world *w = watching_world(state, 1, round & 1);
+        assert_int_equal(world_start(w, world_add(w)), 0);
+        bruit_seeds_expect(ENGINE(0));
+        accept_one_of_each(w, 0);
+        begin(w, 0, round & 2 ? BRUIT_STOP_LEAVE : BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        assert_non_null(world_last_event(w, 0, BRUIT_EVENT_SEEDS_DUE));
+        bruit_seeds_offer(ENGINE(0), &w->nodes[0].addr, round / 4, false, w->now);
+        world_run(w, round & 4 ? 480 * MS : 7900 * MS);
+        bruit_seeds_offer(ENGINE(0), &w->nodes[1].addr, 1, true, w->now);
+        assert_int_equal(await_end(w, 0, 5 * S), 0);
+        assert_int_equal(bruit_kv_get(ENGINE(1), bruit_text("k"), 0, &(struct bruit_kv_entry){0}), 0);
+        assert_int_equal(world_traced(w, 0, HOLDS), 0);
         world_free(w);
     }
 }
@@ -1155,7 +1176,8 @@ int main(void)
         TEST(test_stop_asks_whether_an_ended_member_runs_again),
         TEST(test_the_same_holds_without_the_status_module),
         TEST(test_member_without_the_status_module_tells_alone_from_cut_off),
-        TEST(test_lone_member_succeeds_at_once_whatever_its_seeds_do),
+        TEST(test_lone_member_fails_only_for_a_seed_that_it_keeps),
+        TEST(test_unjoined_member_joins_during_its_stop),
         TEST(test_last_holder_asks_its_seeds_once_more),
         TEST(test_member_whose_port_refuses_has_ended),
         TEST(test_member_that_answers_pings_has_not_ended),

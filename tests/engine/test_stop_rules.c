@@ -219,18 +219,31 @@ static void test_members_that_fell_silent_before_the_stop_may_stay(void **state)
     expect_end(S, BRUIT_EUNSENT);
 }
 
-/* The seed is ourselves, or it is silent. */
+/* One seed is ourselves, and there may be a silent one. */
 static void test_a_lone_member_waits_half_a_second_for_its_seeds(void **state)
 {
     (void)state;
     said.is_waiting = false;
     for (unsigned is_silent = 0; is_silent <= 1; is_silent++) {
         start();
-        struct bruit_seed seed = {is_silent ? world_addr(9, 9, 7946) : w->nodes[0].addr, true};
-        assert_int_equal(bruit_seeds_set(engine, &seed, 1, 0, w->now), 0);
+        struct bruit_seed seeds[] = {{w->nodes[0].addr, true}, {world_addr(9, 9, 7946), true}};
+        assert_int_equal(bruit_seeds_set(engine, seeds, 1 + is_silent, 0, w->now), 0);
         stop(BRUIT_STOP_RESTART, 30 * S);
         expect_end(is_silent * 500 * MS, 0);
-        assert_false(asked.has_unreached);
+    }
+}
+
+/* The lookup of the seeds never ends (H28). */
+static void test_an_unjoined_member_waits_only_with_something_to_deliver(void **state)
+{
+    (void)state;
+    said.is_waiting = false;
+    for (said.count = 0; said.count <= 1; said.count++) {
+        start();
+        bruit_seeds_expect(engine);
+        stop(BRUIT_STOP_RESTART, 30 * S);
+        expect_end(said.count * 8 * S, said.count > 0 ? BRUIT_EUNSENT : 0);
+        assert_int_equal(world_events(w, 0, BRUIT_EVENT_SEEDS_DUE, NULL, 0), said.count);
     }
 }
 
@@ -313,7 +326,8 @@ static void test_a_lone_member_waits_a_second_for_a_seed_that_hangs(void **state
 {
     (void)state;
     said.is_waiting = false;
-    assert_int_equal(bruit_seeds_set(engine, &(struct bruit_seed){peer->addr, true}, 1, 0, w->now), 0);
+    struct bruit_seed seeds[] = {{w->nodes[0].addr, true}, {peer->addr, true}};
+    assert_int_equal(bruit_seeds_set(engine, seeds, 2, 0, w->now), 0);
     stop(BRUIT_STOP_RESTART, 30 * S);
     world_line_opened(w, world_line_to(w, &peer->addr));
     expect_end(S, 0);
@@ -528,6 +542,7 @@ int main(void)
         TEST(test_a_member_that_falls_silent_during_the_stop_may_stay),
         TEST(test_members_that_fell_silent_before_the_stop_may_stay),
         TEST(test_a_lone_member_waits_half_a_second_for_its_seeds),
+        TEST(test_an_unjoined_member_waits_only_with_something_to_deliver),
         TEST(test_a_stop_with_something_at_stake_waits_for_its_join),
         TEST(test_the_engine_answers_for_the_streams_of_a_module_without_the_hook),
         TEST(test_modules_and_the_goodbye_each_get_the_timeout),

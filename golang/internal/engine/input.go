@@ -46,6 +46,7 @@ package engine
 // #include "engine/stop/handover.c"
 // #include "engine/stop/ports.c"
 // #include "engine/stop/stages.c"
+// #include "engine/stop/unjoined.c"
 // #include "engine/store.c"
 // #include "engine/stream.c"
 // #include "engine/stream_message.c"

@@ -3,6 +3,7 @@
 
 #include "agent/events/handler.h"
 #include "agent/metrics/feature.h"
+#include "module/host.h"
 
 /* Sends a script's output as the response to its query. Only the first response to a query succeeds. */
 static void respond_with_output(void *context, uint64_t query, struct bruit_bytes name,
@@ -36,6 +37,9 @@ static void hand_over_answers(void *self, struct bruit_handover *out)
     out->what = "queries that a handler has not answered";
     out->count = out->progress = handlers->queries;
     out->is_waiting = out->count > 0;
+    bruit_host_note_held(answering->host, out->count, out->what);
+    if (br_host_lacks_only_seeds(answering->host)) /* these are our own queries, which no seed needs */
+        out->count = 0;
 }
 
 static int init_answering(void *self, struct bruit_host *host)

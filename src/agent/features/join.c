@@ -11,6 +11,7 @@
 #include "agent/dropin/feature.h"
 #include "base/time.h"
 #include "codec/addr.h"
+#include "driver/uv/last_join.h"
 #include "driver/uv/sock.h"
 
 #include <stdio.h>
@@ -385,6 +386,9 @@ static void on_startup_join_done(struct br_agent *agent, const struct br_join_re
 static void join_at_startup(struct br_agent *agent)
 {
     struct br_join join = join_of_option(agent, &agent->options.join);
+    const struct br_values *retried = &agent->options.retry_join;
+    br_uv_last_join_add(agent->uv, join.names, join.count, driver_flags(&join));
+    br_uv_last_join_add(agent->uv, retried->items, retried->count, driver_flags(&join));
     if (join.count == 0) {
         finish_startup(agent);
         return;

@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "base/time.h"
-#include "driver/uv/lookup.h"
+#include "driver/uv/last_join.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -173,6 +173,7 @@ int br_background_join_start(struct br_background_join *join, const char *const 
     join->reported[0] = '\0';
     (void)bruit_kv_expect_join(bruit_uv_engine(join->uv), true,
                                bruit_uv_now(join->uv)); /* or there is no store */
+    br_uv_last_join_add(join->uv, seeds, count, flags);
     begin_attempt(&join->timer);
     return 0;
 }

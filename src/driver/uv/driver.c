@@ -502,7 +502,7 @@ static void hand_over_events(struct bruit_uv *uv)
         uv->again = true; /* Whoever is told something may ask for something. */
         if (event.type == BRUIT_EVENT_JOIN_DONE && br_uv_joins_take(uv, &event))
             continue;
-        if (event.type == BRUIT_EVENT_SEEDS_DUE && br_uv_seeds_look_up(uv))
+        if (event.type == BRUIT_EVENT_SEEDS_DUE && (br_uv_last_join_begin(uv) || br_uv_seeds_look_up(uv)))
             continue;
         if (uv->on_event != NULL)
             hand_over(uv, &event);

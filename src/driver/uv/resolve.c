@@ -206,10 +206,32 @@ static void finish(struct bruit_uv *uv, struct br_uv_join *join)
     join_free(join);
 }
 
+bool br_uv_joins_are_resolving(const struct bruit_uv *uv, const char *text)
+{
+    for (const struct br_uv_join *join = uv->joins.first; join != NULL; join = join->next)
+        for (size_t i = 0; join->phase == RESOLVING && i < join->lookups->count; i++)
+            if (join->lookups->items[i].needs_thread && strcmp(join->lookups->items[i].text, text) == 0)
+                return true;
+    return false;
+}
+
+/* bruit_join() refuses during a stop, but the stop may need these addresses (last_join.h). */
+static void offer_to_stop(struct bruit_uv *uv, const struct br_uv_join *join)
+{
+    bool is_last = uv->joins.has_begun_last;
+    for (const struct br_uv_join *other = uv->joins.first; other != NULL; other = other->next)
+        is_last &= other == join || other->results != NULL;
+    for (size_t i = 0; i < join->lookups->count; i++)
+        bruit_seeds_offer(uv->engine, join->lookups->items[i].addrs, join->lookups->items[i].count,
+                          is_last && i + 1 == join->lookups->count, bruit_uv_now(uv));
+}
+
 static void go_on(struct bruit_uv *uv, struct br_uv_join *join)
 {
     BR_ASSERT(join->phase == READY);
     struct bruit_join_target targets[BR_JOIN_ADDRESSES_MAX];
+    if (join->results == NULL && bruit_is_stopping(uv->engine))
+        offer_to_stop(uv, join);
     if (join->results == NULL && !reserve_results(join)) {
         finish(uv, join);
         return;
@@ -291,6 +313,7 @@ static void report_closed(struct bruit_uv *uv, struct br_uv_join *join)
 void br_uv_joins_close(struct bruit_uv *uv)
 {
     struct br_uv_join *join;
+    br_uv_last_join_close(uv);
     while ((join = uv->joins.first) != NULL) {
         uv->joins.first = join->next;
         report_closed(uv, join);

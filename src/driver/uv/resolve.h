@@ -11,7 +11,7 @@
 #ifndef BR_UV_RESOLVE_H
 #define BR_UV_RESOLVE_H
 
-#include "driver/uv/lookup.h"
+#include "driver/uv/last_join.h"
 
 /*
  * The targets of one bruit_join(). Also the addresses of one name that are contacted in any case: further ones only
@@ -23,12 +23,16 @@ struct br_uv_join;
 
 struct br_uv_joins {
     struct br_uv_join *first;
+    struct br_uv_last_seed *last_seeds; /* owned; a list */
+    bool has_begun_last;                /* each of them has a join */
 };
 
 /* Starts what is ready to start: on the loop's turn after bruit_uv_join_names(). */
 void br_uv_joins_run(struct bruit_uv *uv);
 /* True when this end of a join was one of ours; it is taken note of. */
 bool br_uv_joins_take(struct bruit_uv *uv, const struct bruit_event *event);
+/* Does a join wait for the lookup of this seed? */
+bool br_uv_joins_are_resolving(const struct bruit_uv *uv, const char *text);
 /* Ends all joins with BRUIT_ECLOSED. */
 void br_uv_joins_close(struct bruit_uv *uv);
 

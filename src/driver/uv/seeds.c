@@ -178,6 +178,7 @@ int bruit_uv_keep_seeds(struct bruit_uv *uv, const char *const *names, size_t co
         return BRUIT_ECLOSED;
     if (!br_uv_names_fit(names, count))
         return BRUIT_EINVAL;
+    br_uv_last_join_add(uv, names, count, flags);
     if (!seeds->is_on)
         return 0;
     if (!stage_names(seeds, names, count, (flags & BRUIT_UV_TRUSTED) != 0))

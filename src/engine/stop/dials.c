@@ -71,17 +71,27 @@ void br_host_note_failed(struct bruit_host *host, struct bruit_bytes name, const
     br_dials_add(host->engine, br_identity_of(name, addr), silent_since);
 }
 
-void br_dials_add_seeds(struct bruit_engine *engine)
+static bool is_our_addr(const struct bruit_engine *engine, const struct bruit_addr *addr)
 {
     struct bruit_addr home = br_core_addr(&engine->core, engine->core.self);
-    for (uint32_t i = 0; i < engine->seeds.count; i++) {
-        const struct br_seed *seed = &engine->seeds.items[i];
-        if (br_addr_equal(&seed->last_seen.addr, &home))
-            continue;
-        struct br_dial *dial = plan_dial(engine, &seed->addr, seed->last_seen);
-        if (dial != NULL) /* otherwise the log still says what we hold */
-            dial->is_seed = true;
+    return br_addr_equal(addr, &home);
+}
+
+void br_dials_add_seed(struct bruit_engine *engine, struct bruit_addr addr, struct br_identity last_seen)
+{
+    if (is_our_addr(engine, &addr) || is_our_addr(engine, &last_seen.addr)) {
+        engine->stop.dials.is_own_seed = true;
+        return;
     }
+    struct br_dial *dial = plan_dial(engine, &addr, last_seen);
+    if (dial != NULL) /* otherwise the log still says what we hold */
+        dial->is_seed = true;
+}
+
+void br_dials_add_seeds(struct bruit_engine *engine)
+{
+    for (uint32_t i = 0; i < engine->seeds.count; i++)
+        br_dials_add_seed(engine, engine->seeds.items[i].addr, engine->seeds.items[i].last_seen);
 }
 
 void br_dials_review(struct bruit_engine *engine, uint32_t slot)
@@ -135,6 +145,9 @@ bool br_dials_go_on(struct bruit_engine *engine, uint64_t *progress)
 {
     BR_ASSERT(engine->leave_stage == BR_LEAVE_HANDOVER);
     bruit_time until = engine->stop.dials.listed_by;
+    bool is_under_way = br_is_unjoined(engine) && engine->last_lookup == BR_LAST_LOOKUP_ASKED;
+    if (is_under_way)
+        until = br_time_max(until, br_time_add(engine->stop.began_at, DIAL_OPEN_TIME));
     make_dials(engine, true); /* first, because the result of the stop depends on them */
     make_dials(engine, false);
     for (uint32_t i = 0; i < engine->streams.count; i++) {
@@ -144,8 +157,9 @@ bool br_dials_go_on(struct bruit_engine *engine, uint64_t *progress)
         bruit_time moved_at = br_time_max(stream->began_at, stream->heard_at);
         until = br_time_max(until, br_time_add(moved_at, stream->has_opened ? DIAL_ANSWER_TIME : DIAL_OPEN_TIME));
         *progress += stream->in_size;
+        is_under_way = true;
     }
-    return engine->core.now < until;
+    return engine->core.now < until || (is_under_way && br_unjoined_would_fail(engine));
 }
 
 void br_dials_looked(struct bruit_engine *engine, const struct br_look *look, int error)
@@ -157,6 +171,7 @@ void br_dials_looked(struct bruit_engine *engine, const struct br_look *look, in
     dials->open--;
     if (error == BRUIT_EREFUSED)
         dial->silent_since = BRUIT_NEVER;
+    dials->is_own_seed |= error == 0 && dial->is_seed && !look->has_news && is_our_addr(engine, &look->answerer.addr);
     if (error != 0 || !look->has_news || engine->leave_stage != BR_LEAVE_HANDOVER)
         return;
     (void)br_stream_sync(engine, &dial->addr); /* without memory, the log says what we hold */

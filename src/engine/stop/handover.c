@@ -4,7 +4,8 @@
  *
  * All modules follow one rule (docs/spec/shutdown.md). A thing is handed over when a member that is not stopping
  * confirms it during the stop. Without that it is logged. It fails the stop only while a live member should take it,
- * or if we have accepted it or taken it over, and a member that has failed in silence may lack it.
+ * or if we have accepted it or taken it over, and a member that has failed in silence may lack it. A member
+ * that has not joined yet has one more reason (unjoined.c).
  *
  * For a module without the hook hand_over, the engine answers: what it still holds of that module's messages, on links
  * and on streams, would stay behind.
@@ -58,7 +59,7 @@ void bruit_host_note_held(struct bruit_host *host, uint64_t count, const char *w
 
 void br_host_note_kept(struct bruit_host *host)
 {
-    BR_ASSERT(host->engine->stop.kind == BRUIT_STOP_RESTART);
+    BR_ASSERT(host->engine->stop.kind == BRUIT_STOP_RESTART || br_is_unjoined(host->engine));
     host->is_kept = true;
 }
 
@@ -127,6 +128,11 @@ static bruit_time unreached_since(struct bruit_engine *engine)
 static bool is_alone_at_stop(struct bruit_engine *engine)
 {
     return !does_anybody_stay(engine) && unreached_since(engine) == BRUIT_NEVER;
+}
+
+bool br_host_lacks_only_seeds(const struct bruit_host *host)
+{
+    return br_is_unjoined(host->engine) && is_alone_at_stop(host->engine);
 }
 
 /*
@@ -249,7 +255,8 @@ static struct bruit_bytes remains_text(const struct bruit_engine *engine, char b
 static bool ask_modules(struct bruit_engine *engine, uint64_t *held, uint64_t *progress)
 {
     struct br_stop *stop = &engine->stop;
-    bruit_time unreached_at = unreached_since(engine), silent_at = br_time_min(unreached_at, stop->began_at);
+    bruit_time unreached_at = br_is_unjoined(engine) ? 0 : unreached_since(engine);
+    bruit_time silent_at = br_time_min(unreached_at, stop->began_at);
     bool is_waiting = false;
     if (engine->returned_at > spread_until(engine, silent_at)) /* it may not have caught up yet */
         silent_at = br_time_min(silent_at, engine->returner_failed_at);
@@ -281,12 +288,14 @@ bool br_handover_look(struct bruit_engine *engine)
     struct br_stop *stop = &engine->stop;
     bruit_time now = engine->core.now;
     bool stands_still = br_time_since(stop->progress_at, now) >= HANDOVER_STANDSTILL;
-    uint64_t held, progress = 0;
+    uint64_t held, progress = engine->seeds.had_company; /* a late join leaves the flush all its patience */
     if (!does_anybody_stay(engine))
         br_claimant_call(engine);
     bool is_waiting = ask_modules(engine, &held, &progress);
     is_waiting |= held > 0 && does_unmet_member_stay(engine);
     is_waiting |= has_unsent_messages(engine, &progress);
+    if (br_is_unjoined(engine) && stop->remains > 0)
+        br_unjoined_ask_seeds(engine);
     bool needs_others = !is_waiting || stands_still;
     if (needs_others && held > 0)
         is_waiting |= br_dials_go_on(engine, &progress);
@@ -298,9 +307,11 @@ bool br_handover_look(struct bruit_engine *engine)
     if (has_advanced)
         stop->backlog = count_backlog(engine);
     stop->progress = progress;
-    bool is_at_stake = stop->remains > 0 && !is_alone_at_stop(engine);
+    bool lacks_join = br_unjoined_would_fail(engine);
+    bool is_at_stake = lacks_join || (stop->remains > 0 && !is_alone_at_stop(engine));
+    bruit_time since = lacks_join ? stop->began_at : stop->progress_at;
     bruit_time patience = is_at_stake ? HANDOVER_PATIENCE : HANDOVER_SHORT_PATIENCE;
-    if (!is_waiting || now >= stop->limit_at || br_time_since(stop->progress_at, now) >= patience)
+    if (!is_waiting || now >= stop->limit_at || br_time_since(since, now) >= patience)
         return false;
     if (stop->remains > 0 && br_time_since(stop->traced_at, now) >= HANDOVER_TRACE_EVERY) {
         stop->traced_at = now;
@@ -350,14 +361,14 @@ static void log_held(struct bruit_engine *engine)
 void br_handover_end(struct bruit_engine *engine)
 {
     struct br_stop *stop = &engine->stop;
-    bool is_alone = is_alone_at_stop(engine);
+    bool is_alone = is_alone_at_stop(engine), lacks_join = br_unjoined_would_fail(engine);
     log_held(engine);
     if (is_alone || (stop->notes > 0 && stop->kind == BRUIT_STOP_RESTART && br_tls_are_notes_on_disk(engine->tls)))
         stop->notes = 0;
     stop->remains = stop->notes;
     for (size_t i = 0; i < engine->host_count; i++) {
         struct bruit_host *host = &engine->hosts[i];
-        if (is_alone || host->is_kept)
+        if ((is_alone && !lacks_join) || host->is_kept)
             host->handover.count = 0;
         stop->remains += host->handover.count;
     }
@@ -375,6 +386,8 @@ uint64_t bruit_stop_remains(const struct bruit_engine *engine, char *text, size_
     for (size_t i = 0; i < engine->host_count; i++)
         write_remains(&t, &engine->hosts[i]);
     write_amount(&t, "revocations", engine->stop.notes);
+    if (br_unjoined_would_fail(engine))
+        br_text_string(&t, "; this member could not join any of its seeds");
     (void)br_text_end(&t); /* cut is fine: it is for people */
     return engine->stop.remains;
 }

@@ -279,6 +279,16 @@ static bool is_alone(const struct events *e)
     return bruit_member_alive_count(bruit_host_engine(e->host)) < 2;
 }
 
+/* Before the join our clock is at its start. The cluster would refuse an event with that time as too old, or take it
+ * for a copy of the same event of the program's last run. */
+static bool postpone_for_join(struct events *e)
+{
+    if (!br_host_is_about_to_join(e->host))
+        return false;
+    e->release_at = br_time_add(bruit_host_now(e->host), 10 * BRUIT_MILLISECOND);
+    return true;
+}
+
 /* Gives the event our time. If there is no memory to broadcast it, it still spreads with state exchanges. */
 static int send_event(struct events *e, struct br_serf_event *event)
 {
@@ -324,7 +334,7 @@ int bruit_user_event(struct bruit_engine *engine, struct bruit_bytes name, struc
     if (bruit_tls_is_revoked(engine))
         return BRUIT_EREVOKED;
     struct br_serf_event event = {.name = name, .payload = payload, .coalesce = coalesce};
-    if (br_outbox_held(&e->outbox) == 0 && br_outbox_is_open(&e->outbox, e->clock.time))
+    if (br_outbox_held(&e->outbox) == 0 && br_outbox_is_open(&e->outbox, e->clock.time) && !postpone_for_join(e))
         return send_event(e, &event);
     return br_outbox_hold(&e->outbox, &event);
 }
@@ -334,7 +344,8 @@ int bruit_user_event(struct bruit_engine *engine, struct bruit_bytes name, struc
 static void release_held(struct events *e)
 {
     struct br_serf_event event;
-    while (br_outbox_is_open(&e->outbox, e->clock.time) && br_outbox_first(&e->outbox, &event)) {
+    while (br_outbox_is_open(&e->outbox, e->clock.time) && br_outbox_first(&e->outbox, &event) &&
+           !postpone_for_join(e)) {
         uint64_t ltime = e->clock.time;
         int status = send_event(e, &event);
         if (status == BRUIT_ENOMEM && e->clock.time == ltime) {

@@ -279,6 +279,17 @@ int bruit_stream_sent(struct bruit_engine *engine, uint32_t stream, bruit_time n
     return 0;
 }
 
+void bruit_seeds_expect(struct bruit_engine *engine)
+{
+    (void)engine;
+}
+
+void bruit_seeds_offer(struct bruit_engine *engine, const struct bruit_addr *addrs, size_t count, bool is_last,
+                       bruit_time now)
+{
+    (void)engine, (void)addrs, (void)count, (void)is_last, (void)now;
+}
+
 bool bruit_is_stopping(const struct bruit_engine *engine)
 {
     (void)engine;

@@ -347,6 +347,16 @@ static uint64_t count_unconfirmed(const struct br_kv_flush *h, bool owes_others,
     return (owes_others && h->unsettled_at > spread_until) || h->removal.counter > 0;
 }
 
+/* A member that has met nobody holds only its own writes and its disk. Without a disk, its deletes remove nothing
+ * that another member has. */
+static uint64_t count_lasting(const struct br_kv *kv)
+{
+    const struct br_kv_store *s = &kv->store;
+    uint64_t values = s->live_siblings - s->reserved.live_siblings, writes = kv->handover.unconfirmed;
+    uint64_t lasting = values > s->owned_count ? values - s->owned_count : 0;
+    return kv->is_loaded || writes < lasting ? writes : lasting;
+}
+
 static const char *describe_held(const struct br_kv *kv)
 {
     bool has_keys = has_keys_of_programs(kv);
@@ -402,10 +412,13 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
     else if (br_kv_now(kv) >= h->ask_at)
         ask_round(kv);
     out->is_waiting |= peer != 0;
-    if (peer != 0 || out->has_unreached)
+    bool is_unjoined = br_host_lacks_only_seeds(kv->host);
+    if (is_unjoined)
+        out->count = count_lasting(kv);
+    else if (peer != 0 || out->has_unreached)
         out->count = count_unconfirmed(h, peer != 0 || bruit_host_owes_others(kv->host), out->spread_until);
-    bruit_host_note_held(kv->host, count_held(kv, out->has_unreached), describe_held(kv));
-    if (has_disk && h->is_restart)
+    bruit_host_note_held(kv->host, count_held(kv, out->has_unreached && !is_unjoined), describe_held(kv));
+    if (has_disk && (h->is_restart || is_unjoined))
         br_host_note_kept(kv->host);
 }
 
