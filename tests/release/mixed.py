@@ -39,7 +39,7 @@ class MixedCluster(Cluster):
         shown = "unknown" if self.release.version in ("0.1", "0.2") else self.release.version + "+"
         listing = [today, "members", "-detailed", "-name=old", "-rpc-addr=" + new.rpc_text]
         wait_until(lambda: output_of(*listing).endswith(f"Release: {shown}\n"))
-        self.assertNotIn("Release", old.command("members", "-detailed"))
+        self.assertEqual("Release" in old.command("members", "-detailed"), self.release in since("0.5"))
 
         # The upgrade: the old member leaves, misses a delete, and returns as today's program with its files.
         old.command("leave")
