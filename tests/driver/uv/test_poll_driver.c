@@ -34,12 +34,6 @@ bruit_node bruit_member_find(const struct bruit_engine *engine, struct bruit_byt
     return 0;
 }
 
-int bruit_member_get(const struct bruit_engine *engine, bruit_node node, struct bruit_member *out)
-{
-    (void)engine, (void)node, (void)out;
-    return BRUIT_ENOENT;
-}
-
 const char *bruit_cause_text(enum bruit_cause cause)
 {
     (void)cause;
