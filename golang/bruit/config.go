@@ -19,6 +19,7 @@ import (
 // Config describes a member. Its zero value is usable.
 type Config struct {
 	Name string // unique in the cluster; by default the host's name
+	// Of a range, as in ":7946-7953", the member takes the first free port. Its default name is then HOST-PORT.
 	Bind string // "host", "host:port" or ":port"; by default 0.0.0.0:7946. Port 0 takes a free one
 
 	// Advertise is the "host" or "host:port" at which the others reach this member, for example through a NAT.

@@ -31,6 +31,7 @@ const (
 // the seeds are looked up again until the member leaves. A seed is one of:
 //
 //	host, host:port   every address of the host; the default port is that of Config.Bind, or 7946 for port 0
+//	host:7946-7953    the members on these ports, as one seed
 //	srv://NAME        the targets and ports of an SRV name
 //	file://PATH       the hosts in a file, with Config.TrustSeeds
 //	exec://COMMAND    the hosts that a shell command prints, with Config.TrustSeeds
@@ -113,17 +114,23 @@ func (m *Member) join(ctx context.Context, seeds []string, isInBackground bool) 
 		return ErrClosed
 	}
 	m.refreshState(ctx, true)
+	var results []contactResult
 	contacted := 0
 	for len(targets) > 0 && contacted < 2 { // of two that have answered, one may be this member
 		batch := targets[:min(len(targets), joinTargetsMax)]
 		targets = targets[len(batch):]
-		refusals, err := m.contact(ctx, batch)
+		ended, err := m.contact(ctx, batch)
 		if err != nil {
 			return err
 		}
-		contacted += len(batch) - len(refusals)
-		failures = append(failures, refusals...)
+		for _, result := range ended {
+			if result.code == 0 {
+				contacted++
+			}
+		}
+		results = append(results, ended...)
 	}
+	failures = append(failures, m.failuresOf(results)...)
 	hasFailed := contacted == 0
 	if !hasFailed && isInBackground && len(failures) > 0 {
 		m.input(func(C.bruit_time) { hasFailed = C.bruit_member_alive_count(m.engine) == 1 })
@@ -142,8 +149,8 @@ func (m *Member) join(ctx context.Context, seeds []string, isInBackground bool) 
 	return nil
 }
 
-// contact syncs with the addresses, and returns an error for each that fails.
-func (m *Member) contact(ctx context.Context, addrs []netip.AddrPort) (failures []error, err error) {
+// contact syncs with the addresses, and returns a result for each.
+func (m *Member) contact(ctx context.Context, addrs []netip.AddrPort) (results []contactResult, err error) {
 	targets := make([]C.struct_bruit_join_target, len(addrs))
 	for i, addr := range addrs {
 		targets[i].addr = addrToC(addr)
@@ -158,9 +165,7 @@ func (m *Member) contact(ctx context.Context, addrs []netip.AddrPort) (failures 
 		},
 		end: func(event *C.struct_bruit_event) error {
 			for _, result := range unsafe.Slice(event.join.results, event.join.count) {
-				if result.error != 0 {
-					failures = append(failures, contactError(addrFromC(result.addr), Code(result.error), copyText(result.text)))
-				}
+				results = append(results, contactResult{addrFromC(result.addr), Code(result.error), copyText(result.text)})
 			}
 			if int(event.join.count) != len(addrs) {
 				return ErrNoMemory
@@ -168,7 +173,7 @@ func (m *Member) contact(ctx context.Context, addrs []netip.AddrPort) (failures 
 			return nil
 		},
 	})
-	return failures, err
+	return results, err
 }
 
 func contactError(addr netip.AddrPort, code Code, detail string) error {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -64,6 +65,7 @@ func Start(ctx context.Context, config Config) (*Member, error) {
 	if ctx.Err() != nil {
 		return nil, inOp("start", interrupted(ctx, "no member was started"))
 	}
+	hasName := config.Name != ""
 	if err := config.complete(); err != nil {
 		return nil, inOp("start", err)
 	}
@@ -76,7 +78,7 @@ func Start(ctx context.Context, config Config) (*Member, error) {
 	}
 	m.lastJoin = lastJoin{running: map[string]int{}, awaited: map[string]bool{}}
 	m.life, m.endLife = context.WithCancel(context.Background())
-	if err := m.open(ctx, &config); err != nil {
+	if err := m.open(ctx, &config, hasName); err != nil {
 		m.Close()
 		return nil, inOp("start", err)
 	}
@@ -104,8 +106,12 @@ func Start(ctx context.Context, config Config) (*Member, error) {
 	return m, nil
 }
 
-func (m *Member) open(ctx context.Context, config *Config) error {
-	bind, err := lookupOwn(ctx, "Bind", config.Bind, defaultPort)
+func (m *Member) open(ctx context.Context, config *Config, hasName bool) error {
+	first, lastPort, err := seed.SplitRange(config.Bind)
+	if err != nil {
+		return fail(ErrInvalid, "Bind is %q: %w", config.Bind, err)
+	}
+	bind, err := lookupOwn(ctx, "Bind", first, defaultPort)
 	if err != nil {
 		return err
 	}
@@ -113,15 +119,19 @@ func (m *Member) open(ctx context.Context, config *Config) error {
 	if err != nil {
 		return err
 	}
-	m.resolver = seed.Resolver{Port: bind.Port(), IsTrusted: config.TrustSeeds}
+	m.resolver = seed.Resolver{Port: bind.Port(), LastPort: lastPort, IsTrusted: config.TrustSeeds, OnRange: m.addRange}
 	if bind.Port() == 0 { // no seed listens on a port that the kernel has chosen for us
 		m.resolver.Port = defaultPort
 	}
 	if err := m.checkSeeds(config.Seeds); err != nil {
 		return err
 	}
-	if err := m.listen(bind); err != nil {
+	if err := m.listenInRange(bind, lastPort); err != nil {
 		return err
+	}
+	if lastPort != 0 && !hasName {
+		m.name += "-" + strconv.Itoa(int(m.bound.Port()))
+		config.Name = m.name
 	}
 	wanted := advertise
 	if advertise, err = core.Advertise(m.bound, advertise, len(config.Keys) > 0); err != nil {

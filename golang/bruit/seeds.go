@@ -113,3 +113,35 @@ func (m *Member) setSeeds(now C.bruit_time) {
 	// Without memory this round is lost, and the next one comes.
 	C.bruit_seeds_set(m.engine, unsafe.SliceData(addrs), C.size_t(min(len(addrs), C.BRUIT_SEEDS_MAX)), 0, now)
 }
+
+// addRange ignores a lack of room: the engine then takes each port for a seed.
+func (m *Member) addRange(first, last uint16) {
+	m.input(func(C.bruit_time) { C.bruit_seeds_add_range(m.engine, C.uint16_t(first), C.uint16_t(last)) })
+}
+
+// contactResult is the end of a join at one address.
+type contactResult struct {
+	addr   netip.AddrPort
+	code   Code // 0 after a success
+	detail string
+}
+
+// failuresOf leaves out a port of a range if another has answered where it is closed, or has failed in the same way.
+func (m *Member) failuresOf(results []contactResult) (failures []error) {
+	for _, result := range results {
+		saysMore := func(other contactResult) (isOne bool) {
+			if other.addr.Addr() != result.addr.Addr() || other.addr == result.addr ||
+				other.code == result.code && other.addr.Port() >= result.addr.Port() ||
+				other.code != result.code && result.code != ErrRefused {
+				return false
+			}
+			a, b := addrToC(other.addr), addrToC(result.addr)
+			m.input(func(C.bruit_time) { isOne = bool(C.bruit_seeds_are_one(m.engine, &a, &b)) })
+			return isOne
+		}
+		if result.code != 0 && !slices.ContainsFunc(results, saysMore) {
+			failures = append(failures, contactError(result.addr, result.code, result.detail))
+		}
+	}
+	return failures
+}

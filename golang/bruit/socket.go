@@ -41,6 +41,20 @@ func lookupOwn(ctx context.Context, field, text string, port uint16) (netip.Addr
 	return addrs[0], nil
 }
 
+// listenInRange takes the first free port from that of bind to last, which is 0 without a range.
+func (m *Member) listenInRange(bind netip.AddrPort, last uint16) error {
+	for port := bind.Port(); ; port++ {
+		err := m.listen(netip.AddrPortFrom(bind.Addr(), port))
+		if last == 0 || !errors.Is(err, ErrExists) {
+			return err
+		}
+		if port >= last {
+			return fail(ErrExists, "all ports of the range %d-%d are in use: give it room for all workers, "+
+				"also for those that are being replaced", bind.Port(), last)
+		}
+	}
+}
+
 // listen opens the UDP socket and the TCP listener on one port.
 func (m *Member) listen(bind netip.AddrPort) error {
 	if !bind.Addr().IsValid() {

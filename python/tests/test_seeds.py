@@ -172,3 +172,19 @@ async def test_owners_does_not_wait_for_a_second_attempt(monkeypatch: pytest.Mon
         with pytest.raises(bruit.Unsynced):
             web.owners("job")
         assert time.monotonic() - begun < 10
+
+
+async def test_workers_share_a_range_of_ports() -> None:
+    def worker() -> bruit.Member:
+        return bruit.Member(bind=f"{HOST}:17960-17961", join=HOST, join_in_background=True)
+
+    async with worker() as lone:
+        await lone.kv.put("color", "blue")  # it is its own seed, so the stop succeeds
+    async with worker() as first, worker() as second:
+        assert [first.name, second.name] == [f"{socket.gethostname()}-{port}" for port in (17960, 17961)]
+        await first.wait(2)
+        with pytest.raises(bruit.Error, match="all ports of the range"):
+            await worker().start()
+    for ports in "2-1", "0-1", "1-257", "1-", "65535-65536":
+        with pytest.raises(bruit.Invalid, match="range"):
+            await bruit.Member(bind=f"{HOST}:{ports}").start()

@@ -75,6 +75,42 @@ static uint32_t insert_seed(const struct br_seeds *seeds, struct br_seed *items,
     return count;
 }
 
+/* ---- ranges of ports ---- */
+
+static bool has_both_ports(const struct br_seeds *seeds, uint16_t low, uint16_t high)
+{
+    for (uint32_t i = 0; i < seeds->range_count; i++)
+        if (seeds->ranges[i].first <= low && high <= seeds->ranges[i].last)
+            return true;
+    return false;
+}
+
+int bruit_seeds_add_range(struct bruit_engine *engine, uint16_t first, uint16_t last)
+{
+    struct br_seeds *seeds = &engine->seeds;
+    if (first == 0 || first > last)
+        return BRUIT_EINVAL;
+    if (has_both_ports(seeds, first, last))
+        return 0;
+    if (seeds->range_count == BR_SEED_RANGES_MAX)
+        return BRUIT_EFULL;
+    seeds->ranges[seeds->range_count++] = (struct br_port_range){first, last};
+    return 0;
+}
+
+bool bruit_seeds_are_one(const struct bruit_engine *engine, const struct bruit_addr *a, const struct bruit_addr *b)
+{
+    uint16_t low = a->port < b->port ? a->port : b->port, high = a->port < b->port ? b->port : a->port;
+    return (low == high || has_both_ports(&engine->seeds, low, high)) && br_addr_same_host(a, b);
+}
+
+/* The table is sorted, so the ports of a range follow each other. */
+static bool is_last_port(const struct bruit_engine *engine, const struct br_seed *seed)
+{
+    return seed + 1 == engine->seeds.items + engine->seeds.count ||
+           !bruit_seeds_are_one(engine, &seed->addr, &seed[1].addr);
+}
+
 /* ---- members at the addresses of seeds ---- */
 
 static void note_member(struct bruit_engine *engine, uint32_t slot)
@@ -126,12 +162,17 @@ static bool is_alias(const struct br_core *core, const struct br_seed *seed)
 /* Has a seed failed or left? A name may have lost its address since, and then no seed leads to a member. */
 static bool is_seed_missing(const struct bruit_engine *engine)
 {
-    bool has_member = false;
+    bool has_member = false, was_seen = false, is_live = false;
     for (uint32_t i = 0; i < engine->seeds.count; i++) {
         const struct br_seed *seed = &engine->seeds.items[i];
-        if (seed->last_seen.addr.size != 0 && !leads_to_member(&engine->core, seed))
+        was_seen |= seed->last_seen.addr.size != 0;
+        is_live |= leads_to_member(&engine->core, seed);
+        if (!is_last_port(engine, seed))
+            continue;
+        if (was_seen && !is_live)
             return true;
-        has_member |= seed->last_seen.addr.size != 0;
+        has_member |= is_live;
+        was_seen = is_live = false;
     }
     return !has_member;
 }
@@ -231,14 +272,17 @@ static void step(struct bruit_engine *engine)
     seeds->step_at = br_time_add(engine->core.now, SEED_STEP);
     if (seeds->looks >= LOOKS_MAX || seeds->request != 0)
         return;
+    bool has_looked = false;
     for (uint32_t i = 0; i < seeds->count; i++) {
         struct br_seed *seed = &seeds->items[seeds->next++ % seeds->count];
         bool is_due = seed->is_due;
         seed->is_due = false;
         if (is_due && needs_look(engine, seed)) {
             look_at(engine, seed);
-            return;
+            has_looked = true;
         }
+        if (has_looked && (is_last_port(engine, seed) || seeds->looks >= LOOKS_MAX))
+            return;
     }
     seeds->step_at = BRUIT_NEVER;
 }

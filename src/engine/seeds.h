@@ -24,7 +24,15 @@ struct br_seed {
     bool is_refusal_logged;
 };
 
+#define BR_SEED_RANGES_MAX 8
+
+struct br_port_range {
+    uint16_t first, last;
+};
+
 struct br_seeds {
+    struct br_port_range ranges[BR_SEED_RANGES_MAX];
+    uint32_t range_count;
     struct br_seed *items; /* sorted by address, each address once */
     uint32_t count;
     uint32_t capacity;

@@ -1,4 +1,4 @@
-"""Seeds from a command, which may call the API of a cloud."""
+"""Seeds from a command, which may call the API of a cloud, and ranges of ports."""
 import socket
 import tempfile
 from pathlib import Path
@@ -26,3 +26,21 @@ def test_a_seed_that_is_down_is_dialled_without_its_command(lab):
             counts.append(len(runs.read_text()))
         if counts[-1] - counts[0] > 3:
             raise Failure(f"the runs of the command at each dial: {counts}")
+
+
+# Who: two agents of one host with the same range. Its 98 closed ports are no seeds that might have more keys.
+@interop(ours_only=True, needs_serf=False)
+def test_a_range_of_ports_is_one_seed(lab):
+    address = lab.agent("ours").address
+    for port in 17946, 17947:
+        agent = lab.agent("ours", flags=[f"-bind={address}:17946-18045", f"-advertise={address}",
+                                         f"-retry-join={address}:17946-18045"])
+        with tempfile.TemporaryDirectory() as folder:
+            at = f"-rpc-addr={agent.rpc_text}"
+            for words in f"wait {at} -synced -timeout=20s", f"kv put {at} a b", f"backup {at} {folder}/a":
+                code, out, err = lab.command("ours", *words.split())
+                if code != 0:
+                    raise Failure(f"{words}: {out}{err}")
+        ports = sorted(member["Port"] for member in agent.rpc().call("members", has_answer=True)["Members"])
+        if ports != list(range(17946, port + 1)) or agent.log_since(0, "refused"):
+            raise Failure(f"the members have the ports {ports}, or the log names a closed one")

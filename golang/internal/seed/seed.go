@@ -17,6 +17,7 @@ import (
 )
 
 const (
+	rangeMax    = 256              // BRUIT_PORT_RANGE_MAX
 	listSizeMax = 256 << 10        // 4,096 lines of 64 bytes
 	patience    = 30 * time.Second // for a file or command; the tools of the clouds take a few seconds
 )
@@ -24,7 +25,10 @@ const (
 // Resolver looks up seeds.
 type Resolver struct {
 	Port      uint16 // for hosts without one
+	LastPort  uint16 // if those mean a range of ports; else 0
 	IsTrusted bool   // admits files and commands
+
+	OnRange func(first, last uint16) // Lookup calls it for each range of ports, on its goroutine
 }
 
 // Check refuses a seed that can never be looked up.
@@ -32,7 +36,7 @@ func (r Resolver) Check(seed string) error {
 	scheme, rest, hasScheme := strings.Cut(seed, "://")
 	switch {
 	case !hasScheme:
-		_, _, err := r.split(seed)
+		_, _, _, err := r.split(seed)
 		return err
 	case scheme != "srv" && scheme != "file" && scheme != "exec":
 		return errors.New("write host, host:port, srv://NAME, file://PATH or exec://COMMAND")
@@ -46,7 +50,7 @@ func (r Resolver) Check(seed string) error {
 
 // IsLiteral reports whether the seed is an IP address, with or without a port.
 func (r Resolver) IsLiteral(seed string) bool {
-	host, _, _ := r.split(seed)
+	host, _, _, _ := r.split(seed)
 	_, err := netip.ParseAddr(host)
 	return err == nil && !strings.Contains(seed, "://")
 }
@@ -65,10 +69,18 @@ func (r Resolver) Lookup(ctx context.Context, seed string) ([]netip.AddrPort, er
 	if command, ok := strings.CutPrefix(seed, "exec://"); ok {
 		return r.lookupList(ctx, runCommand, command)
 	}
-	host, port, _ := r.split(seed)
+	host, port, last, _ := r.split(seed)
 	addrs, err := LookupHost(ctx, host, port)
 	if err == nil && !r.IsLiteral(seed) {
 		err = confirmNoIPv4(ctx, host, addrs)
+	}
+	if last != 0 {
+		r.OnRange(port, last)
+	}
+	for hosts := addrs; port < last; port++ { // the low ports first, since workers take those
+		for _, addr := range hosts {
+			addrs = append(addrs, netip.AddrPortFrom(addr.Addr(), port+1))
+		}
 	}
 	return addrs, err
 }
@@ -84,16 +96,37 @@ func IsAnswer(err error) bool {
 	return err == nil || errors.Is(err, errNoAddress) || errors.Is(err, os.ErrNotExist)
 }
 
-// split takes "host" or "host:port" apart, and drops a "NAME/" before them.
-func (r Resolver) split(seed string) (string, uint16, error) {
-	host, port, err := SplitHost(seed[strings.LastIndexByte(seed, '/')+1:], r.Port)
+// split takes "host", "host:port" or "host:port-last" apart, and drops a "NAME/" before them.
+func (r Resolver) split(seed string) (host string, port, last uint16, err error) {
+	if seed, last, err = SplitRange(seed[strings.LastIndexByte(seed, '/')+1:]); err != nil {
+		return "", 0, 0, err
+	}
+	host, port, err = SplitHost(seed, r.Port)
+	if host == strings.Trim(seed, "[]") {
+		last = r.LastPort
+	}
 	switch {
 	case err == nil && host == "":
 		err = errors.New("the host name is empty")
 	case err == nil && port == 0:
 		err = errors.New("the port is not a number from 1 to 65535")
 	}
-	return host, port, err
+	return host, port, last, err
+}
+
+// SplitRange makes "host:7946" and 7953 of "host:7946-7953". Any other text stays as it is, with the last port 0.
+func SplitRange(text string) (string, uint16, error) {
+	colon := strings.LastIndexByte(text, ':')
+	low, high, hasDash := strings.Cut(text[colon+1:], "-")
+	first, err := strconv.ParseUint(low, 10, 16)
+	if colon < 0 || !hasDash || err != nil {
+		return text, 0, nil
+	}
+	last, err := strconv.ParseUint(high, 10, 16)
+	if err != nil || first == 0 || last < first || last-first >= rangeMax {
+		return "", 0, errors.New("write a range of at most 256 ports, the lowest first, such as 7946-7953")
+	}
+	return text[:colon+1] + low, uint16(last), nil
 }
 
 // SplitHost takes "host", "host:port", "[v6]", "[v6]:port" or a bare IPv6 address apart.

@@ -205,7 +205,7 @@ class BlockingMember(LocalMember):
         background.complete(self._member.__aexit__(*exception))
 
     def start(self) -> "BlockingMember":
-        background.complete(self._member.start())
+        self.name = background.complete(self._member.start()).name
         return self
 
     def leave(self, timeout: float | None = None) -> None:

@@ -41,7 +41,7 @@ async def within(timeout: float | None, work: Callable[[], Awaitable[T]], explai
 
 
 class Inbox:
-    def __init__(self, name: str, engine: EngineThread, backlog: int) -> None:
+    def __init__(self, engine: EngineThread, backlog: int) -> None:
         self.engine = engine
         self.backlog = Backlog(backlog)
         self.responses: dict[int, dict[str, bytes]] = {}
@@ -54,7 +54,6 @@ class Inbox:
         self.remains: str | None = None  # what an orderly stop has left behind, once it is over
         self.is_stopping = False  # because the program asked for it
         self.stopped: asyncio.Future[None] | None = None
-        self._name = name
         self._messages_left = MESSAGES_PER_TURN
         self._loop: asyncio.AbstractEventLoop | None = None
         self._wakeup = -1
@@ -168,7 +167,7 @@ class Inbox:
 
     def _give_up_name(self) -> None:
         """Begins a hand-over, unless one is under way."""
-        self.engine.why_closed = (f"another member has the name {self._name!r}: choose a unique name; processes "
+        self.engine.why_closed = (f"another member has the name {self.engine.name!r}: choose a unique name; processes "
                                   "that share a host can add os.getpid()")
         self._log(logging.ERROR, "name_lost", self.engine.why_closed)
         if not self.is_stopping and not self.is_giving_up:
@@ -236,7 +235,7 @@ class Inbox:
         assert self._loop is not None
         level = min(level, self.engine.log_level_max)
         try:
-            logger.log(level, "%s: %s", self._name, line, extra={"member": self._name, "trace": trace})
+            logger.log(level, "%s: %s", self.engine.name, line, extra={"member": self.engine.name, "trace": trace})
         except Exception as error:  # coroutines wait for the records after this one
             self._loop.call_exception_handler({"message": "a handler of bruit's log has failed", "exception": error})
 

@@ -4,6 +4,7 @@ import contextlib
 import functools
 import itertools
 import os
+import re
 import socket
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 
@@ -41,7 +42,8 @@ class Member(LocalMember):
     Its attributes `kv`, `services`, `direct`, `keyring` and `tls` have further calls.
 
     name        unique in the cluster; by default the host's name
-    bind        "host" or "host:port" for UDP and TCP; the default port is 7946, and 0 takes a free one
+    bind        "host" or "host:port" for UDP and TCP; the default port is 7946, and 0 takes a free one. Of a range,
+                as in "0.0.0.0:7946-7953", it takes the first free port; the default name is then HOST-PORT
     advertise   the address that others use, if it differs
     join        trusted seeds, as for join(); one must answer within `join_timeout` seconds (None: no limit)
     join_in_background  the start does not wait for a seed, and the member tries them until one answers
@@ -95,7 +97,8 @@ class Member(LocalMember):
             if not path or b"\0" in path:
                 raise Invalid(f"data_dir is no path: {data_dir!r}; pass None to keep the state in memory")
             self._options.data_dir = arena.new("char[]", path)
-        self._config.name = arena.borrow(self.name)
+        is_named_by_port = name is None and re.search(rb":\d+-\d+$", to_address(bind))
+        self._config.name = arena.borrow("" if is_named_by_port else self.name)
         self._config.label = arena.borrow(label)
         self._config.datacenter = arena.borrow(datacenter)
         if tags and meta is not None:
@@ -112,7 +115,7 @@ class Member(LocalMember):
         self._options.expects_join = bool(self._seeds)
         self._options.tls = to_struct(tls, arena)
         self._engine = EngineThread(self.name, data_dir is not None, self._config.gossip_interval)
-        self._inbox = Inbox(self.name, self._engine, to_count("backlog", backlog, 1, 2**31))
+        self._inbox = Inbox(self._engine, to_count("backlog", backlog, 1, 2**31))
         self._tickets = itertools.count()
         self._leaving = asyncio.Lock()
         self._sending = asyncio.Lock()
@@ -150,6 +153,8 @@ class Member(LocalMember):
         try:
             self._inbox.open(self._engine.start(self._options, trace_level()))
             self._was_started = True
+            if self._config.name.size == 0:
+                self.name = self._engine.name = self._engine.call("self")[0][0]
             self._inbox.run_prepared()
             if self._seeds and self._joins_in_background:
                 self._engine.join_in_background(self._seeds)

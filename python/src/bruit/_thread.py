@@ -32,7 +32,7 @@ def open_wakeup() -> tuple[int, ...]:
 
 class EngineThread(Engine):
     def __init__(self, name: str, has_disk: bool, gossip_interval: int) -> None:
-        self._name, self._has_disk = name, has_disk
+        self.name, self._has_disk = name, has_disk
         self._last_goodbye = gossip_interval + GOODBYE_SLACK_NANOSECONDS  # at exit, a round for each stage of a leave
         self.log_level_max = logging.CRITICAL
         self.why_closed = "the member has not started: use it in a `with` or `async with` block, or call start()"
@@ -108,10 +108,10 @@ class EngineThread(Engine):
                 with contextlib.suppress(OSError, ValueError):  # stderr is closed
                     print("bruit:", self.describe_unsent(ffi.string(remains).decode()), file=sys.stderr, flush=True)
         for _, _, trace, line in (record for record in records if record[0] == "log"):
-            logging.getLogger("bruit").info("%s: %s", self._name, line, extra={"member": self._name, "trace": trace})
+            logging.getLogger("bruit").info("%s: %s", self.name, line, extra={"member": self.name, "trace": trace})
 
     def describe_unsent(self, remains: str) -> str:
-        return f"{self._name} has stopped before another member had all that it had accepted ({remains})"
+        return f"{self.name} has stopped before another member had all that it had accepted ({remains})"
 
     def disown(self) -> None:
         """The child of a fork has no such thread, and a call would wait for it forever."""

@@ -14,6 +14,7 @@
 #include "agent/log/syslog.h"
 #include "base/check.h"
 #include "codec/addr.h"
+#include "driver/uv/lookup.h"
 #include "driver/uv/sock.h"
 #include "text/why.h"
 
@@ -300,7 +301,11 @@ static int check_bind(struct br_options *options, br_options_note_fn note, void 
 {
     char host[BRUIT_ADDR_TEXT_MAX], sentence[160];
     struct bruit_addr found;
-    int error = br_options_resolve(options->bind, BR_GOSSIP_PORT, &options->bind_addr, why);
+    char first[BR_JOIN_NAME_SIZE_MAX + 1];
+    const char *wrong = br_uv_range_split(options->bind, first, &options->bind_port_last);
+    if (wrong != NULL)
+        return REFUSE(options->bind, BRUIT_EINVAL, "Invalid bind address: %s", wrong);
+    int error = br_options_resolve(first, BR_GOSSIP_PORT, &options->bind_addr, why);
     if (error != 0)
         return REFUSE(options->bind, error, "Invalid bind address: %s" ADDRESS_ADVICE, why);
     if (options->iface == NULL)
@@ -322,7 +327,8 @@ static int check_bind(struct br_options *options, br_options_note_fn note, void 
 
 static int check_advertise(struct br_options *options, br_options_note_fn note, void *context, char *why)
 {
-    int error = br_options_resolve(options->advertise, BR_GOSSIP_PORT, &options->advertise_addr, why);
+    uint16_t port = options->bind_port_last != 0 ? 0 : BR_GOSSIP_PORT; /* for 0, the driver takes the bound port */
+    int error = br_options_resolve(options->advertise, port, &options->advertise_addr, why);
     if (error != 0)
         return REFUSE(options->advertise, error, "Invalid advertise address: %s" ADDRESS_ADVICE, why);
     if (br_addr_is_unspecified(&options->advertise_addr))

@@ -42,7 +42,7 @@ static const struct br_option table[] = {
          "tokens, the keyring or a certificate."),
     FLAG("bind", BR_FLAG_TEXT, bind, "addr[:port]", "0.0.0.0", "bind",
          "The address for gossip, by UDP and TCP. Default: 0.0.0.0:7946. Write IPv6 as [::1] or "
-         "[::1]:7946."),
+         "[::1]:7946. Of a range of ports, such as 0.0.0.0:7946-7953, the agent takes the first free one."),
     FLAG("broadcast-timeout", BR_FLAG_SIGNED_DURATION, broadcast_timeout, "5s", "5s", "broadcast_timeout",
          "How long a leave, a force-leave or a change of tags may wait until the others have been "
          "told."),

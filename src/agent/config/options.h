@@ -119,6 +119,7 @@ struct br_options {
     /* Set by the checks. */
     char name[BRUIT_NAME_MAX + 1];
     struct bruit_addr bind_addr, advertise_addr; /* advertise_addr.size 0: not given */
+    uint16_t bind_port_last;                     /* of a range; else 0 */
     struct bruit_addr rpc_bind;
     int level; /* enum bruit_trace_level */
     uint8_t key[BRUIT_KEY_MAX];

@@ -81,6 +81,7 @@ static bool create_engine(struct br_agent *agent)
     setup.config.module_count = 0;
     bruit_uv_options_init(&setup.uv);
     setup.uv.bind = agent->options.bind_addr;
+    setup.uv.bind_port_last = agent->options.bind_port_last;
     setup.uv.config = &setup.config;
     setup.uv.env = &setup.env;
     setup.uv.on_event = on_engine_event;

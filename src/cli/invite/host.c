@@ -1,6 +1,7 @@
 /* Gives this host the files of an invitation, beside the settings that it has; see job.h. */
 #include "cli/invite/job.h"
 
+#include "driver/uv/lookup.h"
 #include "agent/disk/file.h"
 #include "codec/addr.h"
 #include "codec/tls/pattern.h"
@@ -89,7 +90,9 @@ int br_host_find_address(const struct br_host *host, char out[BRUIT_ADDR_TEXT_MA
 {
     const struct br_options *options = &host->options;
     struct bruit_addr bind, advertise = {.size = 0}, found;
-    int error = br_options_resolve(options->bind, BR_GOSSIP_PORT, &bind, why);
+    char first[BR_JOIN_NAME_SIZE_MAX + 1];
+    bool is_valid = br_uv_range_split(options->bind, first, &(uint16_t){0}) == NULL;
+    int error = br_options_resolve(is_valid ? first : options->bind, BR_GOSSIP_PORT, &bind, why);
     if (error == 0 && options->advertise != NULL)
         error = br_options_resolve(options->advertise, BR_GOSSIP_PORT, &advertise, why);
     if (error == 0 && options->iface != NULL && options->advertise == NULL)

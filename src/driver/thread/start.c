@@ -6,6 +6,7 @@
 #include "driver/disk/load.h"
 #include "driver/thread/call.h"
 #include "driver/uv/fork.h"
+#include "driver/uv/lookup.h"
 #include "text/value.h"
 
 #include <bruit/cipher.h>
@@ -28,6 +29,8 @@ struct setup {
     uint8_t meta[BRUIT_META_MAX];
     uint8_t key_bytes[BRUIT_KEY_MAX];
     struct bruit_bytes key;
+    char bind[BR_JOIN_NAME_SIZE_MAX + 1]; /* with the first port of a range */
+    uint16_t bind_port_last;
     char host_name[UV_MAXHOSTNAMESIZE];
     char *why;
     size_t why_size;
@@ -67,13 +70,16 @@ static int complete_config(struct setup *setup)
     const char *wrong = br_thread_check_limits(&setup->options);
     if (wrong != NULL)
         return refuse_start(setup, BRUIT_EINVAL, wrong, "");
+    if (setup->options.bind != NULL &&
+        (wrong = br_uv_range_split(setup->options.bind, setup->bind, &setup->bind_port_last)) != NULL)
+        return refuse_start(setup, BRUIT_EINVAL, "the address to bind is invalid: ", wrong);
     br_thread_fit_memory(config, &setup->options);
     if (setup->options.config == NULL)
         config->watch = BRUIT_WATCH_ON;
     config->start_empty |= setup->options.start_empty != 0;
     if (setup->options.name != NULL)
         config->name = bruit_text(setup->options.name);
-    else if (config->name.size == 0 && uv_os_gethostname(setup->host_name, &size) == 0)
+    else if (config->name.size == 0 && setup->bind_port_last == 0 && uv_os_gethostname(setup->host_name, &size) == 0)
         config->name = bruit_text(setup->host_name);
     if (config->module_count == 0 && config->delegate_max != 0)
         bruit_config_standard_modules(config);
@@ -90,7 +96,7 @@ static int complete_config(struct setup *setup)
 /* bruit_uv_resolve() refuses a written port 0, but takes it as the default. */
 static int resolve_bind(const struct setup *setup, struct bruit_addr *out)
 {
-    const char *bind = setup->options.bind, *bracket = strchr(bind, ']');
+    const char *bind = setup->bind, *bracket = strchr(bind, ']');
     const char *port = strchr(bracket != NULL ? bracket : bind, ':');
     char host[256];
     if (port == NULL || strcmp(port, ":0") != 0 || strlen(bind) >= sizeof host)
@@ -176,6 +182,7 @@ static int open_driver(struct bruit_thread *thread, const struct setup *setup)
     options.env = &setup->env;
     options.on_event = br_thread_on_event;
     options.context = thread;
+    options.bind_port_last = setup->bind_port_last;
     options.store = thread->disk == NULL ? NULL : write_to_disk;
     options.store_context = thread->disk;
     if (setup->options.bind != NULL)

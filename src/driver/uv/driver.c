@@ -111,6 +111,15 @@ static int open_both(struct br_udp *udp, int *listener, struct bruit_addr *bind)
     }
 }
 
+/* Takes the first free port from that of `bind` to `last`. */
+static int open_in_range(struct br_udp *udp, int *listener, struct bruit_addr *bind, uint16_t last)
+{
+    int status;
+    while ((status = open_both(udp, listener, bind)) == UV_EADDRINUSE && bind->port < last)
+        bind->port++;
+    return status;
+}
+
 static int system_entropy(void *context, uint8_t *out, size_t size)
 {
     (void)context;
@@ -149,6 +158,11 @@ static int make_engine(struct bruit_uv *uv, const struct bruit_uv_options *optio
     struct bruit_env env = {.struct_size = sizeof env};
     if (options->env != NULL)
         env = *options->env;
+    char host[UV_MAXHOSTNAMESIZE], name[BRUIT_NAME_MAX + 1];
+    if (config.name.size == 0 && uv->seed_last_port != 0 && uv_os_gethostname(host, &(size_t){sizeof host}) == 0) {
+        (void)snprintf(name, sizeof name, "%.240s-%u", host, uv->bound.port); /* fits */
+        config.name = bruit_text(name);
+    }
     int error = complete(&config, &env, uv, why, why_size);
     if (error != 0)
         return error;
@@ -247,9 +261,16 @@ static int open_and_make(struct bruit_uv *uv, const struct bruit_uv_options *opt
         uv->bound = br_addr_unmapped(&options->bind);
     /* No seed listens on a port that the kernel has chosen for us. */
     uv->seed_port = uv->bound.port != 0 ? uv->bound.port : PORT_DEFAULT;
+    size_t last = options->bind_port_last;
+    if (last != 0 && (uv->bound.port == 0 || last > UINT16_MAX || last - uv->bound.port >= BRUIT_PORT_RANGE_MAX))
+        return say(why, why_size, BRUIT_EINVAL, "bind a range of at most 256 ports, the lowest first", NULL, "");
+    uv->seed_last_port = (uint16_t)last;
     if (init_udp(uv, options) != 0)
         return say(why, why_size, BRUIT_ENOMEM, bruit_strerror(BRUIT_ENOMEM), NULL, "");
-    int status = open_both(&uv->udp, listener, &uv->bound);
+    int status = open_in_range(&uv->udp, listener, &uv->bound, uv->seed_last_port);
+    if (status == UV_EADDRINUSE && last != 0)
+        return say(why, why_size, BRUIT_EEXIST, "all ports of the range up to ", &uv->bound,
+                   " are in use: give it room for all workers, also for those that are being replaced");
     if (status != 0)
         return say_refused(why, why_size, status, &uv->bound);
     int error = make_engine(uv, options, why, why_size);

@@ -43,7 +43,7 @@ struct bruit_uv {
     void *context;
 
     struct bruit_addr bound;
-    uint16_t seed_port; /* for seeds without a port */
+    uint16_t seed_port, seed_last_port; /* for seeds without a port; the last is 0 without a range */
     struct br_udp udp;
     struct br_address_watch address;
     const struct bruit_addr *first_seeds; /* valid only during br_uv_new_with_seeds() */

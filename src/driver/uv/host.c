@@ -27,6 +27,31 @@ static const char *parse_port(uint16_t *out, const char *text)
     return NULL;
 }
 
+const char *br_uv_range_split(const char *text, char first[BR_JOIN_NAME_SIZE_MAX + 1], uint16_t *last_port)
+{
+    uint16_t port;
+    *last_port = 0;
+    if (strlen(text) > BR_JOIN_NAME_SIZE_MAX)
+        return "it is longer than 512 bytes";
+    memcpy(first, text, strlen(text) + 1);
+    char *colon = strrchr(first, ':');
+    char *dash = colon == NULL ? NULL : colon + 1 + strspn(colon + 1, "0123456789");
+    if (dash == NULL || *dash != '-' || dash == colon + 1 || strchr(colon, '/') != NULL)
+        return NULL;
+    *dash = 0;
+    bool is_range = parse_port(&port, colon + 1) == NULL && parse_port(last_port, dash + 1) == NULL &&
+                    port <= *last_port && *last_port - port < BRUIT_PORT_RANGE_MAX;
+    return is_range ? NULL : "write a range of at most 256 ports, the lowest first, such as 7946-7953";
+}
+
+/* `text` begins with the colon. */
+static const char *parse_ports(struct br_uv_target *out, const char *text)
+{
+    char first[BR_JOIN_NAME_SIZE_MAX + 1];
+    const char *wrong = br_uv_range_split(text, first, &out->last_port);
+    return wrong != NULL ? wrong : parse_port(&out->port, first + 1);
+}
+
 static const char *parse_bracketed(struct br_uv_target *out, const char *text)
 {
     const char *end = strchr(text, ']');
@@ -35,7 +60,7 @@ static const char *parse_bracketed(struct br_uv_target *out, const char *text)
     out->host = br_bytes(text + 1, (size_t)(end - text - 1));
     if (end[1] == '\0')
         return NULL;
-    return end[1] == ':' ? parse_port(&out->port, end + 2) : "what follows the bracket is no port";
+    return end[1] == ':' ? parse_ports(out, end + 1) : "what follows the bracket is no port";
 }
 
 static const char *parse_host(struct br_uv_target *out, const char *text)
@@ -48,7 +73,7 @@ static const char *parse_host(struct br_uv_target *out, const char *text)
         return NULL;
     }
     out->host = br_bytes(text, (size_t)(colon - text));
-    return parse_port(&out->port, colon + 1);
+    return parse_ports(out, colon);
 }
 
 const char *br_uv_target_parse(struct br_uv_target *out, const char *text)
@@ -101,9 +126,10 @@ bool br_uv_host_needs_resolver(const char *text)
 size_t br_uv_literal_seeds(const char *const *names, size_t count, struct bruit_addr *out, size_t out_max)
 {
     size_t found = 0;
+    char first[BR_JOIN_NAME_SIZE_MAX + 1];
     for (size_t i = 0; i < count && found < out_max; i++)
-        found += strlen(names[i]) <= BR_JOIN_NAME_SIZE_MAX && !br_uv_host_needs_resolver(names[i]) &&
-                 bruit_uv_resolve(names[i], 1, &out[found], NULL, 0) == 0;
+        found += br_uv_range_split(names[i], first, &(uint16_t){0}) == NULL && !br_uv_host_needs_resolver(first) &&
+                 bruit_uv_resolve(first, 1, &out[found], NULL, 0) == 0;
     return found;
 }
 
@@ -167,7 +193,7 @@ static bool may_hide_ipv4(const char *host, const struct addrinfo *found)
     return status == 0 || status == EAI_AGAIN || status == EAI_FAIL;
 }
 
-void br_uv_host_resolve(struct br_uv_lookup *lookup, const struct br_uv_target *target)
+static void add_host_addresses(struct br_uv_lookup *lookup, const struct br_uv_target *target)
 {
     char host[BR_JOIN_NAME_SIZE_MAX + 1];
     struct bruit_addr addr;
@@ -193,6 +219,24 @@ void br_uv_host_resolve(struct br_uv_lookup *lookup, const struct br_uv_target *
             br_uv_lookup_add(lookup, addr, target->port);
     lookup->is_unanswered |= !is_done && may_hide_ipv4(host, found);
     freeaddrinfo(found);
+}
+
+void br_uv_host_resolve(struct br_uv_lookup *lookup, const struct br_uv_target *target)
+{
+    size_t begin = lookup->count;
+    add_host_addresses(lookup, target);
+    size_t end = lookup->count;
+    uint16_t last = target->port != 0 ? target->last_port : lookup->list->default_last_port;
+    if (last == 0 || begin == end)
+        return;
+    uint16_t first = lookup->addrs[begin].port;
+    for (uint32_t port = first + 1u; port <= last; port++) /* the low ports first, since workers take those */
+        for (size_t i = begin; i < end; i++)
+            br_uv_lookup_add(lookup, lookup->addrs[i], (uint16_t)port);
+    if (lookup->first_port == 0 || first < lookup->first_port)
+        lookup->first_port = first;
+    if (last > lookup->last_port)
+        lookup->last_port = last;
 }
 
 /* ------------------------------------------------------------------ at once */
@@ -244,6 +288,8 @@ int bruit_uv_resolve(const char *name, uint16_t default_port, struct bruit_addr 
     const char *wrong = "it is longer than 512 bytes";
     if (strlen(name) <= BR_JOIN_NAME_SIZE_MAX)
         wrong = br_uv_target_parse(&target, name);
+    if (wrong == NULL && target.last_port != 0)
+        wrong = "write one port, or none";
     if (wrong != NULL) {
         say(why, why_size, name, wrong);
         return BRUIT_EINVAL;

@@ -23,6 +23,7 @@ struct br_uv_target {
     struct bruit_bytes name; /* empty: none */
     struct bruit_bytes host; /* without brackets */
     uint16_t port;           /* 0: none given */
+    uint16_t last_port;      /* of a range; else 0 */
 };
 
 /* One seed. A source may have both addresses and an error. */
@@ -32,6 +33,7 @@ struct br_uv_lookup {
     struct bruit_bytes name;  /* before the slash */
     struct bruit_addr *addrs; /* with ports; at most BRUIT_SEEDS_MAX */
     size_t count;
+    uint16_t first_port, last_port; /* of all ranges among them; else 0 */
     bool is_trusted; /* it may be a file or a command; the caller sets it before the start */
     bool is_skipped; /* it gets neither addresses nor an error; likewise */
     bool is_literal;
@@ -50,6 +52,7 @@ struct br_uv_lookups {
     atomic_size_t next;    /* the first seed that no thread has taken */
     atomic_bool is_abandoned;
     uint16_t default_port;
+    uint16_t default_last_port; /* of a range; the caller sets it before the start */
     size_t count;
     struct br_uv_lookup items[];
 };
@@ -61,6 +64,12 @@ struct bruit_bytes br_uv_seed_shown(const char *text);
 
 /* NULL, or a static text that says why this seed can never be looked up. */
 const char *br_uv_seed_check(const char *text, bool is_trusted);
+
+/*
+ * Of "host:7946-7953", writes "host:7946" to `first` and 7953 to `last_port`. Any other text is copied, with the last
+ * port 0. Returns NULL, or a static text that says what is wrong with the range.
+ */
+const char *br_uv_range_split(const char *text, char first[BR_JOIN_NAME_SIZE_MAX + 1], uint16_t *last_port);
 
 /* Are these 1 to BR_JOIN_NAMES_MAX texts of at most BR_JOIN_NAME_SIZE_MAX bytes? */
 bool br_uv_names_fit(const char *const *names, size_t count);

@@ -104,6 +104,7 @@ int bruit_uv_join_names(struct bruit_uv *uv, const char *const *names, size_t co
         free(join);
         return BRUIT_ENOMEM;
     }
+    lookups->default_last_port = uv->seed_last_port;
     for (size_t i = 0; i < count; i++)
         lookups->items[i].is_trusted = (flags & BRUIT_UV_TRUSTED) != 0;
     *join = (struct br_uv_join){.next = uv->joins.first,
@@ -196,9 +197,39 @@ static void gather(struct br_uv_join *join, struct bruit_join_target *targets)
     }
 }
 
+/* Has another port of the same range answered where this one is closed, or failed before it in the same way? */
+static bool is_spare_port(const struct br_uv_join *join, const struct bruit_uv_join_result *result)
+{
+    for (uint32_t i = 0; result->error != 0 && result->addr.size != 0 && i < join->result_count; i++) {
+        const struct bruit_uv_join_result *other = &join->results[i];
+        bool says_more = other->error == result->error ? other->addr.port < result->addr.port
+                                                       : result->error == BRUIT_EREFUSED;
+        if (says_more && other->addr.port != result->addr.port && other->addr.size != 0 &&
+            bruit_seeds_are_one(join->uv->engine, &other->addr, &result->addr))
+            return true;
+    }
+    return false;
+}
+
+/* A range is one seed. Its unused ports would count as seeds that have failed, and fill the messages. */
+static void drop_spare_ports(struct br_uv_join *join)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < join->result_count; i++) {
+        if (is_spare_port(join, &join->results[i])) {
+            free(join->result_texts[i]);
+            continue;
+        }
+        join->results[kept] = join->results[i];
+        join->result_texts[kept++] = join->result_texts[i];
+    }
+    join->result_count = kept;
+}
+
 static void finish(struct bruit_uv *uv, struct br_uv_join *join)
 {
     unlink_join(&uv->joins, join);
+    drop_spare_ports(join);
     br_address_watch_diagnose(&uv->address, uv->engine);
     struct bruit_uv_joined joined = {join->contacted, join->result_count, join->results};
     if (join->done != NULL)
@@ -236,6 +267,7 @@ static void go_on(struct bruit_uv *uv, struct br_uv_join *join)
         finish(uv, join);
         return;
     }
+    br_uv_seeds_note_ranges(uv, join->lookups);
     gather(join, targets);
     if (join->asked_count == 0) {
         finish(uv, join);

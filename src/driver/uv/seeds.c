@@ -30,6 +30,13 @@ void br_uv_seeds_note_lookups(struct bruit_uv *uv, const struct br_uv_lookups *l
     }
 }
 
+void br_uv_seeds_note_ranges(struct bruit_uv *uv, const struct br_uv_lookups *lookups)
+{
+    for (size_t i = 0; i < lookups->count; i++)
+        if (lookups->items[i].last_port != 0) /* without room, the engine takes each port for a seed */
+            (void)bruit_seeds_add_range(uv->engine, lookups->items[i].first_port, lookups->items[i].last_port);
+}
+
 static void report_failures(struct bruit_uv *uv)
 {
     struct br_uv_seeds *seeds = &uv->seeds;
@@ -93,6 +100,7 @@ static void end_lookups(struct bruit_uv *uv)
     room = room < BRUIT_SEEDS_MAX ? room : BRUIT_SEEDS_MAX;
     struct bruit_seed *found = calloc(room + 1, sizeof *found);
     br_uv_seeds_note_lookups(uv, seeds->lookups, true);
+    br_uv_seeds_note_ranges(uv, seeds->lookups);
     report_failures(uv);
     if (found != NULL)
         (void)bruit_seeds_set(uv->engine, found, collect_addresses(seeds, found, room), seeds->flags,
@@ -118,6 +126,7 @@ bool br_uv_seeds_look_up(struct bruit_uv *uv)
     seeds->lookups = br_uv_lookups_new(names, seeds->count, uv->seed_port);
     if (seeds->lookups == NULL)
         return true;
+    seeds->lookups->default_last_port = uv->seed_last_port;
     for (size_t i = 0; i < seeds->count; i++) {
         const struct br_uv_seed *seed = &seeds->items[i];
         seeds->lookups->items[i].is_trusted = seed->is_trusted;

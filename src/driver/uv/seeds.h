@@ -28,6 +28,9 @@ struct br_uv_seeds {
 bool br_uv_seeds_look_up(struct bruit_uv *uv);
 void br_uv_seeds_close(struct bruit_uv *uv);
 
+/* Tells the engine which ranges of ports these finished lookups have. */
+void br_uv_seeds_note_ranges(struct bruit_uv *uv, const struct br_uv_lookups *lookups);
+
 /* Tells the engine that these lookups have begun, or how they have ended. */
 void br_uv_seeds_note_lookups(struct bruit_uv *uv, const struct br_uv_lookups *lookups, bool have_ended);
 

@@ -156,6 +156,27 @@ bool br_host_is_asking_anybody(const struct bruit_host *host)
     return br_search_is_asking(host->engine) || is_asking_seeds(host->engine);
 }
 
+/* The port that stands for the range of `addr`: the first that was met, or else the first. NULL without one. */
+static const struct br_asked_seed *find_leading_port(const struct bruit_engine *engine, const struct bruit_addr *addr)
+{
+    const struct br_asked_seed *first = NULL;
+    for (uint32_t i = 0; engine->seeds.range_count > 0 && i < engine->search.asked_count; i++) {
+        const struct br_asked_seed *port = &engine->search.asked[i];
+        if (!bruit_seeds_are_one(engine, &port->addr, addr) || is_result_outdated(engine, port))
+            continue;
+        if (port->state == BR_SEED_MET)
+            return port;
+        first = first != NULL ? first : port;
+    }
+    return first;
+}
+
+static bool is_further_port(const struct bruit_engine *engine, const struct bruit_addr *addr)
+{
+    const struct br_asked_seed *leading = find_leading_port(engine, addr);
+    return leading != NULL && leading->addr.port != addr->port;
+}
+
 enum br_unheard br_host_unheard(const struct bruit_host *host, br_seed_test_fn is_given_up)
 {
     const struct bruit_engine *engine = host->engine;
@@ -164,6 +185,8 @@ enum br_unheard br_host_unheard(const struct bruit_host *host, br_seed_test_fn i
         return BR_UNHEARD_SILENT;
     for (uint32_t i = 0; i < engine->search.asked_count && most != BR_UNHEARD_SILENT; i++) {
         const struct br_asked_seed *seed = &engine->search.asked[i];
+        if (seed->state == BR_SEED_DOWN && is_further_port(engine, &seed->addr))
+            continue;
         if (weight_of_seed(engine, seed) >= BR_SEED_DOWN && !is_given_up(engine, &seed->addr))
             most = seed->state == BR_SEED_DOWN ? BR_UNHEARD_DOWN : BR_UNHEARD_SILENT;
     }
@@ -181,12 +204,14 @@ struct br_seed_tally br_host_tally_seeds(const struct bruit_host *host, bruit_ti
             continue;
         if (seed->state == BR_SEED_ASKED)
             tally.settled_at = br_time_max(tally.settled_at, br_time_add(seed->since, BR_SEED_PATIENCE));
+        if (is_further_port(engine, &seed->addr))
+            continue;
         tally.met += seed->state == BR_SEED_MET;
         tally.count += seed->state == BR_SEED_MET || is_in_our_network(&engine->core, &seed->addr);
     }
     for (uint32_t i = 0; i < engine->seeds.count; i++) {
         const struct br_seed *seed = &engine->seeds.items[i];
-        if (find_asked_seed(engine, &seed->addr) != NULL)
+        if (find_asked_seed(engine, &seed->addr) != NULL || is_further_port(engine, &seed->addr))
             continue;
         if (is_being_asked_first(seed))
             tally.settled_at = BRUIT_NEVER;

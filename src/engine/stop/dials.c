@@ -17,6 +17,8 @@
 #define DIAL_ANSWER_TIME BRUIT_SECOND
 /* The last member of a large cluster must not run out of descriptors. */
 #define DIALS_OPEN_MAX 32
+/* A member that has met nobody has descriptors to spare, and the ports of a silent host must not hide a live seed. */
+#define UNJOINED_DIALS_OPEN_MAX (2 * BRUIT_PORT_RANGE_MAX)
 
 struct br_dial {
     struct bruit_addr addr;
@@ -123,7 +125,8 @@ bruit_time br_dials_silent_since(const struct bruit_engine *engine)
 static void make_dials(struct bruit_engine *engine, bool only_silent)
 {
     struct br_dials *dials = &engine->stop.dials;
-    for (uint32_t i = 0; i < dials->count && dials->open < DIALS_OPEN_MAX; i++) {
+    uint32_t open_max = br_is_unjoined(engine) ? UNJOINED_DIALS_OPEN_MAX : DIALS_OPEN_MAX;
+    for (uint32_t i = 0; i < dials->count && dials->open < open_max; i++) {
         struct br_dial *dial = &dials->items[i];
         if (dial->is_made || (only_silent && dial->silent_since == BRUIT_NEVER))
             continue;

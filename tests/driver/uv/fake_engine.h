@@ -379,6 +379,18 @@ void bruit_address_lost(struct bruit_engine *engine, const struct bruit_addr *re
     (void)engine, (void)replacement, (void)now;
 }
 
+int bruit_seeds_add_range(struct bruit_engine *engine, uint16_t first, uint16_t last)
+{
+    (void)engine, (void)first, (void)last;
+    return 0;
+}
+
+bool bruit_seeds_are_one(const struct bruit_engine *engine, const struct bruit_addr *a, const struct bruit_addr *b)
+{
+    (void)engine;
+    return br_addr_equal(a, b);
+}
+
 bruit_time bruit_seeds_lookup_pause(const struct bruit_engine *engine, bool is_first)
 {
     (void)engine, (void)is_first;
