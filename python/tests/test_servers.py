@@ -12,19 +12,25 @@ from pathlib import Path
 import pytest
 from support import HOST, PATIENCE, blocking_member, wait_until
 
-PAGE = (Path(__file__).parents[2] / "docs/reference/recipes.md").read_text()
-FILES = {name: text for text, name in re.findall(r"```py\n(# ([\w.]+\.py).*?)```", PAGE, re.DOTALL)}
+DOCS = Path(__file__).parents[2] / "docs"
+PAGE = (DOCS / "reference/recipes.md").read_text() + (DOCS / "library/web.md").read_text()
+FILES = {name: text for text, name in re.findall(r"```py\n(# ([\w./]+\.py).*?)```", PAGE, re.DOTALL)}
 SEED = "127.61.0.9"
 SECOND_SEED = "127.61.0.10"  # is down
+
+
+def write_files(folder: Path) -> None:
+    for name, text in FILES.items():
+        text = text.replace("0.0.0.0:7946", SEED + ":7946").replace("0.0.0.0", HOST)
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text.replace("10.0.0.1", SEED).replace("10.0.0.2", SECOND_SEED))
 
 
 @contextlib.contextmanager
 def server(folder, program, *arguments):
     """Yields the process and its port. The socket is open already, so an early request waits for a worker."""
     pytest.importorskip(program)
-    for name, text in FILES.items():
-        (folder / name).write_text(text.replace("10.0.0.1", SEED).replace("10.0.0.2", SECOND_SEED)
-                                   .replace("0.0.0.0", HOST))
+    write_files(folder)
     with socket.create_server((HOST, 0)) as listener, open(folder / "log", "w") as log:
         bind = f"--bind=fd://{listener.fileno()}" if program == "gunicorn" else f"--fd={listener.fileno()}"
         process = subprocess.Popen([sys.executable, "-m", program, "--workers=2", bind, *arguments], cwd=folder,
@@ -95,3 +101,36 @@ def test_uvicorn_carries_a_chat_between_its_workers(loop, tmp_path):
             assert stranger.recv(PATIENCE) == "from the seed"
             stack.close()
             expect_orderly_end(process, seed, tmp_path)
+
+
+def test_fastapi_workers_know_who_is_online(tmp_path: Path) -> None:
+    pytest.importorskip("fastapi")
+    connect = pytest.importorskip("websockets.sync.client").connect
+    with (blocking_member("seed", bind=SECOND_SEED) as seed,
+          server(tmp_path, "uvicorn", "online:app") as (process, port)):
+        seed.wait(3, PATIENCE)
+        with connect(f"ws://{HOST}:{port}/ada", proxy=None, open_timeout=PATIENCE):
+            wait_until(lambda: list(seed.kv.items("online/ada/")) and ask(port, "GET", "online") == (200, b'["ada"]'))
+        wait_until(lambda: ask(port, "GET", "online") == (200, b"[]"))
+        assert len(seed.owners("job", 3, tags={"role": "web"})) == 2
+        expect_orderly_end(process, seed, tmp_path)
+
+
+def test_the_recipe_for_pytest_passes(tmp_path: Path) -> None:
+    pytest.importorskip("fastapi")
+    write_files(tmp_path)
+    subprocess.run([sys.executable, "-m", "pytest", "test_online.py"], cwd=tmp_path, check=True, timeout=PATIENCE)
+
+
+def test_a_management_command_reaches_the_workers_of_django(tmp_path: Path) -> None:
+    pytest.importorskip("django")
+    subprocess.run([sys.executable, "-m", "django", "startproject", "shop", tmp_path], check=True)
+    with open(tmp_path / "shop/settings.py", "a") as settings:
+        settings.write(f"INSTALLED_APPS += ['shop']\nALLOWED_HOSTS = [{HOST!r}]\n")
+    (tmp_path / "no_hooks.py").touch()
+    with (blocking_member("seed", bind=SECOND_SEED) as seed,
+          server(tmp_path, "gunicorn", "--config=no_hooks.py", "shop.wsgi") as (process, port)):
+        seed.wait(3, PATIENCE)
+        subprocess.run([sys.executable, "manage.py", "banner", "Sale"], cwd=tmp_path, check=True, timeout=PATIENCE)
+        wait_until(lambda: all(ask(port, "GET", "banner") == (200, b"Sale") for _ in range(10)))
+        expect_orderly_end(process, seed, tmp_path)

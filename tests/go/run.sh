@@ -1,12 +1,12 @@
 #!/bin/sh
 # Runs the Go programs of the manual as a user would: in new modules outside the checkout.
 #
-#   tests/go/run.sh BUILD [clone|git|released|worker|memberlist]...
+#   tests/go/run.sh BUILD [clone|git|released|worker|static|memberlist]...
 set -eu
 top=$(cd "$(dirname "$0")/../.." && pwd)
 agent=$(cd "${1:?usage: tests/go/run.sh BUILD [CASE...]}" && pwd)/bruit
 shift
-[ $# -gt 0 ] || set -- clone git released worker memberlist
+[ $# -gt 0 ] || set -- clone git released worker static memberlist
 work=$(mktemp -d)
 pids=
 # shellcheck disable=SC2086 # a list of numbers
@@ -119,6 +119,27 @@ try_worker() {
     [ "$shares" = "backup billing mail report" ] || fail "not each job has one owner: $shares"
     kill -INT $!
     await a.log '^online: 2 jobs: .backup billing mail report.'
+    kill -INT $first
+    wait
+}
+
+# The program runs encrypted in a root folder that holds nothing else, as in an image FROM scratch.
+try_static() {
+    new_module static "$top"
+    extract first.go
+    sed -i 's/bruit.Config{/&Keys: [][]byte{[]byte("0123456789abcdef")}, /' first.go
+    sh -c "$(grep '^    go build' "$top/docs/library/web.md")" 2>build.log || fail "the static build has failed"
+    mkdir root
+    mv app root
+    if unshare -r true 2>/dev/null; then set -- unshare -r --root=root /app; else set -- root/app; fi
+    if ldd root/app 2>/dev/null | grep '\.so'; then fail "the program needs a library"; fi
+    launch a "$@" a 127.63.3.1
+    first=$!
+    await a.log '^a joined'
+    launch b "$@" b 127.63.3.2 127.63.3.1
+    await a.log '^b joined'
+    kill -INT $!
+    await a.log '^b left'
     kill -INT $first
     wait
 }
