@@ -21,6 +21,7 @@ kinds:
     interface, keyring_file, label, log_file, log_level, mdns.interface, node_name, profile, role, rpc_addr, rpc_auth,
     snapshot_path, statsd_addr, statsite_addr, syslog_facility, tags_file, tls_ca_file, tls_cert_file, tls_key_file,
     tls_mode, tls_name, tls_notes_file, token_file, watch]
+signed: [broadcast_timeout, reconnect_interval, reconnect_timeout, retry_interval, tombstone_timeout]
 words:
   detector: [swim, heartbeat]
   log_level: [trace, debug, info, warn, err]

@@ -12,6 +12,7 @@ CONVERTED = {
     "kv_memory: 256Mi": "256MiB",
     "kv_memory: 268435456": "268435456",
     "topic_memory: 1.5Gi": "1.5GiB",
+    "service: {name: a, id: 1, Tags: [1]}": {"name": "a", "id": "1", "Tags": ["1"]},
     "watch: off": "off",
     "Watch: on": "on",
     "tls_mode: off": "off",
@@ -28,7 +29,8 @@ CONVERTED = {
 REFUSED = [{"kv_memory": "lots"}, {"kv_memory": 256}, {"kv_memory": "1Ti"}, {"kv_memroy": "1Gi"}, {"watch": "maybe"},
            {"retry_interval": 10}, {"topic_keep": "1h"}, {"packet_size": 100}, {"start_empty": "perhaps"},
            {"retry_join": "a"}, {"tags": ["a"]}, {"label": {"a": 1}}, {"dns_config": {"node_ttl": "1d"}},
-           {"dns_config.node_ttl": "1s"}, {"service": "web"}, {"protocol": 6}, {"user_event_size_limit": 9217}]
+           {"dns_config.node_ttl": "1s"}, {"service": "web"}, {"protocol": 6}, {"user_event_size_limit": 9217},
+           {"tags": {"version": 1.1}}, {"stop_timeout": "-5s"}, {"datacenter": "a b"}]
 
 
 def settings_of(values: str) -> Any:

@@ -9,6 +9,9 @@ the type that the agent wants, and refuse here what would otherwise keep every p
 {{- if or (kindIs "map" $value) (kindIs "slice" $value) }}
 {{- fail (printf "settings.%s is %s: write one value" (first .) (toJson $value)) }}
 {{- end }}
+{{- if and (kindIs "float64" $value) (ne $value (floor $value)) }}
+{{- fail (printf "settings.%s is a fraction: put it in quotes, because YAML makes 1.1 of 1.10" (first .)) }}
+{{- end }}
 {{- if kindIs "string" $value }}{{ $value }}{{ else }}{{ toJson $value }}{{ end }}
 {{- end }}
 
@@ -50,14 +53,17 @@ the type that the agent wants, and refuse here what would otherwise keep every p
 {{- end }}
 {{- end }}
 
-{{/* Makes texts of the tags, arguments and metadata of services and checks, in place. The agent checks the rest. */}}
+{{/* Makes texts of the names, tags, arguments and metadata of services and checks, in place. The agent checks the rest. */}}
 {{- define "bruit.convertDefinitions" }}
 {{- range $key, $value := . }}
-  {{- if and (kindIs "slice" $value) (has $key (list "tags" "args")) }}
+  {{- $field := toString $key | lower }}
+  {{- if and (kindIs "float64" $value) (has $field (list "id" "name")) }}
+    {{- $_ := set $ $key (include "bruit.settingText" (list $key $value)) }}
+  {{- else if and (kindIs "slice" $value) (has $field (list "tags" "args")) }}
     {{- $items := list }}
     {{- range $value }}{{ $items = append $items (include "bruit.settingText" (list $key .)) }}{{ end }}
     {{- $_ := set $ $key $items }}
-  {{- else if and (kindIs "map" $value) (has $key (list "meta")) }}
+  {{- else if and (kindIs "map" $value) (eq $field "meta") }}
     {{- range $item, $given := $value }}
       {{- if not (kindIs "invalid" $given) }}{{ $_ := set $value $item (include "bruit.settingText" (list $key $given)) }}{{ end }}
     {{- end }}
@@ -89,11 +95,14 @@ the type that the agent wants, and refuse here what would otherwise keep every p
   {{- end }}
   {{- $start := now }}
   {{- $amount = ((dateModify $text $start).Sub $start).Seconds }}
+  {{- if and (lt $amount 0.0) (not (has .name .types.signed)) }}{{ fail (print $refusal "it without the minus") }}{{ end }}
 {{- else if eq .kind "size" }}
   {{- $result = regexReplaceAll "i$" (trim $text) "iB" }}{{/* an image before 0.6 does not know Mi */}}
   {{- $digits := regexFind (print "^" $number) $result }}
   {{- $amount = mulf (float64 $digits) (get .types.units (trimPrefix $digits $result | lower) | default 0) }}
   {{- if not $amount }}{{ fail (print $refusal "a number of bytes, or a size such as 256Mi or 500kB") }}{{ end }}
+{{- else if eq .name "datacenter" }}
+  {{- if not (regexMatch `^[\w-]{1,63}$` $text) }}{{ fail (print $refusal "at most 63 letters, digits, - and _") }}{{ end }}
 {{- else if $words }}
   {{- $result = get (dict "true" "on" "false" "off") $text | default (lower $text) }}
   {{- if not (has $result $words) }}{{ fail (print $refusal "one of " (join ", " $words)) }}{{ end }}
