@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"bruit/golang/internal/core"
+	"unsafe"
 )
 
 const (
@@ -66,6 +67,7 @@ func (m *Member) acceptStreams() {
 func (m *Member) takeStream(conn *net.TCPConn, peer netip.AddrPort, now C.bruit_time) bool {
 	var number C.uint32_t
 	from := addrToC(unmapped(peer))
+	m.advertised.Store(m.address.MeetPeer(unsafe.Pointer(m.engine), unmapped(peer), uint64(now)))
 	if C.bruit_stream_accepted(m.engine, &from, &number, now) != 0 {
 		return false
 	}
@@ -118,6 +120,7 @@ func (m *Member) openStream(number C.uint32_t, to netip.AddrPort) {
 				m.endStream(s, err, now)
 			} else if m.isOpen(s) {
 				s.attach(conn.(*net.TCPConn))
+				m.advertised.Store(m.address.MeetPeer(unsafe.Pointer(m.engine), unmapped(to), uint64(now)))
 				C.bruit_stream_opened(m.engine, number, now)
 			}
 		})

@@ -123,3 +123,36 @@ def test_a_later_bind_wins_over_the_interface_of_an_invitation(lab: Any) -> None
     (settings / "member.json").write_text('{"interface": "gone0"}')
     node = Node(lab, flags=[f"-config-dir={settings}"])
     same(advertised(node), node.address)
+
+
+@discovery({"agrees": {"address": "10.81.1.1", "is_kept": True}, "nat": {"address": PUBLIC, "is_kept": True},
+            "conflicts": {"address": "10.0.2.15", "is_kept": False}})
+def test_only_a_conflict_with_advertise_opens_other_interfaces(lab: Any, address: str, is_kept: bool) -> None:
+    settings = Path(folder(lab))
+    (settings / "member.json").write_text('{"interface": "net"}')
+    node = start_unbound(lab, virtual_machines("10.0.2.15"), 1, f"-config-dir={settings}", f"-advertise={address}")
+    becomes(lambda: bool(node.log_since(0, "agent running")), True)
+    same((advertised(node), bool(node.log_since(0, "Using interface"))), (address, is_kept))
+
+
+@discovery()
+def test_init_binds_no_seed_away_from_its_floating_address(lab: Any) -> None:
+    network, top = virtual_machines("10.0.2.15"), Path(folder(lab))
+    configure(network, 1, "addr add 10.81.1.100/24 dev net")
+    with inside(network.sides[0]):
+        subprocess.check_output([lab.binaries["ours"], "init", "-config-dir=n1", "10.81.2.1", "10.81.1.100"], cwd=top)
+    same(json.loads((top / "n1/member.json").read_text()).get("interface"), None)
+
+
+@discovery()
+def test_a_guest_that_reaches_only_the_bridge_moves_its_seed_there(lab: Any) -> None:
+    network = Network()
+    configure(network, 1, "link add br0 up type bridge", "link set net master br0", "addr add 10.81.1.1/24 dev br0",
+              "route add 10.81.0.0/16 via 10.81.1.254", "link add lan up type veth peer name outer",
+              "addr add 192.168.1.5/25 dev lan")
+    network.add_address(2, 1)
+    host = start_unbound(lab, network, 1)
+    guest = start_unbound(lab, network, 2, f"-join=10.81.1.1:{GOSSIP_PORT}")
+    becomes(lambda: advertised(host), "10.81.1.1")
+    becomes(lambda: sorted((each["Addr"], each["Status"]) for each in guest.read("agent/members")),
+            [("10.81.1.1", 1), ("10.81.2.1", 1)])

@@ -112,6 +112,13 @@ func (w *AddressWatch) MeetSeeds(engine unsafe.Pointer, seeds []netip.AddrPort, 
 	return w.advertised()
 }
 
+// MeetPeer is MeetSeeds for the other end of a new connection, which counts only for a member without seeds.
+func (w *AddressWatch) MeetPeer(engine unsafe.Pointer, peer netip.AddrPort, now uint64) netip.AddrPort {
+	addr := addrOf(peer)
+	C.br_address_watch_meet_peer(&w.state, (*C.struct_bruit_engine)(engine), &addr, C.bruit_time(now))
+	return w.advertised()
+}
+
 func (w *AddressWatch) advertised() netip.AddrPort {
 	own := &w.state.advertised
 	ip, _ := netip.AddrFromSlice(C.GoBytes(unsafe.Pointer(&own.ip), C.int(own.size)))

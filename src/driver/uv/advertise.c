@@ -237,6 +237,14 @@ static bool choose_here(struct bruit_addr *out, bool ipv6, bool is_sealed, const
     return true;
 }
 
+bool br_candidate_is_first(const struct br_candidate *candidates, const struct br_candidate *one)
+{
+    for (const struct br_candidate *at = candidates; at < one; at++)
+        if (strcmp(at->name, one->name) == 0 && br_advertise_choose_public(at, 1) != NULL)
+            return false;
+    return true;
+}
+
 void br_advertise_suggest_interface(const struct bruit_addr *seeds, size_t seed_count,
                                     char out[BR_INTERFACE_NAME_MAX])
 {
@@ -248,9 +256,15 @@ void br_advertise_suggest_interface(const struct bruit_addr *seeds, size_t seed_
     out[0] = 0;
     if (chosen != NULL && leads_to_any(candidates, count, chosen->interface, seeds, seed_count))
         return;
+    for (size_t i = 0; i < seed_count; i++) { /* a seed must go on listening at the address that the others have */
+        const struct br_candidate *own = br_candidates_find(candidates, count, &seeds[i]);
+        if (own != NULL && !own->is_loopback && !br_candidate_is_first(candidates, own))
+            return;
+    }
     for (size_t i = 0; i < seed_count && out[0] == 0; i++) {
         const struct br_candidate *route = br_candidates_route(candidates, count, &seeds[i]);
-        if (route != NULL && !route->is_loopback && br_advertise_choose_public(route, 1) != NULL)
+        if (route != NULL && !route->is_loopback && br_advertise_choose_public(route, 1) != NULL &&
+            br_candidate_is_first(candidates, route))
             memcpy(out, route->name, sizeof route->name);
     }
 }
@@ -361,6 +375,7 @@ void br_address_watch_meet_seeds(struct br_address_watch *watch, struct bruit_en
 {
     struct br_candidate candidates[BR_CANDIDATES_MAX];
     struct bruit_addr addr, bind = watch->bind;
+    watch->has_met_seed = true;
     if (!watch->is_chosen ||
         br_advertise_find(&bind, NULL, watch->is_sealed, seeds, seed_count, &addr, NULL, 0) != 0 ||
         br_addr_same_host(&addr, &watch->advertised))
@@ -372,6 +387,15 @@ void br_address_watch_meet_seeds(struct br_address_watch *watch, struct bruit_en
         leads_to_any(candidates, count, bridge->interface, seeds, seed_count) &&
         serves_all_members(engine, candidates, count, bridge->interface) && bruit_set_address(engine, &addr, now) == 0)
         br_address_watch_init(watch, &bind, &addr, false, watch->is_sealed);
+}
+
+void br_address_watch_meet_peer(struct br_address_watch *watch, struct bruit_engine *engine,
+                                const struct bruit_addr *peer, bruit_time now)
+{
+    struct br_candidate candidates[BR_CANDIDATES_MAX];
+    if (watch->is_chosen && !watch->has_met_seed &&
+        br_candidates_find(candidates, br_candidates_list(candidates), peer) == NULL)
+        br_address_watch_meet_seeds(watch, engine, peer, 1, now);
 }
 
 /* The best address of our family on the first interface, or else on that of the default route. */

@@ -38,6 +38,9 @@ const struct br_candidate *br_candidates_find(const struct br_candidate *candida
 const struct br_candidate *br_candidates_route(const struct br_candidate *candidates, size_t count,
                                                const struct bruit_addr *target);
 
+/* Is `one` of these candidates the address that the setting `interface` binds: the first of its interface? */
+bool br_candidate_is_first(const struct br_candidate *candidates, const struct br_candidate *one);
+
 /* False also if the kernel does not say. */
 bool br_is_local_bridge(unsigned interface);
 
@@ -71,6 +74,7 @@ struct br_address_watch {
     char interface_name[16];
     bool is_chosen;        /* by us, so that we may choose again */
     bool is_sealed;
+    bool has_met_seed;
     bool is_gone; /* the engine knows that the host lacks the address */
     bool is_lost; /* the engine knows that another address has replaced it */
     char fault[512]; /* why members cannot use our address or another's, as of the last check; or empty */
@@ -96,5 +100,12 @@ void br_address_watch_diagnose(struct br_address_watch *watch, struct bruit_engi
 /* Call it before a join. If the start has skipped the local bridge of one of these seeds, the member moves there. */
 void br_address_watch_meet_seeds(struct br_address_watch *watch, struct bruit_engine *engine,
                                  const struct bruit_addr *seeds, size_t seed_count, bruit_time now);
+
+/*
+ * Call it before the engine learns of an open connection. A member without seeds takes its first peer on another host
+ * for one: that guest, which joins it or which it remembers, may reach nothing but the bridge.
+ */
+void br_address_watch_meet_peer(struct br_address_watch *watch, struct bruit_engine *engine,
+                                const struct bruit_addr *peer, bruit_time now);
 
 #endif

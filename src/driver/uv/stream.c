@@ -210,6 +210,7 @@ static void accept_one(struct bruit_uv *uv, struct br_uv_stream *stream, int fd)
         drop(stream); /* Gone before we came to it. */
         return;
     }
+    br_address_watch_meet_peer(&uv->address, uv->engine, &from, bruit_uv_now(uv));
     if (bruit_stream_accepted(uv->engine, &from, &number, bruit_uv_now(uv)) != 0) {
         uv->stats.streams_refused++;
         drop(stream);
@@ -271,6 +272,9 @@ static void on_connected(uv_connect_t *request, int status)
     if (status == 0 && !start(stream))
         status = UV_ECONNRESET;
     if (status == 0) {
+        struct bruit_addr peer;
+        if (!uv->address.has_met_seed && peer_of(&stream->tcp, &peer))
+            br_address_watch_meet_peer(&uv->address, uv->engine, &peer, bruit_uv_now(uv));
         uv->stats.streams_opened++;
         (void)bruit_stream_opened(uv->engine, stream->number, bruit_uv_now(uv)); /* Told is told. */
     } else {
