@@ -137,3 +137,9 @@ def test_the_first_process_of_a_namespace_lends_the_terminal_while_the_command(l
     shell.type(CTRL_Z, r"\^Z")
     shell.type("two\n", "got-two")
     shell.type(CTRL_C, "prompt>")
+
+
+@discovery()
+def test_a_command_substitution_reads_the_terminal(lab: Any) -> None:
+    shell = Shell(lab)
+    shell.type(f'echo "<$({shell.run} {ASK})>"\none\n', "<got-one>")

@@ -203,6 +203,10 @@ _Noreturn static void become_command(char *const *argv, pid_t parent, int report
     for (int number = 1; number < NSIG; number++)
         if (sigismember(&caught_set, number) == 1)
             (void)signal(number, sigismember(&ignored_set, number) == 1 ? SIG_IGN : SIG_DFL);
+    if (getsid(0) != getpid()) { /* on a terminal: a shell ignores these in $(...), but they make us lend it */
+        (void)signal(SIGTTIN, SIG_DFL);
+        (void)signal(SIGTTOU, SIG_DFL);
+    }
     end_with_parent(parent, lifeline);
     br_unit_inherit(parent);
     (void)sigprocmask(SIG_SETMASK, &original_mask, NULL);
