@@ -17,8 +17,10 @@
 #define DIAL_ANSWER_TIME BRUIT_SECOND
 /* The last member of a large cluster must not run out of descriptors. */
 #define DIALS_OPEN_MAX 32
-/* A member that has met nobody has descriptors to spare, and the ports of a silent host must not hide a live seed. */
-#define UNJOINED_DIALS_OPEN_MAX (2 * BRUIT_PORT_RANGE_MAX)
+/* Workers take the low ports of a range. These come first, so that a silent host does not use all dials up. */
+#define LOW_PORTS 8
+
+enum dial_rank { DIAL_SILENT_MEMBER, DIAL_USUAL, DIAL_HIGH_PORT };
 
 struct br_dial {
     struct bruit_addr addr;
@@ -122,13 +124,22 @@ bruit_time br_dials_silent_since(const struct bruit_engine *engine)
     return since;
 }
 
-static void make_dials(struct bruit_engine *engine, bool only_silent)
+static enum dial_rank rank_of_dial(const struct bruit_engine *engine, const struct br_dial *dial)
+{
+    struct bruit_addr lower = dial->addr;
+    lower.port = (uint16_t)(lower.port - LOW_PORTS);
+    if (dial->silent_since != BRUIT_NEVER)
+        return DIAL_SILENT_MEMBER;
+    return bruit_seeds_are_one(engine, &lower, &dial->addr) ? DIAL_HIGH_PORT : DIAL_USUAL;
+}
+
+static void make_dials(struct bruit_engine *engine, enum dial_rank rank)
 {
     struct br_dials *dials = &engine->stop.dials;
-    uint32_t open_max = br_is_unjoined(engine) ? UNJOINED_DIALS_OPEN_MAX : DIALS_OPEN_MAX;
+    uint32_t open_max = rank == DIAL_HIGH_PORT ? DIALS_OPEN_MAX / 2 : DIALS_OPEN_MAX; /* lookups may add more seeds */
     for (uint32_t i = 0; i < dials->count && dials->open < open_max; i++) {
         struct br_dial *dial = &dials->items[i];
-        if (dial->is_made || (only_silent && dial->silent_since == BRUIT_NEVER))
+        if (dial->is_made || rank_of_dial(engine, dial) > rank)
             continue;
         struct br_look look = {.expected = dial->expected, .index = i, .flags = dial->is_seed, .reason = BR_LOOK_STOP};
         dial->is_made = br_stream_look(engine, &dial->addr, &look) == 0; /* without memory: at the next look */
@@ -151,8 +162,9 @@ bool br_dials_go_on(struct bruit_engine *engine, uint64_t *progress)
     bool is_under_way = br_is_unjoined(engine) && engine->last_lookup == BR_LAST_LOOKUP_ASKED;
     if (is_under_way)
         until = br_time_max(until, br_time_add(engine->stop.began_at, DIAL_OPEN_TIME));
-    make_dials(engine, true); /* first, because the result of the stop depends on them */
-    make_dials(engine, false);
+    make_dials(engine, DIAL_SILENT_MEMBER); /* first, because the result of the stop depends on them */
+    make_dials(engine, DIAL_USUAL);
+    make_dials(engine, DIAL_HIGH_PORT);
     for (uint32_t i = 0; i < engine->streams.count; i++) {
         const struct br_stream *stream = engine->streams.items[i];
         if (!may_bring_members(stream))
