@@ -174,6 +174,8 @@ void br_host_note_failed(struct bruit_host *host, struct bruit_bytes name, const
                          bruit_time silent_since);
 /* A member that stops hands over to us. */
 void br_host_note_giver(struct bruit_host *host);
+/* Does this member have seeds, and has it never met another member? */
+bool br_host_is_unjoined(const struct bruit_host *host);
 /* Has this member met nobody, while its first attempt to join or the last one of its stop is under way? */
 bool br_host_is_about_to_join(const struct bruit_host *host);
 /* For hand_over(): `has_unreached` means only that this member has not joined its seeds yet (H28). */

@@ -23,6 +23,11 @@ bool br_is_unjoined(const struct bruit_engine *engine)
     return !engine->seeds.had_company && (engine->last_lookup != BR_LAST_LOOKUP_NONE || engine->seeds.count > 0);
 }
 
+bool br_host_is_unjoined(const struct bruit_host *host)
+{
+    return br_is_unjoined(host->engine);
+}
+
 bool br_host_is_about_to_join(const struct bruit_host *host)
 {
     const struct bruit_engine *engine = host->engine;

@@ -32,6 +32,9 @@
 /* What the encoding of an event adds at most: type byte, four keys, a time of 9 bytes, two headers of 5. */
 #define OVERHEAD_MAX 64
 
+/* So many events of the largest size fit into the outbox. */
+#define POSTPONED_MAX 24
+
 /* When there was no memory to send a held event. Nothing special about the number. */
 #define SEND_AGAIN (100 * BRUIT_MILLISECOND)
 
@@ -52,6 +55,7 @@ struct events {
     } ages[AGE_GROUPS];
     bruit_time release_at; /* of held events */
     uint64_t min_time; /* events before it are old, whatever the ring says */
+    uint64_t unjoined_below; /* we sent the events before this time unjoined; 0 after the first sync */
     uint32_t size_limit;
 
     /* For a stop. */
@@ -310,6 +314,8 @@ static int send_event(struct events *e, struct br_serf_event *event)
     tell(e, event, false);
     e->newest_at = bruit_host_now(e->host);
     e->unheard++;
+    if (br_host_is_unjoined(e->host))
+        e->unjoined_below = e->clock.time;
     /* If we are alone a broadcast would wait for ever. Whoever joins gets the event with the first exchange. */
     if (is_alone(e))
         return 0;
@@ -480,14 +486,29 @@ static int event_export_section(void *self, struct bruit_document *document, con
     return br_lamport_export(&e->clock, document);
 }
 
+/*
+ * The first peer wrote its list before it had ours. If that list has one of our events, an earlier job has sent an
+ * equal one at the same Lamport time, and the cluster takes ours for a copy. So we send it again.
+ */
+static void repeat_if_mistaken(struct events *e, const struct br_serf_event *event)
+{
+    if (event->ltime >= e->unjoined_below || find_known(e, event) != 0)
+        return;
+    e->unseen.lost += br_outbox_hold(&e->outbox, event) != 0;
+    release_soon(e);
+}
+
 static void note_listed(struct events *e, struct br_mp_list times)
 {
     struct br_serf_slot slot;
     while (e->unseen.count > 0 && br_serf_next_slot(&times, &slot)) {
         struct br_serf_event event = {.ltime = slot.ltime};
-        while (br_serf_next_slot_event(&slot.events, &event.name, &event.payload))
+        while (br_serf_next_slot_event(&slot.events, &event.name, &event.payload)) {
+            repeat_if_mistaken(e, &event);
             note_seen(e, &event);
+        }
     }
+    e->unjoined_below = 0;
 }
 
 /* How many events of this time the receiving peer must list. Those of other senders count too, because a sender
@@ -628,7 +649,9 @@ size_t bruit_event_queued(const struct bruit_engine *engine)
 size_t bruit_event_held(const struct bruit_engine *engine)
 {
     const struct events *e = events_of(engine);
-    return e == NULL ? 0 : br_outbox_held(&e->outbox);
+    size_t held = e == NULL ? 0 : br_outbox_held(&e->outbox);
+    /* Senders pause while this is above 0. Events that only wait for the join need not stop them yet. */
+    return held > 0 && held < POSTPONED_MAX && br_host_is_about_to_join(e->host) ? 0 : held;
 }
 
 void bruit_event_witness(struct bruit_engine *engine, uint64_t seen)
