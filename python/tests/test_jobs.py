@@ -1,4 +1,5 @@
 """Short programs: what they write and publish arrives, or they are told."""
+import contextlib
 import socket
 import subprocess
 import sys
@@ -53,6 +54,9 @@ def mute() -> Iterator[str]:
     ("work(); sys.excepthook = lambda *_: None; 1 / 0", 1),
     ("asyncio.run(work_on_a_loop()); import gc; gc.collect()", 0),
     ("import multiprocessing; multiprocessing.get_context('fork').Process(target=work).start()", 0),
+    ("import multiprocessing, concurrent.futures as futures\n"
+     "def with_pool(): global kept; kept = futures.ThreadPoolExecutor(), work(); kept[0].submit(int)\n"
+     "multiprocessing.get_context('fork').Process(target=with_pool).start()", 0),
 ])
 def test_the_exit_flushes_and_leaves(seed: bruit.BlockingMember, text: str, code: int) -> None:
     result = run(text, seed.addr)
@@ -64,6 +68,7 @@ def test_the_exit_flushes_and_leaves(seed: bruit.BlockingMember, text: str, code
 
 def test_the_exit_of_the_last_member_is_quiet() -> None:
     assert run("work()").stderr == ""
+    assert "WARNING:bruit:job" in run("import logging; logging.basicConfig(); job = work()").stderr
 
 
 def test_a_member_with_a_disk_rejoins_after_the_exit(seed: bruit.BlockingMember, tmp_path: Path) -> None:
@@ -141,3 +146,24 @@ def test_the_same_event_of_two_jobs_arrives_twice(seed: bruit.BlockingMember) ->
         with blocking_member(name, join=f"exec://sleep 0.05; echo {seed.addr}", join_in_background=True) as job:
             job.send("reload")
         assert next(events).name == "reload"
+
+
+def test_equal_events_arrive_once_each_after_a_failed_attempt(seed: bruit.BlockingMember, tmp_path: Path) -> None:
+    events = (event.name for event in seed.events(PATIENCE) if isinstance(event, bruit.UserEvent))
+    for name in "first", "second":
+        with blocking_member(name, join=[NOBODY, f"file://{tmp_path}/{name}"], join_in_background=True) as job:
+            own = (event for event in job.events(PATIENCE) if isinstance(event, bruit.UserEvent))
+            job.send("reload")
+            next(own)
+            (tmp_path / name).write_text(seed.addr)
+    seed.send("end")
+    assert list(iter(events.__next__, "end")) == ["reload", "reload"]
+
+
+def test_a_wide_range_that_is_silent_hides_no_seed_from_a_stop(seed: bruit.BlockingMember) -> None:
+    with contextlib.ExitStack() as servers:
+        for port in range(18100, 18200):
+            servers.enter_context(socket.create_server((HOST, port)))
+        with blocking_member("job", join=[f"{HOST}:18100-18199", seed.addr], join_in_background=True) as job:
+            job.kv.put("color", "red")
+    assert seed.kv.get("color") == b"red"

@@ -68,7 +68,18 @@ def stop_all() -> None:
 
 def stop_all_in_worker() -> None:
     """A forked worker of multiprocessing skips atexit. It comes here before it waits for its other threads."""
-    if all(thread.daemon or thread is threading.current_thread() for thread in threading.enumerate()):
+    def others() -> list[threading.Thread]:
+        return [thread for thread in threading.enumerate()
+                if not thread.daemon and thread not in (threading.current_thread(), threading.main_thread())]
+
+    def stop_after_others() -> None:
+        while alive := [thread for thread in others() if thread.is_alive() and thread.name != "bruit exit"]:
+            alive[0].join()
+        stop_all()
+
+    if others():  # they may still use a member, and an executor ends its threads only after we have returned
+        threading.Thread(target=stop_after_others, name="bruit exit", daemon=False).start()
+    else:
         stop_all()
 
 

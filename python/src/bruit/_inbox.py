@@ -11,12 +11,11 @@ from ._convert import to_nanoseconds
 from ._errors import Closed, Error, Timeout
 from ._events import MEMBER_EVENTS, Backlog, CutOff, Lost, Peer, Query, Reconnected, RemoteState, UserEvent
 from ._ffi import lib
-from ._thread import EngineThread
+from ._thread import LOG_LEVELS, EngineThread
 from ._worker import Worker
 
 T = TypeVar("T")
 logger = logging.getLogger("bruit")
-LOG_LEVELS = {1: logging.ERROR, 2: logging.WARNING, 3: logging.INFO, 4: logging.DEBUG, 5: 5}  # by bruit_trace_level
 # A task that never has to wait lets others run after so many messages. A turn of the loop costs as much as ten.
 MESSAGES_PER_TURN = 64
 

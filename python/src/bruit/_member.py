@@ -114,7 +114,7 @@ class Member(LocalMember):
             self._config.key_count = len(keys)
         self._options.expects_join = bool(self._seeds)
         self._options.tls = to_struct(tls, arena)
-        self._engine = EngineThread(self.name, data_dir is not None, self._config.gossip_interval)
+        self._engine = EngineThread(self.name, data_dir is not None, self._config)
         self._inbox = Inbox(self._engine, to_count("backlog", backlog, 1, 2**31))
         self._tickets = itertools.count()
         self._leaving = asyncio.Lock()

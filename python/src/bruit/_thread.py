@@ -14,9 +14,10 @@ from ._exit import POLL_PAUSE, await_dropped, register, stop_dropped
 from ._ffi import ffi, lib
 from ._unpatched import RLock
 
+LOG_LEVELS = {1: logging.ERROR, 2: logging.WARNING, 3: logging.INFO, 4: logging.DEBUG, 5: 5}  # by bruit_trace_level
 SEEDS_MAX = 1024  # of bruit_uv_keep_seeds()
 FIRST_JOIN_TIME = 1.0  # a call may block an event loop until so long after the start
-GOODBYE_SLACK_NANOSECONDS = 50_000_000
+QUICK_GOODBYE_NANOSECONDS = 5_000_000
 
 # Of the running members. The collector would otherwise free a dropped member before it has flushed.
 pointers: set[Any] = set()
@@ -31,9 +32,10 @@ def open_wakeup() -> tuple[int, ...]:
 
 
 class EngineThread(Engine):
-    def __init__(self, name: str, has_disk: bool, gossip_interval: int) -> None:
+    def __init__(self, name: str, has_disk: bool, config: Any) -> None:
         self.name, self._has_disk = name, has_disk
-        self._last_goodbye = gossip_interval + GOODBYE_SLACK_NANOSECONDS  # at exit, a round for each stage of a leave
+        # For each stage of the leave at exit. Only with link monitoring does its message go to all members at once.
+        self._last_goodbye = QUICK_GOODBYE_NANOSECONDS if config.watch else config.gossip_interval * 5 // 4
         self.log_level_max = logging.CRITICAL
         self.why_closed = "the member has not started: use it in a `with` or `async with` block, or call start()"
         self.is_inherited = False
@@ -76,7 +78,8 @@ class EngineThread(Engine):
 
     def begin_last_stop(self) -> None:
         """Begins the stop of _exit.py. After a leave, the next start would not join the members on its disk."""
-        self.log_level_max = logging.INFO  # a warning would go to stderr, although the stop may succeed
+        if not logging.getLogger("bruit").hasHandlers():  # a warning would go to stderr, although the stop may succeed
+            self.log_level_max = logging.INFO
         with contextlib.suppress(Error):  # a stop has begun or ended already
             if self._has_disk:
                 self.call("stop to restart", number=lib.BRUIT_STOP_LIMIT)
@@ -107,8 +110,9 @@ class EngineThread(Engine):
             if ffi.string(remains) and sys.stderr is not None:
                 with contextlib.suppress(OSError, ValueError):  # stderr is closed
                     print("bruit:", self.describe_unsent(ffi.string(remains).decode()), file=sys.stderr, flush=True)
-        for _, _, trace, line in (record for record in records if record[0] == "log"):
-            logging.getLogger("bruit").info("%s: %s", self.name, line, extra={"member": self.name, "trace": trace})
+        for _, level, trace, line in (record for record in records if record[0] == "log"):
+            logging.getLogger("bruit").log(min(LOG_LEVELS[level], self.log_level_max), "%s: %s", self.name, line,
+                                           extra={"member": self.name, "trace": trace})
 
     def describe_unsent(self, remains: str) -> str:
         return f"{self.name} has stopped before another member had all that it had accepted ({remains})"
