@@ -5,6 +5,7 @@
 #include "agent/catalog/catalog.h"
 
 #include "agent/catalog/addresses.h"
+#include "agent/catalog/external.h"
 #include "agent/catalog/snapshot.h"
 #include "agent/catalog/sorted.h"
 #include "base/check.h"
@@ -119,6 +120,8 @@ static void touch_results(struct br_catalog *catalog, struct br_catalog_node *no
 {
     BR_ASSERT(changes != 0);
     service->health_index = node->health_index = catalog->checks_index = catalog->index;
+    if (node->is_external)
+        catalog->external_index = catalog->index;
     if (changes & BR_CHANGED_DEFINITION)
         service->catalog_index = node->catalog_index = catalog->services_index = catalog->index;
 }
@@ -195,8 +198,8 @@ static bool update_instance(struct br_catalog *catalog, const struct bruit_engin
                             struct br_catalog_node *node, size_t index, const struct bruit_service *record)
 {
     struct br_catalog_instance *old = advance_to_record(catalog, node, index, record);
-    struct br_buf *stored = br_service_last_record(engine);
-    node->follows_process |= br_service_last_follows_process(engine);
+    struct br_buf *stored = node->is_external ? NULL : br_service_last_record(engine);
+    node->follows_process |= !node->is_external && br_service_last_follows_process(engine);
     if (old != NULL && old->record == stored)
         return true;
     struct br_catalog_instance *fresh = br_instance_new(catalog->alloc, node, record, stored, 0);
@@ -231,6 +234,16 @@ static bool update_instance(struct br_catalog *catalog, const struct bruit_engin
 
 /* ------------------------------------------------------------------ nodes */
 
+static void derive_node_id(struct br_catalog_node *node)
+{
+    struct bruit_bytes name = br_bytes_string(node->name);
+    unsigned long long high = br_siphash24((const uint8_t[16]){1}, name),
+                       low = br_siphash24((const uint8_t[16]){2}, name);
+    /* Version 8 of RFC 9562: a UUID with contents of our own choice. */
+    (void)snprintf(node->id, sizeof node->id, "%08llx-%04llx-8%03llx-8%03llx-%012llx", high >> 32,
+                   high >> 16 & 0xffff, high & 0xfff, low >> 52, low & 0xffffffffffff);
+}
+
 static struct br_catalog_node *add_node(struct br_catalog *catalog, size_t index, struct bruit_bytes name)
 {
     struct br_catalog_node *node = calloc(1, sizeof *node + name.size + 1);
@@ -238,12 +251,8 @@ static struct br_catalog_node *add_node(struct br_catalog *catalog, size_t index
         free(node);
         return NULL;
     }
-    unsigned long long high = br_siphash24((const uint8_t[16]){1}, name),
-                       low = br_siphash24((const uint8_t[16]){2}, name);
-    /* Version 8 of RFC 9562: a UUID with contents of our own choice. */
-    (void)snprintf(node->id, sizeof node->id, "%08llx-%04llx-8%03llx-8%03llx-%012llx", high >> 32,
-                   high >> 16 & 0xffff, high & 0xfff, low >> 52, low & 0xffffffffffff);
     node->name = memcpy(node + 1, name.data, name.size);
+    derive_node_id(node);
     node->create_index = catalog->index + 1;
     return node;
 }
@@ -255,6 +264,8 @@ static void remove_node(struct br_catalog *catalog, size_t index)
         remove_instance(catalog, node, node->instance_count - 1);
     br_sorted_remove(catalog->nodes, &catalog->node_count, index);
     catalog->nodes_index = catalog->checks_index = catalog->absent_index = ++catalog->index;
+    if (node->is_external)
+        catalog->external_index = catalog->index;
     if (catalog->self == node)
         catalog->self = NULL;
     free(node->instances);
@@ -298,6 +309,24 @@ static void touch_node(struct br_catalog *catalog, struct br_catalog_node *node,
     }
 }
 
+static void replace_node_record(struct br_catalog *catalog, struct br_catalog_node *node,
+                                struct br_catalog_instance *own)
+{
+    struct bruit_service decoded;
+    bool is_valid = br_service_decode(br_instance_bytes(own), &decoded, own + 1);
+    BR_ASSERT(is_valid);
+    br_catalog_preserve_node(catalog, node);
+    discard_instance(catalog, node->own);
+    node->own = own;
+    node->meta = decoded.meta;
+    node->meta_count = decoded.meta_count;
+    node->addresses = decoded.addresses;
+    node->address_count = decoded.address_count;
+    node->checks = decoded.checks;
+    node->check_count = decoded.check_count;
+    node->health = node->last_health = br_checks_health(node->checks, node->check_count, BRUIT_HEALTH_PASSING);
+}
+
 static bool update_node(struct br_catalog *catalog, struct br_catalog_node *node,
                         const struct bruit_status_member *member, enum bruit_presence presence,
                         const struct bruit_service *record)
@@ -317,21 +346,11 @@ static bool update_node(struct br_catalog *catalog, struct br_catalog_node *node
         br_instance_free(catalog->alloc, own);
         return changes == 0;
     }
-    br_catalog_preserve_node(catalog, node);
-    discard_instance(catalog, node->own);
+    replace_node_record(catalog, node, own);
     node->addr = addr;
     (void)snprintf(node->address, sizeof node->address, "%.45s", address);
-    node->own = own;
     node->is_failed = presence != BRUIT_PRESENT;
     node->is_out_of_reach = is_out_of_reach;
-    struct bruit_service decoded;
-    bool is_valid = br_service_decode(br_instance_bytes(own), &decoded, own + 1);
-    BR_ASSERT(is_valid);
-    node->meta = decoded.meta;
-    node->meta_count = decoded.meta_count;
-    node->checks = decoded.checks;
-    node->check_count = decoded.check_count;
-    node->health = br_checks_health(node->checks, node->check_count, BRUIT_HEALTH_PASSING);
     node->last_health = br_checks_health(node->checks + is_out_of_reach, node->check_count - is_out_of_reach,
                                          BRUIT_HEALTH_PASSING);
     if (member->is_self)
@@ -351,9 +370,125 @@ static int order_id(const void *id, const void *instance)
     return strcmp(id, br_instance_id(instance));
 }
 
-/* Updates a member without its services. Sets `out` if the member is a node. Returns false without memory. */
+/* ------------------------------------------------------------------ external nodes */
+
+static bool take_external_record(struct br_catalog *catalog, struct br_catalog_node *node,
+                                 const struct bruit_service *record)
+{
+    struct bruit_addr addr;
+    struct br_catalog_instance *own =
+        br_instance_new(catalog->alloc, node, record, NULL, br_service_lists_size(record));
+    if (own == NULL)
+        return false;
+    addr = br_addr_parse_ip(&addr, record->address) == 0 ? br_addr_unmapped(&addr) : (struct bruit_addr){0};
+    unsigned changes = br_instance_compare(node->own, own);
+    if (changes == 0 || (addr.size != 0 && !br_addresses_add_node(catalog, own, &addr))) {
+        br_instance_free(catalog->alloc, own);
+        return changes == 0;
+    }
+    replace_node_record(catalog, node, own);
+    node->addr = addr;
+    (void)snprintf(node->address, sizeof node->address, "%s", record->address);
+    (void)snprintf(node->id, sizeof node->id, "%s",
+                   br_tagged_address(node->addresses, node->address_count, BR_TAG_NODE_ID));
+    if (node->id[0] == 0)
+        derive_node_id(node);
+    touch_node(catalog, node, changes);
+    catalog->external_index = catalog->index;
+    return true;
+}
+
+static bool update_external_service(struct br_catalog *catalog, const struct bruit_engine *engine,
+                                    struct br_catalog_node *node, const char *id, struct br_external_space *space)
+{
+    size_t index;
+    const struct bruit_service *record = br_external_read(engine, node->name, id, space);
+    bool is_listed = br_sorted_find(node->instances, node->instance_count, order_id, id, &index) != NULL;
+    if (record != NULL)
+        return update_instance(catalog, engine, node, index, record);
+    if (is_listed)
+        remove_instance(catalog, node, index);
+    return true;
+}
+
+/* Reads the node and its service `id`; "" is none and NULL is all. A member of this name, in any case, hides it. */
+static bool update_external(struct br_catalog *catalog, struct bruit_engine *engine, const char *name, const char *id)
+{
+    struct br_external_space space;
+    struct br_external_path path;
+    size_t index;
+    struct br_catalog_node *node =
+        br_sorted_find(catalog->nodes, catalog->node_count, order_node_in_any_case, name, &index);
+    if (node != NULL && !node->is_external)
+        return true;
+    const struct bruit_service *record = br_external_read(engine, name, "", &space);
+    name = record == NULL ? "" : br_tagged_address(record->addresses, record->address_count, BR_TAG_NODE_NAME);
+    bool is_new = node == NULL || strcmp(node->name, name) != 0, is_complete = true;
+    if (node != NULL && is_new)
+        remove_node(catalog, index);
+    if (record == NULL || (is_new && (node = add_node(catalog, index, br_bytes_string(name))) == NULL))
+        return record == NULL;
+    node->is_external = true;
+    catalog->alloc = br_service_alloc(engine);
+    if (!take_external_record(catalog, node, record)) {
+        if (is_new)
+            remove_node(catalog, index);
+        return false;
+    }
+    if (id != NULL && !is_new)
+        return id[0] == 0 || update_external_service(catalog, engine, node, id, &space);
+    for (size_t i = node->instance_count; i-- > 0;)
+        if (br_external_read(engine, name, br_instance_id(node->instances[i]), &space) == NULL)
+            remove_instance(catalog, node, i);
+    const char *prefix = BR_EXTERNAL_KEY(name, NULL, NULL);
+    for (struct bruit_kv_entry entry = {0}; br_external_next(engine, prefix, &entry, &path);)
+        if (path.service[0] != 0 && path.check[0] == 0)
+            is_complete &= update_external_service(catalog, engine, node, path.service, &space);
+    return is_complete;
+}
+
+static bool update_all_external(struct br_catalog *catalog, struct bruit_engine *engine)
+{
+    struct br_external_path path;
+    bool is_complete = true;
+    for (size_t i = catalog->node_count; i-- > 0;)
+        if (catalog->nodes[i]->is_external)
+            is_complete &= update_external(catalog, engine, catalog->nodes[i]->name, "");
+    for (struct bruit_kv_entry entry = {0}; br_external_next(engine, BR_EXTERNAL_PREFIX, &entry, &path);)
+        if (path.service[0] == 0 && path.check[0] == 0)
+            is_complete &= update_external(catalog, engine, path.node, NULL);
+    return is_complete;
+}
+
+bool br_catalog_update_external(struct br_catalog *catalog, struct bruit_engine *engine)
+{
+    struct bruit_kv_change change = {.cursor = catalog->kv_cursor};
+    struct br_external_path path;
+    bool is_complete = true;
+    while (bruit_kv_next_change(engine, change.cursor, br_bytes_text(BR_EXTERNAL_PREFIX), &change)) {
+        if (change.is_gap)
+            is_complete &= update_all_external(catalog, engine);
+        else if (br_external_parse_key(change.key, &path))
+            is_complete &= update_external(catalog, engine, path.node, path.service);
+    }
+    catalog->kv_cursor = change.cursor;
+    return is_complete;
+}
+
+/* ------------------------------------------------------------------ members */
+
+/* An external node that the member has hidden takes its place. */
+static bool remove_member_node(struct br_catalog *catalog, struct bruit_engine *engine, size_t index)
+{
+    char name[BRUIT_NAME_MAX + 1];
+    (void)snprintf(name, sizeof name, "%s", catalog->nodes[index]->name);
+    remove_node(catalog, index);
+    return update_external(catalog, engine, name, NULL);
+}
+
+/* Sets `out` if the member is a node, and `is_new` if it was none before. Reads no services. False: no memory. */
 static bool update_bare_member(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes name,
-                               struct br_catalog_node **out)
+                               struct br_catalog_node **out, bool *is_new)
 {
     struct bruit_status_member member;
     char text[BRUIT_NAME_MAX + 1] = "";
@@ -363,12 +498,15 @@ static bool update_bare_member(struct br_catalog *catalog, struct bruit_engine *
     memcpy(text, name.data, name.size);
     struct br_catalog_node *node =
         br_sorted_find(catalog->nodes, catalog->node_count, order_node, text, &index);
-    if (!find_listed_member(engine, name, &member)) {
-        if (node != NULL)
-            remove_node(catalog, index);
-        return true;
+    *is_new = node == NULL || node->is_external;
+    if (!find_listed_member(engine, name, &member))
+        return *is_new || remove_member_node(catalog, engine, index);
+    const struct br_catalog_node *namesake = *is_new ? br_catalog_find_node(catalog, text) : NULL;
+    if (namesake != NULL && namesake->is_external) {
+        (void)br_sorted_find(catalog->nodes, catalog->node_count, order_node, namesake->name, &index);
+        remove_node(catalog, index);
     }
-    if (node == NULL && (node = add_node(catalog, index, name)) == NULL)
+    if (*is_new && (node = add_node(catalog, index, name)) == NULL)
         return false;
     catalog->alloc = br_service_alloc(engine);
     const struct bruit_instance *own = bruit_service_find(engine, name, "");
@@ -387,7 +525,7 @@ bool br_catalog_update_part(struct br_catalog *catalog, struct bruit_engine *eng
     struct br_catalog_node *node = NULL;
     size_t index;
     BR_ASSERT(count_max > 0);
-    bool is_complete = update_bare_member(catalog, engine, name, &node);
+    bool is_new, is_complete = update_bare_member(catalog, engine, name, &node, &is_new);
     if (node == NULL) {
         after[0] = 0;
         return is_complete;
@@ -420,9 +558,8 @@ static bool update_member(struct br_catalog *catalog, struct bruit_engine *engin
 static bool update_member_state(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes name)
 {
     struct br_catalog_node *node = NULL;
-    size_t node_count = catalog->node_count;
-    bool is_complete = update_bare_member(catalog, engine, name, &node);
-    bool must_read = node != NULL && (catalog->node_count > node_count || node->follows_process);
+    bool is_new = false, is_complete = update_bare_member(catalog, engine, name, &node, &is_new);
+    bool must_read = node != NULL && (is_new || node->follows_process);
     return must_read ? update_member(catalog, engine, name) : is_complete;
 }
 
@@ -434,8 +571,9 @@ static bool update_members(struct br_catalog *catalog, struct bruit_engine *engi
     if (member.size > 0)
         return update(catalog, engine, member);
     for (size_t i = catalog->node_count; i-- > 0;)
-        if (!find_listed_member(engine, br_bytes_string(catalog->nodes[i]->name), &each))
-            remove_node(catalog, i);
+        if (!catalog->nodes[i]->is_external &&
+            !find_listed_member(engine, br_bytes_string(catalog->nodes[i]->name), &each))
+            is_complete &= remove_member_node(catalog, engine, i);
     for (size_t position = 0; bruit_status_next(engine, &position, &each);)
         is_complete &= update(catalog, engine, each.name);
     return is_complete;
@@ -443,7 +581,8 @@ static bool update_members(struct br_catalog *catalog, struct bruit_engine *engi
 
 bool br_catalog_update(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes member)
 {
-    return update_members(catalog, engine, member, update_member);
+    return update_members(catalog, engine, member, update_member) &&
+           (member.size > 0 || update_all_external(catalog, engine));
 }
 
 bool br_catalog_update_state(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes member)
@@ -455,12 +594,12 @@ bool br_catalog_update_record(struct br_catalog *catalog, struct bruit_engine *e
                               const char *id)
 {
     struct br_catalog_node *node = NULL;
-    size_t index, node_count = catalog->node_count;
+    size_t index;
     BR_ASSERT(id[0] != 0);
-    bool is_complete = update_bare_member(catalog, engine, member, &node);
+    bool is_new = false, is_complete = update_bare_member(catalog, engine, member, &node, &is_new);
     if (node == NULL)
         return is_complete;
-    if (catalog->node_count > node_count)
+    if (is_new)
         return update_member(catalog, engine, member);
     const struct bruit_instance *record = bruit_service_find(engine, member, id);
     bool is_listed = br_sorted_find(node->instances, node->instance_count, order_id, id, &index) != NULL;

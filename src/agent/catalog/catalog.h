@@ -28,12 +28,15 @@
 #define BR_TAG_REGION BR_TAG_RESERVED "region"
 #define BR_TAG_ZONE BR_TAG_RESERVED "zone"
 
-/* A member that is alive or has failed. Serf agents are nodes too. */
+#define BR_NODE_ADDRESS_MAX 255
+
+/* A member that is alive or has failed, or an external node (external.h). Serf agents are nodes too. */
 struct br_catalog_node {
     const char *name;
     char id[37];                   /* a UUID derived from the name, so all agents agree on it */
-    char address[46];              /* the IP address as text */
-    struct bruit_addr addr;        /* of gossip; IPv4 has size 4 */
+    char address[BR_NODE_ADDRESS_MAX + 1]; /* an IP address; that of an external node may be any text */
+    struct bruit_addr addr;        /* of gossip; IPv4 has size 4, and other texts have size 0 */
+    bool is_external;              /* it has no serfHealth, and may have a given ID */
     bool is_failed;                /* serfHealth is critical */
     bool is_out_of_reach;          /* only because this agent is cut off */
     bool follows_process;          /* private: br_service_last_follows_process() of some instance */
@@ -42,7 +45,8 @@ struct br_catalog_node {
     const struct bruit_service_pair *meta;
     const struct bruit_check *checks;       /* serfHealth, and then the checks without a service */
     struct br_catalog_instance **instances; /* sorted by ID */
-    size_t meta_count, check_count, instance_count;
+    const struct bruit_service_address *addresses; /* of an external node */
+    size_t address_count, meta_count, check_count, instance_count;
     uint64_t create_index;
     uint64_t modify_index;           /* of address and meta */
     uint64_t checks_index;           /* of `checks` */
@@ -76,6 +80,8 @@ struct br_catalog {
     uint64_t services_index; /* catalog/services; checks do not move it */
     uint64_t checks_index;   /* health/state/STATE */
     uint64_t absent_index;   /* any result about a service or node that does not exist */
+    uint64_t external_index; /* of all external nodes; 0 before the first */
+    uint64_t kv_cursor;      /* private: the last change of keys that was read */
     struct br_vanished *vanished; /* borrowed; hears of each service that loses its last instance. May be NULL */
     struct br_alloc *alloc;             /* private: the engine's, for the records */
     struct br_address_shard *addresses; /* private: addresses.c */
@@ -123,5 +129,8 @@ bool br_catalog_update_record(struct br_catalog *catalog, struct bruit_engine *e
 
 /* Like br_catalog_update(), but it leaves the services whose records have changed to br_catalog_update_record(). */
 bool br_catalog_update_state(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes member);
+
+/* Reads the records of external nodes that have changed. After false, br_catalog_update() of all members mends it. */
+bool br_catalog_update_external(struct br_catalog *catalog, struct bruit_engine *engine);
 
 #endif

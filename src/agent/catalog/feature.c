@@ -88,7 +88,8 @@ static void apply_changes(struct br_agent *agent, struct catalog *catalog)
     if (agent->engine == NULL)
         return;
     catalog->vanished.now = br_agent_now(agent);
-    finish_update(agent, catalog, br_catalog_apply_changes(&catalog->changes));
+    bool is_complete = br_catalog_apply_changes(&catalog->changes);
+    finish_update(agent, catalog, br_catalog_update_external(&catalog->model, agent->engine) && is_complete);
 }
 
 /* Returns false if uv_hrtime() has passed the deadline before the catalogue was complete. */
@@ -178,6 +179,10 @@ static void on_catalog_event(struct br_agent *agent, const struct bruit_event *e
     if (event->type == BRUIT_EVENT_SERVICE_CHANGED) {
         if (br_agent_prepare_catalog(agent)) /* else the next slice applies the change */
             (void)br_agent_catalog(agent);
+    } else if (event->type == BRUIT_EVENT_KV_CHANGED) {
+        struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
+        if (catalog->model.index != 0)
+            apply_changes(agent, catalog);
     } else if (bruit_status_event(event, &member) == 0) {
         struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
         if (catalog->model.index != 0)

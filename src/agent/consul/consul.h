@@ -17,7 +17,6 @@ enum br_consul_lack {
     BR_LACKS_LOCKS,
     BR_LACKS_CAS,
     BR_LACKS_TRANSACTIONS,
-    BR_LACKS_EXTERNAL_NODES,
     BR_LACKS_PREPARED_QUERIES,
     BR_LACKS_MESH,
     BR_LACKS_ACLS,
@@ -144,8 +143,14 @@ br_http_fn br_consul_get_local_services, br_consul_get_local_checks, br_consul_g
 br_http_fn br_consul_report_check; /* its variant is an enum bruit_health */
 void br_consul_wake_hash_queries(struct br_consul *consul);
 
+/* external.c; its variant is BR_REGISTER_SERVICE or BR_DEREGISTER_SERVICE */
+br_http_fn br_consul_change_external;
+
 /* kv.c */
 br_http_fn br_consul_get_kv, br_consul_write_kv;
+
+/* Makes the `changes` of registration.h, and answers once they are saved. `may_miss`: the store may lack some keys. */
+void br_consul_write_records(struct br_http_request *request, json_t *changes, bool may_miss);
 
 /* Answers a finished write. Returns true if it has more keys to delete, and br_consul_resume_deletes() must follow. */
 bool br_consul_on_kv_done(struct br_consul *consul, const struct bruit_kv_done *done);

@@ -156,12 +156,15 @@ void br_consul_write_stats(const struct br_agent *agent, struct br_blob *out)
 #define UPDATE(path, handler, which) \
     RULED(BR_WRITE_SOME_SERVICE, BR_HTTP_PUT, path, handler, which, br_consul_names_local)
 #define CHANGE(path, change) UPDATE(path, br_consul_change_local, change)
+#define EXTERNAL(path, change) RULED(BR_WRITE_SOME_SERVICE, BR_HTTP_PUT, path, br_consul_change_external, change, NULL)
 #define KEYRING(method, operation) \
     {"/v1/operator/keyring", br_consul_operate_keyring, method, .variant = (operation), .takes_any_type = true}
 #define REFUSE(path, lack) ROUTE(BR_HTTP_GET | WRITES, path, br_consul_refuse_route, lack)
 
 static const struct br_http_route routes[] = {
     GET_FOR(BR_ANY_TOKEN, "catalog/datacenters", br_consul_get_datacenters),
+    EXTERNAL("catalog/register", BR_REGISTER_SERVICE),
+    EXTERNAL("catalog/deregister", BR_DEREGISTER_SERVICE),
     VIEW("catalog/services", BR_VIEW_SERVICES),
     VIEW_OF("catalog/service/*", BR_VIEW_SERVICE),
     VIEW("catalog/nodes", BR_VIEW_NODES),
@@ -223,8 +226,6 @@ static const struct br_http_route routes[] = {
 
     REFUSE("session/*", BR_LACKS_LOCKS),
     REFUSE("txn", BR_LACKS_TRANSACTIONS),
-    REFUSE("catalog/register", BR_LACKS_EXTERNAL_NODES),
-    REFUSE("catalog/deregister", BR_LACKS_EXTERNAL_NODES),
     ROUTE(WRITES, "query", br_consul_refuse_route, BR_LACKS_PREPARED_QUERIES),
     REFUSE("query/*", BR_LACKS_PREPARED_QUERIES),
     REFUSE("connect/*", BR_LACKS_MESH),

@@ -5,6 +5,7 @@
 #include "agent/consul/consul.h"
 
 #include "agent/consul/flags.h"
+#include "agent/consul/registration.h"
 #include "agent/core/caveat.h"
 #include "agent/core/gate.h"
 #include "agent/http/feature.h"
@@ -346,13 +347,18 @@ static int delete_next_keys(struct br_http_request *request)
     return error;
 }
 
+static const char *explain_refusal_of_store(int error)
+{
+    return error == BRUIT_EFULL     ? "The store is busy or full: try again, or raise -kv-memory"
+           : error == BRUIT_ECLOSED ? "This agent is stopping: ask another one"
+                                    : br_agent_strerror(error);
+}
+
 /* The status 503 promises that nothing was written, so a request that has made a part never gets it. */
 static void explain_refused_change(struct br_http_request *request, int error)
 {
     const struct kv_write *write = request->context;
-    const char *cause = error == BRUIT_EFULL     ? "The store is busy or full: try again, or raise -kv-memory"
-                        : error == BRUIT_ECLOSED ? "This agent is stopping: ask another one"
-                                                 : br_agent_strerror(error);
+    const char *cause = explain_refusal_of_store(error);
     char limit[BR_WHY_MAX];
     if (write != NULL && write->is_begun)
         br_http_fail(request, 500, "%s. %s", cause,
@@ -473,6 +479,43 @@ void br_consul_write_kv(struct br_http_request *request)
     else
         settle_write(request, is_recursive ? delete_next_keys(request)
                                            : delete_key(request, br_bytes_string(request->rest)));
+}
+
+void br_consul_write_records(struct br_http_request *request, json_t *changes, bool may_miss)
+{
+    struct br_consul *consul = request->state;
+    char why[BR_WHY_MAX];
+    const char *key;
+    json_t *change;
+    json_object_foreach(changes, key, change)
+    {
+        if (json_is_string(change) &&
+            br_agent_check_write(request->agent, br_bytes_string(key), br_registration_value(change), why) != 0) {
+            br_http_fail(request, 507, "%s", why);
+            return;
+        }
+    }
+    struct kv_write *write = request->context = calloc(1, sizeof *write);
+    if (write == NULL) {
+        br_http_fail(request, 500, "%s", br_agent_strerror(BRUIT_ENOMEM));
+        return;
+    }
+    request->on_close = free_kv_write;
+    write->may_miss = may_miss;
+    br_json_bool(&request->json, NULL, true);
+    br_http_suspend(request, &consul->kv_writes, 0, NULL);
+    json_object_foreach(changes, key, change)
+    {
+        struct bruit_bytes value = br_registration_value(change);
+        int error = change_key(request, br_bytes_string(key), json_is_null(change) ? NULL : &value);
+        if (error != 0) {
+            br_http_fail(request, write->is_begun ? 500 : 503, "%s. %s", explain_refusal_of_store(error),
+                         write->is_begun ? "Only a part is changed: repeat the request" : "Nothing was written");
+            br_http_finish(request);
+            return;
+        }
+    }
+    settle_write(request, 0);
 }
 
 bool br_consul_on_kv_done(struct br_consul *consul, const struct bruit_kv_done *done)

@@ -28,9 +28,6 @@ static const struct {
     [BR_LACKS_TRANSACTIONS] =
         {"transactions",
          "transactions: they need consensus. Use one key for values that belong together, or etcd"},
-    [BR_LACKS_EXTERNAL_NODES] = {"external-nodes",
-                                 "nodes without an agent: each member owns its services. Use "
-                                 "/v1/agent/service/register with an Address"},
     [BR_LACKS_PREPARED_QUERIES] =
         {"prepared-queries",
          "prepared queries. Use /v1/health/service/NAME with ?passing, ?near and ?filter"},

@@ -1,6 +1,8 @@
 /* The tables of fields, and how each field gets its value; see schema.h. */
 #include "agent/consul/schema.h"
 
+#include "agent/catalog/external.h"
+#include "agent/definition/set.h"
 #include "base/check.h"
 #include "codec/addr.h"
 
@@ -40,6 +42,7 @@ enum source {
     CHECK_TYPE,
     CHECK_INTERVAL,
     CHECK_TIMEOUT,
+    CHECK_DEFINITION,
     CHECK_MODIFY_INDEX,
 };
 
@@ -153,7 +156,7 @@ const struct br_field br_schema_check[] = {
     TEXT("Interval", CHECK_INTERVAL),
     TEXT("Timeout", CHECK_TIMEOUT),
     NUMBER("ExposedPort", NOTHING),
-    OBJECT("Definition", empty),
+    {"Definition", empty, BR_FIELD_OBJECT, CHECK_DEFINITION, ALWAYS},
     NUMBER("CreateIndex", CREATE_INDEX),
     NUMBER("ModifyIndex", CHECK_MODIFY_INDEX),
     {0},
@@ -201,10 +204,7 @@ static const char address_tags[2][4][9] = {{"lan_ipv4", "wan_ipv4", "lan", "wan"
 
 static const char *reserved_address(const struct bruit_service *service, const char *tag)
 {
-    for (size_t i = 0; i < service->address_count; i++)
-        if (strcmp(service->addresses[i].tag, tag) == 0)
-            return service->addresses[i].address;
-    return "";
+    return br_tagged_address(service->addresses, service->address_count, tag);
 }
 
 const char *br_field_text(const struct br_field *field, const struct br_row *row)
@@ -260,9 +260,8 @@ static bool set_item(struct br_row *row, const char *key, const char *text, uint
 }
 
 /* The tagged addresses of a service: those that were given, then the defaults that they leave open. */
-static bool select_service_address(struct br_row *row, size_t index)
+static bool select_service_address(struct br_row *row, const struct bruit_service *service, size_t index)
 {
-    const struct bruit_service *service = row->service;
     struct bruit_addr ip;
     size_t next = 0;
     for (size_t i = 0; i < service->address_count; i++) {
@@ -270,7 +269,7 @@ static bool select_service_address(struct br_row *row, size_t index)
         if (strncmp(row->item.tag, BR_TAG_RESERVED, strlen(BR_TAG_RESERVED)) != 0 && next++ == index)
             return true;
     }
-    if (br_addr_parse_ip(&ip, service->address) != 0)
+    if ((row->node != NULL && row->node->is_external) || br_addr_parse_ip(&ip, service->address) != 0)
         return false;
     for (size_t i = 0; i < 2; i++) {
         const char *tag = address_tags[ip.size != 4][i];
@@ -308,6 +307,10 @@ bool br_field_item(const struct br_field *field, const struct br_row *row, size_
     const struct bruit_service *service = row->service;
     BR_ASSERT(field->kind == BR_FIELD_LIST || field->kind == BR_FIELD_MAP);
     *out = *row;
+    if (field->source == NODE_ADDRESSES && node->is_external) {
+        struct bruit_service own = {.addresses = node->addresses, .address_count = (uint16_t)node->address_count};
+        return select_service_address(out, &own, index);
+    }
     if (field->source == NODE_ADDRESSES)
         return index < 4 && set_item(out, address_tags[node->addr.size != 4][index], node->address, 0);
     if (field->source == NODE_META)
@@ -319,7 +322,7 @@ bool br_field_item(const struct br_field *field, const struct br_row *row, size_
     if (field->source == SERVICE_META)
         return index < service->meta_count &&
                set_item(out, service->meta[index].key, service->meta[index].value, 0);
-    return field->source == CHECKS ? select_check(out, index) : select_service_address(out, index);
+    return field->source == CHECKS ? select_check(out, index) : select_service_address(out, service, index);
 }
 
 /* ------------------------------------------------------------------ JSON */
@@ -332,6 +335,23 @@ static bool is_empty_text(const struct br_field *field, const struct br_row *row
     for (field = field->inner; field->name != NULL && is_empty_text(field, row);)
         field++;
     return field->name == NULL;
+}
+
+/* The text comes from another member, so it is parsed before it becomes a part of the answer. */
+static void write_check_definition(struct br_json *json, const char *key, const struct br_row *row)
+{
+    char tag[sizeof BR_TAG_DEFINITION + BRUIT_SERVICE_ID_MAX];
+    struct br_blob text = BR_BLOB_EMPTY;
+    (void)snprintf(tag, sizeof tag, BR_TAG_DEFINITION "%s", row->check->id);
+    const char *stored = row->service != NULL ? reserved_address(row->service, tag)
+                                              : br_tagged_address(row->node->addresses, row->node->address_count, tag);
+    json_t *definition = json_loads(stored, 0, NULL);
+    if (json_is_object(definition))
+        br_definitions_print(&text, definition);
+    br_json_printf(json, key, "%s", text.size > 0 ? br_blob_string(&text) : "{}");
+    json->out.failed |= text.failed;
+    json_decref(definition);
+    br_blob_release(&text);
 }
 
 static void write_field(struct br_json *json, const char *key, const struct br_field *field,
@@ -347,6 +367,8 @@ static void write_field(struct br_json *json, const char *key, const struct br_f
         br_json_uint(json, key, br_field_number(field, row));
     } else if (field->kind == BR_FIELD_BOOL) {
         br_json_bool(json, key, br_field_number(field, row) != 0);
+    } else if (field->source == CHECK_DEFINITION && row->node->is_external) {
+        write_check_definition(json, key, row);
     } else if (field->kind == BR_FIELD_OBJECT) {
         br_row_write(json, key, field->inner, row);
     } else if (field->presence == ALWAYS || br_field_item(field, row, 0, &item)) {

@@ -254,6 +254,13 @@ static struct bruit_addr instance_address(const struct br_catalog_instance *inst
     return address[0] == 0 ? instance->node->addr : parse_address(address);
 }
 
+/* An external node may have a host name in the place of an address, and its instances inherit that. */
+static const char *instance_host(const struct br_catalog_instance *instance)
+{
+    const char *address = br_instance_address(instance);
+    return address[0] == 0 ? instance->node->address : address;
+}
+
 /* The address in the other family than `own`, from the tag lan_ipv4 or lan_ipv6. Size 0 if there is none. */
 static struct bruit_addr second_address(const struct br_catalog_instance *instance, const struct bruit_addr *own)
 {
@@ -355,8 +362,8 @@ static const char *add_instance_addresses(struct br_dns_reply *reply, struct sel
         has_address = has_address || addr.size != 0;
         if (is_wanted_address(&addr, type))
             add_unique_record(reply, &selection->written, owner, address_type(&addr), br_addr_ip(&addr));
-        else if (!has_address && host == NULL && br_dns_host_parse(&name, br_instance_address(instance)))
-            host = br_instance_address(instance);
+        else if (!has_address && host == NULL && br_dns_host_parse(&name, instance_host(instance)))
+            host = instance_host(instance);
         struct bruit_addr second = second_address(instance, &addr);
         if (second.size != addr.size && is_wanted_address(&second, type) &&
             reply->counts[reply->section] < end)
@@ -368,8 +375,8 @@ static const char *add_instance_addresses(struct br_dns_reply *reply, struct sel
 static bool make_target(const struct br_dns_reply *reply, const struct br_catalog_instance *instance,
                         struct br_dns_name *out)
 {
-    const char *address = br_instance_address(instance);
-    if (address[0] == 0)
+    const char *address = instance_host(instance);
+    if (br_instance_address(instance)[0] == 0 && instance->node->addr.size != 0)
         return make_node_name(reply, instance->node, out);
     struct bruit_addr addr = parse_address(address);
     return addr.size != 0 ? make_address_name(reply, &addr, out) : br_dns_host_parse(out, address);
@@ -420,17 +427,21 @@ static struct lookup add_service(struct br_dns_reply *reply, const struct br_dns
     return result;
 }
 
-static enum br_dns_rcode add_node(struct br_dns_reply *reply, const char *name, size_t owner, uint16_t type)
+static struct lookup add_node(struct br_dns_reply *reply, const char *name, size_t owner, uint16_t type)
 {
     const struct br_catalog_node *node = find_node_in_any_case(reply, name);
     const struct br_catalog *catalog = reply->request->catalog;
+    bool is_in_doubt = catalog->is_unsynced || catalog->why_shut_out != NULL;
+    struct br_dns_name host;
     if (node == NULL || catalog->is_name_lost)
-        return catalog->is_unsynced || catalog->why_shut_out != NULL ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
+        return (struct lookup){.rcode = is_in_doubt ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN};
+    if (node->addr.size == 0 && type != BR_DNS_TXT && type != BR_DNS_SRV && br_dns_host_parse(&host, node->address))
+        return (struct lookup){.alias = node->address};
     add_address(reply, owner, type, &node->addr);
     if (owner == QUESTION_NAME && (type == BR_DNS_TXT || type == BR_DNS_ANY))
         for (size_t i = 0; i < node->meta_count && !reply->is_truncated; i++)
             add_metadata(reply, owner, &node->meta[i]);
-    return BR_DNS_NOERROR;
+    return (struct lookup){0};
 }
 
 /* Adds the records of the question, or those of the target of one of its records. */
@@ -439,7 +450,7 @@ static struct lookup add_subject(struct br_dns_reply *reply, const struct br_dns
 {
     switch (subject->kind) {
     case BR_DNS_SERVICE: return add_service(reply, subject, owner, type);
-    case BR_DNS_NODE: return (struct lookup){.rcode = add_node(reply, subject->name, owner, type)};
+    case BR_DNS_NODE: return add_node(reply, subject->name, owner, type);
     case BR_DNS_ADDRESS: add_address(reply, owner, type, &subject->addr); return (struct lookup){0};
     case BR_DNS_UNKNOWN: return (struct lookup){.rcode = BR_DNS_NXDOMAIN};
     default: return (struct lookup){0};

@@ -56,8 +56,7 @@ static void note_unsaved(struct br_local *local, enum br_origin origin)
 
 /* ------------------------------------------------------------------ services */
 
-/* Fills all of `view` but its checks. Returns the memory of its lists, or NULL. */
-static void *describe_service(json_t *definition, struct bruit_service *view)
+void *br_local_describe_service(json_t *definition, struct bruit_service *view)
 {
     json_t *tags = json_object_get(definition, "tags"), *meta = json_object_get(definition, "meta"), *value;
     json_t *addresses = json_object_get(definition, "tagged_addresses"),
@@ -126,7 +125,7 @@ bool br_local_put_service(struct br_local *local, json_t *definition, enum br_or
 {
     struct bruit_service view;
     size_t index;
-    void *lists = describe_service(definition, &view);
+    void *lists = br_local_describe_service(definition, &view);
     if (lists == NULL)
         return false;
     struct br_local_service *service =

@@ -15,6 +15,8 @@
 
 #include <bruit/service.h>
 
+#include <jansson.h>
+
 struct br_local;
 
 /* `body` is the JSON of agent/service/register. Without `replaces_checks`, checks that it does not name remain. */
@@ -65,5 +67,8 @@ struct br_local_waiter {
  */
 bool br_local_await_save(struct br_local *local, struct br_local_waiter *waiter);
 void br_local_cancel_wait(struct br_local *local, struct br_local_waiter *waiter);
+
+/* Fills all of `view` but its checks from a canonical definition. Returns the memory of its lists, or NULL. */
+void *br_local_describe_service(json_t *definition, struct bruit_service *view);
 
 #endif

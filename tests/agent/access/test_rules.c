@@ -39,6 +39,7 @@
 #define ROUTES_OF_SERVICES                                                                                      \
     "|PUT /v1/agent/service/register|PUT /v1/agent/service/deregister/*|PUT /v1/agent/service/maintenance/*"   \
     "|PUT /v1/agent/check/register|PUT /v1/agent/check/deregister/*|PUT /v1/agent/check/pass/*"                \
+    "|PUT /v1/catalog/register|PUT /v1/catalog/deregister"                                                     \
     "|PUT /v1/agent/check/warn/*|PUT /v1/agent/check/fail/*|PUT /v1/agent/check/update/*|"
 #define ROUTES_OF_DATA                                                                                   \
     "|GET /v1/kv/*|PUT /v1/kv/*|DELETE /v1/kv/*|GET /v1/bruit/keys|GET /v1/bruit/key/*|GET /v1/bruit/topics" \
