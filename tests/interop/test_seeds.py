@@ -33,7 +33,7 @@ def test_a_seed_that_is_down_is_dialled_without_its_command(lab):
 def test_a_range_of_ports_is_one_seed(lab):
     address = lab.agent("ours").address
     for port in 17946, 17947:
-        agent = lab.agent("ours", flags=[f"-bind={address}:17946-18045", f"-advertise={address}",
+        agent = lab.agent("ours", flags=[f"-bind={address}:17946-18045", f"-advertise={address}", "-node=",
                                          f"-retry-join={address}:17946-18045"])
         with tempfile.TemporaryDirectory() as folder:
             at = f"-rpc-addr={agent.rpc_text}"

@@ -95,11 +95,15 @@ static bool create_engine(struct br_agent *agent)
             !check_step(agent, feature->prepare(agent, &setup), feature->error_prefix))
             return false;
     }
+    struct br_options *options = &agent->options;
+    if (options->node == NULL && options->bind_port_last != 0 && options->tls_cert_file == NULL)
+        setup.config.name.size = 0; /* the driver adds the port, or all agents of the range would have one name */
     struct bruit_uv *uv;
     if (!check_step(agent, open_driver(agent, &setup.uv, &uv), NULL))
         return false;
     agent->uv = uv;
     agent->engine = bruit_uv_engine(uv);
+    (void)snprintf(options->name, sizeof options->name, "%.*s", BR_PRINT_BYTES(br_agent_self(agent).name)); /* fits */
     return true;
 }
 
