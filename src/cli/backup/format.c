@@ -124,8 +124,12 @@ static int refuse_damage(const struct br_backup_file *backup, char *why)
 
 static int read_exactly(struct br_backup_file *backup, uint8_t *out, size_t size, char *why)
 {
-    if (fread(out, size, 1, backup->file) == 1)
+    if (fread(out, size, 1, backup->file) == 1) {
+        backup->size += size;
+        if (backup->copy != NULL)
+            br_blob_add(backup->copy, br_bytes(out, size));
         return 0;
+    }
     if (ferror(backup->file))
         return br_why(why, BRUIT_EIO, "it cannot be read: %s", strerror(errno));
     return br_why(why, BRUIT_EFORMAT, "it is cut short after %" PRIu64 " values", backup->values);
@@ -196,7 +200,8 @@ int br_backup_read_head(struct br_backup_file *backup, char why[BR_WHY_MAX])
 {
     uint8_t start[MAGIC_SIZE + 1] = {0};
     struct br_reader r;
-    *backup = (struct br_backup_file){.file = backup->file, .part = backup->part, .notes = backup->notes};
+    *backup = (struct br_backup_file){
+        .file = backup->file, .part = backup->part, .notes = backup->notes, .copy = backup->copy};
     backup->notes.size = 0;
     int error = read_exactly(backup, start, sizeof start, why);
     if (error != BRUIT_EIO && memcmp(start, MAGIC, MAGIC_SIZE) != 0)

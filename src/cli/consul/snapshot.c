@@ -30,21 +30,14 @@ static int64_t verify_snapshot(struct br_backup_file *backup, const char *failur
     return -1;
 }
 
-/* The same for the file that the command names, which may be a pipe. Its bytes stay in call->body. */
+/* The same for the file that the command names, which may be a pipe. It stops at the first wrong part. */
 static int64_t load_snapshot(struct br_invocation *call, struct br_backup_file *backup, const char *failure)
 {
-    uint8_t block[16384];
-    FILE *file = strcmp(call->words[0], "-") == 0 ? stdin : fopen(call->words[0], "re");
-    while (file != NULL && !feof(file) && !ferror(file) && !call->body.failed)
-        br_blob_add(&call->body, br_bytes(block, fread(block, 1, sizeof block, file)));
-    if (file != NULL && !ferror(file) && !call->body.failed)
-        backup->file = fmemopen((char *)br_blob_string(&call->body), call->body.size, "r");
-    if (backup->file == NULL)
+    backup->file = strcmp(call->words[0], "-") == 0 ? stdin : fopen(call->words[0], "re");
+    if (backup->file == NULL) {
         (void)br_invocation_fail("Error opening snapshot file: %s: %s", call->words[0], strerror(errno));
-    if (file != NULL)
-        (void)fclose(file); /* it was only read */
-    if (backup->file == NULL)
         return -1;
+    }
     int64_t keys = verify_snapshot(backup, failure);
     (void)fclose(backup->file);
     return keys;
@@ -118,7 +111,7 @@ int br_invoke_snapshot_save(struct br_invocation *call)
 
 int br_invoke_snapshot_restore(struct br_invocation *call)
 {
-    struct br_backup_file backup = {.file = NULL};
+    struct br_backup_file backup = {.copy = &call->body};
     if (call->word_count == 0)
         return br_invocation_fail(NO_SNAPSHOT_FILE);
     int64_t keys = load_snapshot(call, &backup, "Error restoring snapshot");
@@ -150,10 +143,10 @@ int br_invoke_snapshot_inspect(struct br_invocation *call)
     (void)snprintf(id, sizeof id, "1-%" PRIu64 "-%" PRIu64, index, backup.taken_ms);
     (void)br_kv_format_stamp(time_of_snapshot(&backup), taken);
     (void)printf(strcmp(call->format, "json") == 0
-                     ? "{\"Meta\": {\"ID\": \"%s\", \"Size\": %zu, \"Index\": %" PRIu64
+                     ? "{\"Meta\": {\"ID\": \"%s\", \"Size\": %" PRIu64 ", \"Index\": %" PRIu64
                        ", \"Term\": 1, \"Version\": 1}, \"Taken\": \"%s\", \"Keys\": %" PRId64 "}\n"
-                     : "ID           %s\nSize         %zu\nIndex        %" PRIu64
+                     : "ID           %s\nSize         %" PRIu64 "\nIndex        %" PRIu64
                        "\nTerm         1\nVersion      1\nTaken        %s\nKeys         %" PRId64 "\n",
-                 id, call->body.size, index, taken, keys);
+                 id, backup.size, index, taken, keys);
     return 0;
 }
