@@ -170,22 +170,6 @@ static void write_url(const struct br_invocation *call, struct br_blob *url, str
     br_blob_add(url, br_blob_bytes(&call->target));
 }
 
-/* A flag overrides a variable, and a file overrides a token of the same rank. */
-static bool write_token_header(struct br_invocation *call, struct br_blob *header)
-{
-    struct br_json_file file = {.root = NULL};
-    const char *token = flag_or_variable(call->token, "CONSUL_HTTP_TOKEN");
-    const char *path = flag_or_variable(call->token_file, "CONSUL_HTTP_TOKEN_FILE");
-    bool reads_file = path != NULL && (call->token_file[0] != 0 || call->token[0] == 0);
-    int error = reads_file ? br_json_file_read(&file, path, call->why) : 0;
-    token = reads_file ? br_blob_string(&file.text) : token == NULL ? call->found_token : token;
-    token += strncmp(token, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* the byte order mark of a file */
-    token += strspn(token, " \t\r\n");
-    br_blob_printf(header, "X-Consul-Token: %.*s", (int)strcspn(token, "\r\n"), token);
-    br_json_file_release(&file);
-    return error == 0;
-}
-
 /* libcurl has no code for an alert of the server, so only its sentence shows one. */
 static const char *advice_for(CURLcode result, const char *problem)
 {
@@ -200,13 +184,15 @@ static const char *advice_for(CURLcode result, const char *problem)
 }
 
 /* Returns the status, or 0 with a sentence in call->why. */
-static long perform_request(struct br_invocation *call, const char *method)
+static long perform_request(struct br_invocation *call, const char *method, const char *secret)
 {
     char problem[CURL_ERROR_SIZE] = "";
     struct br_blob url = BR_BLOB_EMPTY, route = BR_BLOB_EMPTY, token = BR_BLOB_EMPTY;
     long status = 0;
     write_url(call, &url, &route);
-    bool has_token = write_token_header(call, &token);
+    secret += strncmp(secret, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* the byte order mark of a file */
+    secret += strspn(secret, " \t\r\n");
+    br_blob_printf(&token, "X-Consul-Token: %.*s", (int)strcspn(secret, "\r\n"), secret);
     struct curl_slist expect = {"Expect:", NULL}, type = {"Content-Type: application/octet-stream", &expect};
     struct curl_slist headers = {(char *)br_blob_string(&token), &type};
     struct curl_slist routes = {(char *)br_blob_string(&route), NULL};
@@ -231,11 +217,11 @@ static long perform_request(struct br_invocation *call, const char *method)
     SET_OPTION(ERRORBUFFER, problem);
     bool has_memory =
         !url.failed && !route.failed && !token.failed && !call->target.failed && !call->body.failed;
-    CURLcode result = has_token && has_memory ? br_curl.easy_perform(call->curl) : CURLE_OUT_OF_MEMORY;
+    CURLcode result = has_memory ? br_curl.easy_perform(call->curl) : CURLE_OUT_OF_MEMORY;
     SET_OPTION(ERRORBUFFER, NULL);
     if (result == CURLE_OK)
         (void)br_curl.easy_getinfo(call->curl, CURLINFO_RESPONSE_CODE, &status);
-    else if (has_token)
+    else
         (void)br_why(call->why, BRUIT_EIO, "%s %.300s: %s%s", method, br_blob_string(&url),
                      problem[0] != 0 ? problem : br_curl.easy_strerror(result), advice_for(result, problem));
     br_blob_release(&url);
@@ -260,34 +246,71 @@ static bool is_agent_on_this_host(const struct br_invocation *call)
            (addr.port == 8500 || addr.port == 8501);
 }
 
-/* The agent may be a real Consul, so bruit's own files are read only once it has asked for a token in bruit's words. */
-static bool wants_our_token(struct br_invocation *call, long status)
+static bool wants_other_token(struct br_invocation *call, long status)
 {
-    return status == 403 && flag_or_variable(call->token, "CONSUL_HTTP_TOKEN") == NULL &&
-           flag_or_variable(call->token_file, "CONSUL_HTTP_TOKEN_FILE") == NULL &&
-           strncmp(br_blob_string(&call->text), BR_HTTP_SEND_TOKEN, strlen(BR_HTTP_SEND_TOKEN)) == 0;
+    return status == 403 && strncmp(br_blob_string(&call->text), BR_HTTP_SEND_TOKEN, strlen(BR_HTTP_SEND_TOKEN)) == 0;
 }
 
+/* Offers the tokens of a file until the agent knows one, and releases them. */
+static long perform_with_each_token(struct br_invocation *call, const char *method, struct br_tokens *tokens)
+{
+    long status = 0;
+    for (const struct br_token *token = NULL; (token = br_login_next_token(tokens, token)) != NULL;) {
+        (void)snprintf(call->found_token, sizeof call->found_token, "%.*s", BR_PRINT_BYTES(token->secret));
+        call->text.size = 0;
+        status = perform_request(call, method, call->found_token);
+        if (!wants_other_token(call, status))
+            break;
+    }
+    br_tokens_release(tokens);
+    return status;
+}
+
+/*
+ * Consul takes any file, also an empty one, so a mistake counts only once the agent refuses the first line. A pipe
+ * is empty at the second request, which then repeats the last token.
+ */
+static long perform_with_token_file(struct br_invocation *call, const char *method, const char *path)
+{
+    char mistake[BR_WHY_MAX] = "";
+    struct br_json_file file = {.root = NULL};
+    struct br_tokens tokens = {.count = 0};
+    long status = 0;
+    if (br_json_file_read(&file, path, call->why) == 0)
+        status = br_tokens_parse(&tokens, br_blob_bytes(&file.text), false, mistake) == 0
+                     ? perform_with_each_token(call, method, &tokens)
+                     : perform_request(call, method,
+                                       file.text.size > 0 ? br_blob_string(&file.text) : call->found_token);
+    if (wants_other_token(call, status))
+        br_blob_printf(&call->text, "; see the token file %s%s%s", path, mistake[0] != 0 ? ": " : "", mistake);
+    br_json_file_release(&file);
+    return status;
+}
+
+/* The agent may be a real Consul, so bruit's own files are read only once it has asked for a token in bruit's words. */
 static long perform_with_our_tokens(struct br_invocation *call, const char *method)
 {
     struct br_tokens tokens = {.count = 0};
     const char *path = flag_or_variable("", BR_TOKEN_FILE_VARIABLE);
-    long status = perform_request(call, method);
-    if (!wants_our_token(call, status) || (path == NULL && !is_agent_on_this_host(call)))
+    long status = perform_request(call, method, call->found_token);
+    if (!wants_other_token(call, status) || (path == NULL && !is_agent_on_this_host(call)))
         return status;
     int error = path != NULL ? br_tokens_read(&tokens, path, false, "$" BR_TOKEN_FILE_VARIABLE, call->why)
                              : br_tokens_read(&tokens, BR_LOCAL_TOKEN_FILE, false,
                                               "the agent asks for a token, but this command cannot use", call->why);
     if (error != 0)
         return path != NULL || error == BRUIT_EINVAL ? 0 : status;
-    for (const struct br_token *token = NULL;
-         wants_our_token(call, status) && (token = br_login_next_token(&tokens, token)) != NULL;) {
-        (void)snprintf(call->found_token, sizeof call->found_token, "%.*s", BR_PRINT_BYTES(token->secret));
-        call->text.size = 0;
-        status = perform_request(call, method);
-    }
-    br_tokens_release(&tokens);
-    return status;
+    return perform_with_each_token(call, method, &tokens);
+}
+
+/* A flag overrides a variable, and a file overrides a token of the same rank. */
+static long perform_with_token(struct br_invocation *call, const char *method)
+{
+    const char *token = flag_or_variable(call->token, "CONSUL_HTTP_TOKEN");
+    const char *path = flag_or_variable(call->token_file, "CONSUL_HTTP_TOKEN_FILE");
+    if (path != NULL && (call->token_file[0] != 0 || call->token[0] == 0))
+        return perform_with_token_file(call, method, path);
+    return token != NULL ? perform_request(call, method, token) : perform_with_our_tokens(call, method);
 }
 
 static long send_request(struct br_invocation *call, const char *method)
@@ -295,7 +318,7 @@ static long send_request(struct br_invocation *call, const char *method)
     if (call->curl == NULL && br_curl_load(call->why) == 0)
         call->curl = br_curl.easy_init();
     if (call->curl != NULL)
-        return perform_with_our_tokens(call, method);
+        return perform_with_token(call, method);
     (void)br_why(call->why, BRUIT_ENOSYS, "this command needs libcurl.so.4: install the package libcurl4");
     return 0;
 }
