@@ -61,4 +61,7 @@ enum br_rpc_error br_rpc_error_parse(struct bruit_bytes sentence);
 /* The HTTP status of an error, or `fallback` if the table leaves the status to the route. */
 unsigned br_rpc_error_status(enum br_rpc_error error, unsigned fallback);
 
+/* Part of the error for an unknown service or check that another member has. Commands look for it. */
+#define BR_RPC_REGISTERED_AT "It is registered at the agent"
+
 #endif

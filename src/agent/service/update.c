@@ -1,22 +1,68 @@
 /* Requests about a service or check that exists: deregistration, reports and maintenance; see local.h. */
 #include "agent/service/state.h"
 
+#include "codec/addr.h"
 #include "text/json.h"
 
 #define REASON_MAX 256
 
-static int refuse_unknown(enum br_rpc_error error, const char *id, char *why)
+/* Checks have no index by their ID, so the search for one gives up before it delays the loop. */
+#define SEARCHED_SERVICES_MAX 5000
+
+/* The other members that have an ID. Behind a load balancer, a request often reaches the wrong agent. */
+struct id_holders {
+    size_t count;
+    char first[BRUIT_NAME_MAX + 1], address[BRUIT_ADDR_TEXT_MAX];
+};
+
+static void add_id_holder(struct id_holders *holders, const struct br_local *local, const struct bruit_instance *found)
+{
+    if (found == NULL || br_bytes_equal(found->member, br_agent_self(local->agent).name) || holders->count++ > 0)
+        return;
+    (void)snprintf(holders->first, sizeof holders->first, "%.*s", BR_PRINT_BYTES(found->member));
+    br_addr_format_ip(&found->member_addr, holders->address);
+}
+
+static struct id_holders find_service_holders(const struct br_local *local, const char *id)
+{
+    struct id_holders holders = {.count = 0};
+    struct bruit_status_member member;
+    for (size_t at = 0; id[0] != 0 && bruit_status_next(local->agent->engine, &at, &member);)
+        add_id_holder(&holders, local, bruit_service_find(local->agent->engine, member.name, id));
+    return holders;
+}
+
+static struct id_holders find_check_holders(const struct br_local *local, const char *id)
+{
+    struct id_holders holders = {.count = 0};
+    const struct bruit_instance *instance = NULL;
+    for (size_t count = 0; count < SEARCHED_SERVICES_MAX; count++) {
+        instance = bruit_service_next(local->agent->engine, br_bytes_text(""), instance);
+        if (instance == NULL)
+            break;
+        for (size_t i = 0; i < instance->service->check_count; i++)
+            if (strcmp(instance->service->checks[i].id, id) == 0)
+                add_id_holder(&holders, local, instance);
+    }
+    return holders;
+}
+
+static int refuse_unknown(enum br_rpc_error error, const char *id, struct id_holders holders, char *why)
 {
     const char *noun = error == BR_RPC_UNKNOWN_SERVICE ? "service" : "check";
-    return br_why(why, BRUIT_ENOENT, "%s\"%s\". Ensure that the %s ID is passed, not the %s name.",
-                  br_rpc_error_text(error), BR_ESCAPED(br_bytes_string(id)), noun, noun);
+    if (holders.count == 0)
+        return br_why(why, BRUIT_ENOENT, "%s\"%s\". Ensure that the %s ID is passed, not the %s name.",
+                      br_rpc_error_text(error), BR_ESCAPED(br_bytes_string(id)), noun, noun);
+    return br_why(why, BRUIT_ENOENT, "%s\"%s\". " BR_RPC_REGISTERED_AT " \"%s\" (%s)%s: send the request there.",
+                  br_rpc_error_text(error), BR_ESCAPED(br_bytes_string(id)), BR_ESCAPED(br_bytes_string(holders.first)),
+                  holders.address, holders.count > 1 ? ", among others" : "");
 }
 
 int br_local_deregister_service(struct br_local *local, const char *id, char why[BR_WHY_MAX])
 {
     struct br_local_service *service = br_local_service(local, id);
     if (service == NULL || id[0] == 0)
-        return refuse_unknown(BR_RPC_UNKNOWN_SERVICE, id, why);
+        return refuse_unknown(BR_RPC_UNKNOWN_SERVICE, id, find_service_holders(local, id), why);
     for (size_t i = 0; i < service->view.check_count; i++)
         br_local_dismiss_wrapper(br_local_check(local, service->checks[i].id));
     br_local_drop_service(local, service);
@@ -28,7 +74,7 @@ int br_local_deregister_check(struct br_local *local, const char *id, char why[B
 {
     struct br_local_check *check = br_local_check(local, id);
     if (check == NULL)
-        return refuse_unknown(BR_RPC_UNKNOWN_CHECK, id, why);
+        return refuse_unknown(BR_RPC_UNKNOWN_CHECK, id, find_check_holders(local, id), why);
     if (br_local_is_wrapped(check))
         return br_local_refuse_untying(check, why);
     br_local_drop_check(check);
@@ -41,7 +87,7 @@ int br_local_report(struct br_local *local, const char *id, enum bruit_health he
 {
     struct br_local_check *check = br_local_check(local, id);
     if (check == NULL)
-        return refuse_unknown(BR_RPC_UNKNOWN_CHECK, id, why);
+        return refuse_unknown(BR_RPC_UNKNOWN_CHECK, id, (struct id_holders){.count = 0}, why);
     if (!br_schema_has(check->definition, "ttl"))
         return br_why(why, BRUIT_ENOSYS, "CheckID \"%s\" does not have associated TTL",
                       BR_ESCAPED(br_bytes_string(id)));
@@ -104,7 +150,7 @@ int br_local_set_maintenance(struct br_local *local, const char *id, bool is_ena
                              char why[BR_WHY_MAX])
 {
     if (br_local_service(local, id) == NULL)
-        return refuse_unknown(BR_RPC_UNKNOWN_SERVICE, id, why);
+        return refuse_unknown(BR_RPC_UNKNOWN_SERVICE, id, find_service_holders(local, id), why);
     struct br_local_check *check = br_local_check(local, maintenance_id_of(id).text);
     if (is_enabled && !br_local_put_maintenance(local, id, reason))
         return br_why(why, BRUIT_ENOMEM, "out of memory");

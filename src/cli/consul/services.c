@@ -4,6 +4,7 @@
 #include "agent/catalog/catalog.h"
 #include "agent/definition/set.h"
 #include "agent/dropin/settings.h"
+#include "agent/rpc/error.h"
 
 #include <stdlib.h>
 
@@ -114,6 +115,8 @@ static bool deregister_service(struct br_invocation *call, const json_t *set, js
     call->allows_404 = true;
     if (!br_invocation_send(call, "PUT", "Error deregistering service \"%s\"", id))
         return false;
+    if (strstr(br_blob_string(&call->text), BR_RPC_REGISTERED_AT) != NULL)
+        (void)br_invocation_fail("Warning: nothing was removed: %s", br_blob_string(&call->text));
     (void)printf("Deregistered service: %s\n", id);
     return true;
 }
