@@ -321,6 +321,26 @@ def test_a_thousand_members_need_few_elements(lab, browser):
         expect(page.locator("td a")).to_have_count(25)
 
 
+def test_an_external_service_comes_changes_and_goes(lab, browser):
+    alpha = Node(lab)
+    node = {"Node": "rds", "Address": "db.example.com"}
+    with tab(browser) as page:
+        page.goto(alpha.url)
+        expect(card(page, "Members")).to_contain_text("1 alive")
+        alpha.put("catalog/register", {**node, "Service": {"Service": "db", "Port": 5432}})
+        expect(card(page, "Services")).to_contain_text("1 passing")
+        visit(page, "services", "db")
+        expect(page.locator("tr", has_text="db.example.com:5432")).to_contain_text("passing")
+        page.locator("td a").press("Enter")
+        expect(page.locator(".heading")).to_contain_text("An external node at db.example.com")
+        alpha.put("catalog/register", {**node, "Check": {"Name": "ping", "Output": "no reply"}})
+        expect(card(page, "Services")).to_contain_text("no reply")
+        page.locator("nav a", has_text="Services").press("Enter")
+        expect(page.locator("td a")).to_have_text(["db"])
+        alpha.put("catalog/deregister", node)
+        expect(page.locator("td a")).to_have_count(0)
+
+
 def main(program, only=""):
     tests = [test for name, test in globals().items() if name.startswith("test_") and re.search(only, name)]
     with chromium() as browser:

@@ -16,12 +16,13 @@ static const char *format_address(const struct bruit_status_member *member, char
 }
 
 static void write_member_services(struct br_json *json, const struct br_catalog *catalog,
-                                  struct bruit_bytes name)
+                                  struct bruit_bytes name, bool is_external)
 {
     char text[BRUIT_NAME_MAX + 1];
     (void)snprintf(text, sizeof text, "%.*s", BR_PRINT_BYTES(name));
     const struct br_catalog_node *node = br_catalog_find_node(catalog, text);
-    bool is_same = node != NULL && strcmp(node->name, text) == 0; /* the catalogue ignores case */
+    bool is_same = node != NULL && node->is_external == is_external &&
+                   strcmp(node->name, text) == 0; /* the catalogue ignores case */
     br_json_array(json, "Services");
     for (size_t i = 0; is_same && i < node->instance_count; i++) {
         br_json_object(json, NULL);
@@ -69,9 +70,25 @@ void br_api_write_member(struct br_json *json, const struct br_agent *agent, con
     br_json_text(json, "Name", name);
     if (bruit_status_find(agent->engine, name, &entry) == 0) {
         write_member_state(json, agent, &entry);
-        write_member_services(json, catalog, name);
+        write_member_services(json, catalog, name, false);
     } else {
         br_json_string(json, "Status", "none");
+    }
+    br_json_close(json);
+}
+
+void br_api_write_external_nodes(struct br_json *json, const struct br_catalog *catalog)
+{
+    br_json_array(json, NULL);
+    for (size_t i = 0; i < catalog->node_count; i++) {
+        const struct br_catalog_node *node = catalog->nodes[i];
+        if (!node->is_external)
+            continue;
+        br_json_object(json, NULL);
+        br_json_string(json, "Name", node->name);
+        br_json_string(json, "Addr", node->address);
+        write_member_services(json, catalog, br_bytes_string(node->name), true);
+        br_json_close(json);
     }
     br_json_close(json);
 }

@@ -161,6 +161,12 @@ static void serve_members(struct br_http_request *request)
     br_http_write_in_slices(request, write_next_member);
 }
 
+static void serve_external(struct br_http_request *request)
+{
+    if (br_gate_http(request) && (br_agent_prepare_catalog(request->agent) || !br_http_retry_soon(request)))
+        br_api_write_external_nodes(&request->json, br_agent_catalog(request->agent));
+}
+
 /* Tells a client what its own token may do, so that the page offers and asks for nothing else. */
 static void serve_token(struct br_http_request *request)
 {
@@ -199,6 +205,7 @@ static const struct br_http_route routes[] = {
      .is_public = true},
     {.path = "/v1/bruit/members", .handle = serve_members, .methods = BR_HTTP_GET, .rule.right = BR_ANY_TOKEN},
     {"/v1/bruit/releases", br_api_serve_releases, BR_HTTP_GET, .rule.right = BR_ANY_TOKEN},
+    {"/v1/bruit/external", serve_external, BR_HTTP_GET, .rule.right = BR_READ_SERVICES},
     {"/v1/bruit/token", serve_token, BR_HTTP_GET, .rule.right = BR_ANY_TOKEN},
     {.path = "/v1/bruit/distances", .handle = br_api_serve_distances, .methods = BR_HTTP_GET},
     {.path = "/v1/bruit/doctor", .handle = br_api_serve_doctor, .methods = BR_HTTP_GET},

@@ -78,10 +78,15 @@ static void publish_changed_services(struct br_agent *agent)
     for (size_t i = 0; i < catalog->node_count; i++) {
         const struct br_catalog_node *node = catalog->nodes[i];
         char name[BRUIT_NAME_MAX + 1]; /* publish_member() may update the catalogue */
-        if (node->health_index <= live->catalog_index && node->catalog_index <= live->catalog_index)
+        if (node->is_external ||
+            (node->health_index <= live->catalog_index && node->catalog_index <= live->catalog_index))
             continue;
         (void)snprintf(name, sizeof name, "%s", node->name);
         publish_member(agent, live, br_bytes_string(name));
+    }
+    if (catalog->external_index > live->catalog_index) {
+        struct br_json json = begin_event(br_recorder_now());
+        publish_event(live, "external", &json);
     }
     live->catalog_index = catalog->index;
 }

@@ -109,8 +109,23 @@ const catalogue = new Map();
 /** @type {Service[] | undefined} */
 let sortedServices;
 
-export const services = () => (sortedServices ??=
-  [...catalogue.values()].sort((a, b) => compareStates(a.health, b.health) || compareNames(a.name, b.name)));
+/** The nodes without an agent that `catalogue` counts. @type {{Name: string, Addr: string, Services: Instance[]}[]} */
+let external = [];
+
+export function externalNodes() {
+  const before = external;
+  external = cached("bruit/external").data ?? before;
+  if (external === before) return external;
+  for (const instance of before.flatMap((node) => node.Services)) countInstance(instance, -1);
+  for (const instance of external.flatMap((node) => node.Services)) countInstance(instance, 1);
+  return external;
+}
+
+export function services() {
+  externalNodes();
+  return (sortedServices ??=
+    [...catalogue.values()].sort((a, b) => compareStates(a.health, b.health) || compareNames(a.name, b.name)));
+}
 
 /** A service is critical only if all its instances are. @param {Instance} instance @param {1 | -1} change */
 function countInstance({ Name, Health }, change) {
@@ -177,6 +192,7 @@ function updateMember(member) {
 /** @param {string} type @param {any} data */
 function applyEvent(type, data) {
   if (type === "member") updateMember(data);
+  if (type === "external") ["bruit/external", "health/node/"].forEach(outdate);
   if (type === "kv") ["bruit/key", "bruit/folder"].forEach(outdate);
   if (type === "user" || type === "query") {
     const title = `${type === "user" ? "Event" : "Query"} ${data.Name}`;
@@ -197,6 +213,7 @@ async function loadCluster() {
   cluster.members = new Map(Members.map((member) => [member.Name, member]));
   cluster.events = events.sort((a, b) => b.time - a.time).slice(0, EVENTS_MAX);
   catalogue.clear();
+  external = [];
   sortedServices = undefined;
   for (const instance of Members.flatMap((member) => member.Services)) countInstance(instance, 1);
 }

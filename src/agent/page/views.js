@@ -1,7 +1,7 @@
 /* The lists of members, services, events and topics, their details, and the search. */
 import { cached } from "./agent.js";
-import { bytesOf, checksOf, cluster, compareStates, distances, entryOf, releases, serviceKey, services }
-  from "./cluster.js";
+import { bytesOf, checksOf, cluster, compareStates, distances, entryOf, externalNodes, releases, serviceKey,
+  services } from "./cluster.js";
 import { h } from "./dom.js";
 import { failureReport } from "./failure.js";
 import { folderView, keyView } from "./keys.js";
@@ -26,8 +26,21 @@ function membersView() {
   return [heading("Members", legend(members.map((member) => member.Status))), sheet(memberTable(members))];
 }
 
+/** @param {ReturnType<typeof externalNodes>[0]} node */
+function externalView(node) {
+  const checks = (id = "") => checkList(checksOf(node.Name).filter((check) => check.ServiceID === id));
+  const instances = table(["Service", "Health", "Checks"], node.Services, ({ ID, Name, Health }) =>
+    [link("services", Name, ID), badge(Health), checks(ID)]);
+  return [
+    heading(node.Name, "An external node at ", h("code", "", node.Addr), ". It has no agent that runs its checks."),
+    card("Services", "", checks(), instances || note("None.")),
+  ];
+}
+
 /** @param {string} name */
 function memberView(name) {
+  const external = externalNodes().find((node) => node.Name === name);
+  if (external) return externalView(external);
   const member = cluster.members.get(name), isSelf = name === cluster.Self;
   const evidence = member &&
     factList({ Cause: member.Cause, Evidence: member.Evidence, Incarnation: member.Incarnation || "–" });
@@ -59,7 +72,8 @@ const servicesView = () => [
 
 /** @param {{Node: any, Service: any, Checks: Check[]}[]} instances */
 function instanceTable(instances) {
-  const rows = instances.map((each) => ({ ...each, health: each.Checks.map((c) => c.Status).sort(compareStates)[0] }));
+  const rows = instances.map((each) =>
+    ({ ...each, health: each.Checks.map((c) => c.Status).sort(compareStates)[0] ?? "passing" }));
   rows.sort((a, b) => compareStates(a.health, b.health));
   return table(["Member", "Health", "ID", "Address", "Tags", "Checks"], rows, ({ Node, Service, Checks, health }) => [
     link("members", Node.Node),
