@@ -21,6 +21,12 @@
 /* With the reserved prefix only once, these would be the flags of a user's keys. */
 #define BR_EXTERNAL_PREFIX BR_RESERVED_KEY_PREFIX BR_RESERVED_KEY_PREFIX "catalog/"
 
+static inline bool br_is_external_key(struct bruit_bytes key)
+{
+    struct bruit_bytes prefix = br_bytes_text(BR_EXTERNAL_PREFIX);
+    return key.size >= prefix.size && br_bytes_equal(br_bytes(key.data, prefix.size), prefix);
+}
+
 /* A service with 255 checks stays below the 16 MiB that an instance can hold. */
 #define BR_EXTERNAL_RECORD_MAX 64000
 

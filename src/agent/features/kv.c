@@ -2,10 +2,12 @@
 #include "agent/features/kv.h"
 
 #include "agent/consul/flag_records.h"
+#include "agent/catalog/external.h"
 #include "agent/consul/flags.h"
 #include "agent/core/gate.h"
 #include "agent/service/feature.h"
 #include "agent/service/local.h"
+#include "agent/rpc/caller.h"
 #include "module/kv_hidden.h"
 #include "module/kv_version.h"
 
@@ -139,6 +141,12 @@ static const char *execute_kv_get(struct br_request *request)
     return unsynced != NULL ? unsynced : br_agent_explain_missing_key(request->agent);
 }
 
+/* The scope "key:*" covers the empty prefix, but must not reveal the services of external nodes. */
+static bool is_beyond_scopes(const struct br_caller *client, struct bruit_bytes key)
+{
+    return br_is_external_key(key) && (client->token == NULL || !client->token->reads_all);
+}
+
 /* Writes the entry that follows `*key` in a list, and moves `*key` on. Returns false at the end. */
 static bool write_next_entry(struct br_request *request, struct bruit_bytes *key)
 {
@@ -146,17 +154,21 @@ static bool write_next_entry(struct br_request *request, struct bruit_bytes *key
     const struct bruit_engine *engine = request->agent->engine;
     struct bruit_kv_entry entry;
     if (args->lists_hidden) {
-        *key = br_kv_next_deletable(engine, args->prefix, *key);
+        do
+            *key = br_kv_next_deletable(engine, args->prefix, *key);
+        while (is_beyond_scopes(request->client, *key));
         if (key->size == 0)
             return false;
         br_pack_map(request->out, NULL, 1);
         br_rpc_write_bytes(request->out, "Key", *key);
         return true;
     }
-    if (!bruit_kv_list(engine, args->prefix, *key, &entry))
-        return false;
+    do {
+        if (!bruit_kv_list(engine, args->prefix, *key, &entry))
+            return false;
+        *key = entry.key;
+    } while (is_beyond_scopes(request->client, *key));
     write_entry(request->out, engine, &entry, args->values);
-    *key = entry.key;
     return true;
 }
 
@@ -203,6 +215,8 @@ static void send_watched_changes(struct br_agent *agent, struct br_call *watch)
         watch->value = change.cursor;
         if (!has_change)
             return;
+        if (is_beyond_scopes(watch->client, change.key))
+            continue;
         br_pack_map(&record, NULL, 4);
         br_pack_uint(&record, "Cursor", change.cursor);
         br_pack_bool(&record, "Gap", change.is_gap);

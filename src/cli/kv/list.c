@@ -1,6 +1,8 @@
 /* bruit kv list: prints the keys in the store of the asked agent, which sends them in pages. */
 #include "cli/kv/entry.h"
 
+#include "agent/catalog/external.h"
+
 struct options {
     bool values;
 };
@@ -29,19 +31,22 @@ static int list_keys(struct br_cli *cli)
 {
     const struct options *options = cli->options;
     struct br_kv_entry last = {.count = 0}; /* borrowed from the previous page until the next call */
+    struct bruit_bytes prefix = br_bytes_string(cli->word_count > 0 ? cli->words[0] : "");
     br_json_array(&cli->json, "entries");
     for (;;) {
         struct br_reply page;
         br_pack_map(&cli->request, NULL, 3);
         br_pack_bin(&cli->request, "After", last.key);
-        br_pack_bin(&cli->request, "Prefix", br_bytes_string(cli->word_count > 0 ? cli->words[0] : ""));
+        br_pack_bin(&cli->request, "Prefix", prefix);
         br_pack_bool(&cli->request, "Values", options->values);
         if (!br_cli_call(cli, "kv-list", &page))
             return 1;
         struct br_replies entries = br_reply_list(page, "Entries");
         for (size_t i = 0; i < entries.count; i++) {
             last = br_kv_entry_decode(entries.items[i]);
-            write_listed_entry(cli, &last, options->values);
+            /* A script that deletes or copies all keys does not mean the external services. */
+            if (!br_is_external_key(last.key) || br_is_external_key(prefix))
+                write_listed_entry(cli, &last, options->values);
         }
         if (entries.count == 0 || br_reply_bool(page, "Last"))
             return 0;
