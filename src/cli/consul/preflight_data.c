@@ -221,8 +221,8 @@ static void check_nodes(struct br_preflight *preflight)
     json_decref(names);
     br_preflight_report(
         preflight, "nodes", content,
-        "bruit has no catalog/register. Register their services with an agent, and give each an "
-        "address. Then deregister the nodes.");
+        "The move does not copy them. Deregister them, and repeat their catalog/register or \"terraform apply\" "
+        "after the move.");
 }
 
 static bool is_of_mesh(const json_t *service)
