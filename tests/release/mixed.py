@@ -1,8 +1,11 @@
 """Today's agent forms a cluster with the agent of each release."""
+import json
 import subprocess
 
 from agents import PATIENCE, Agent, address, wait_until
 from support import FIRST, Case, output_of, since
+
+from rig.waiting import until
 
 
 class Cluster(Case):
@@ -73,6 +76,38 @@ class ServicesThroughTheFirstRelease(Cluster):
             path.unlink()
         self.start(released, "owner", 17005, "-join", address(17004))
         wait_until(lambda: not reader.json("service", "list")["services"])
+
+
+class ExternalServices(Cluster):
+    releases = since("0.5")[:1]
+
+    def test_the_release_keeps_them_and_still_exports_and_restores(self):
+        released, today = self.released_program(), self.build / "bruit"
+        (self.scratch / "short.json").write_text('{"reconnect_timeout": "5s"}')
+
+        def start(program, name, port, *flags):
+            return self.start(program, name, port, "-config-file=short.json", "-http-addr", address(port + 200), *flags)
+
+        old, new = start(released, "old", 17001), start(today, "new", 17002, "-join", address(17001))
+        start(released, "second", 17003, "-join", address(17001))  # half of a cluster forgets nobody
+        new.put("catalog/register", {"Node": "rds", "Address": "10.9.0.7", "Service": {"Service": "db"}})
+        new.put("agent/service/register", {"Name": "web"})
+        new.put("kv/colour", "red")
+        wait_until(lambda: len(old.json("kv", "list")["entries"]) == 3 and old.read("catalog/services") == {"web": []})
+        size = old.json("kv", "stat")["bytes"]
+        new.kill()
+        until(lambda: old.json("kv", "stat")["bytes"] < size, 300, "the sweep of the records of the killed agent")
+        export = json.loads(old.command("consul", "kv", "export", "-http-addr=" + address(17201)))
+        self.assertEqual([entry["key"] for entry in export], ["colour"])
+        old.request("DELETE", "kv/?recurse").expect(200)
+        later = start(today, "later", 17004, "-join", address(17001))
+        wait_until(lambda: later.read("catalog/services") == {"db": []})
+        for saver, restorer in ((old, later), (later, old)):
+            saver.command("backup", self.scratch / "backup")
+            later.put("catalog/deregister", {"Node": "rds"})
+            wait_until(lambda: not old.json("kv", "list")["entries"])
+            restorer.command("restore", self.scratch / "backup")
+            wait_until(lambda: later.read("catalog/services") == {"db": []})
 
 
 class CrlWithDistributionPoint(Case):
