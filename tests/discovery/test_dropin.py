@@ -191,7 +191,7 @@ silent$ consul members > /dev/null
 server& {agent} -retry-join=10.82.0.99 -server
 founder& {agent} -retry-join=10.82.0.99 -hcl='start_empty = true'
 server$ bruit wait -synced -timeout=20s > /dev/null 2>&1; true
-server$ {leader} | grep -q 8301
+server$ {leader} | grep -q 8300
 founder$ {leader} | grep -q 8301
 """)
     for host in ("client", "silent"):
@@ -205,7 +205,7 @@ SERVFAIL
     site.play(f"""
 client$ grep -q 'has reached no other agent' log
 seed& {agent} -server
-client$ {leader} | grep -q 8301
+client$ {leader} | grep -q 8300
 """)
 
 

@@ -106,6 +106,7 @@ struct br_options {
     enum br_rpc_use rpc_use;
     struct br_log_rotation log_rotation;
     bool log_json, is_server;
+    bool dns_samples_services; /* an answer that lacks instances does not get the flag TC */
     bool https_needs_tls13;
     const char *http_socket;    /* the path of a Unix socket for plain HTTP, or NULL */
     const char *hidden_service; /* in the catalogue, but not among the agent's own */

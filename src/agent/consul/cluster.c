@@ -1,28 +1,32 @@
-/* The endpoints that describe the agent and its cluster: self, members, status, datacenters, coordinates. */
+/* The endpoints that describe the agent and its cluster: self, members, datacenters, coordinates. */
 #include "agent/consul/consul.h"
 
 #include "agent/catalog/feature.h"
 #include "agent/config/tags.h"
+#include "agent/consul/servers.h"
 #include "agent/core/gate.h"
 #include "agent/http/feature.h"
 #include "codec/addr.h"
 
 #include <ctype.h>
 
-/* Clients choose features by this version, so it names the API that the agent follows. */
-#define API_VERSION "1.14.0+bruit"
-
 /* Coordinates move with every probe. Their result counts as changed only after this time. */
 #define COORDINATES_LIFETIME (5 * BRUIT_SECOND)
 
-static void write_member(struct br_json *json, const char *key, const struct bruit_status_member *member)
+static void write_member(struct br_http_request *request, const char *key, const struct bruit_status_member *member)
 {
     static const char versions[][12] = {"ProtocolMin", "ProtocolMax", "ProtocolCur",
                                         "DelegateMin", "DelegateMax", "DelegateCur"};
-    char address[BRUIT_ADDR_TEXT_MAX];
+    char address[BRUIT_ADDR_TEXT_MAX], port[8];
+    struct br_json *json = &request->json;
     struct br_tag_set tags;
     br_addr_format_ip(&member->addr, address);
     br_tag_set_read(&tags, member->meta);
+    if (request->agent->options.consul != NULL && br_consul_server_port(member) != 0) {
+        (void)snprintf(port, sizeof port, "%u", br_consul_server_port(member));
+        br_tag_set_remove(&tags, br_bytes_text(BR_SERVER_PORT_TAG));
+        (void)br_tag_set_put(&tags, br_bytes_text("port"), br_bytes_string(port)); /* metadata cannot fill the set */
+    }
     br_json_object(json, key);
     br_json_text(json, "Name", member->name);
     br_json_string(json, "Addr", address);
@@ -52,43 +56,31 @@ static void write_coordinate(struct br_json *json, const struct bruit_coordinate
     br_json_close(json);
 }
 
-/* Counts the live members that were started as Consul's servers. `first` is the one whose name sorts first. */
-static size_t count_servers(const struct br_agent *agent, struct bruit_status_member *first)
+/* Nomad warns at each look unless it learns that the mesh is off. Any token may read this, so it has no secrets. */
+static void write_debug_config(struct br_json *json, const struct br_agent *agent)
 {
-    struct bruit_status_member member;
-    struct br_tag_set tags;
-    size_t count = 0;
-    for (size_t at = 0; bruit_status_next(agent->engine, &at, &member);) {
-        br_tag_set_read(&tags, member.meta);
-        if (member.status != BRUIT_STATUS_ALIVE ||
-            !br_bytes_equal(br_tag_set_get(&tags, br_bytes_text("role")), br_bytes_text("consul")))
-            continue;
-        if (count++ == 0 || br_bytes_compare(member.name, first->name) < 0)
-            *first = member;
-    }
-    return count;
+    char address[BRUIT_ADDR_TEXT_MAX], url[BRUIT_ADDR_TEXT_MAX + 8];
+    struct bruit_member self = br_agent_self(agent);
+    br_json_object(json, "DebugConfig");
+    br_addr_format_ip(&self.addr, address);
+    br_json_string(json, "AdvertiseAddrLAN", address);
+    br_json_bool(json, "ConnectEnabled", false);
+    br_json_string(json, "Datacenter", agent->options.datacenter);
+    br_json_printf(json, "GRPCPort", "-1");
+    br_json_printf(json, "GRPCTLSPort", "-1");
+    br_json_string(json, "NodeName", agent->options.name);
+    br_addr_format(&self.addr, address);
+    (void)snprintf(url, sizeof url, "tcp://%s", address);
+    br_json_string(json, "SerfAdvertiseAddrLAN", url);
+    br_json_bool(json, "ServerMode", agent->options.is_server);
+    br_json_close(json);
 }
 
-/*
- * What `consul info` prints; all values are texts. Scripts wait for "leader = true", or run a job only where they find
- * it, so one server says so. That is no election: each side of a partition has its own.
- */
+/* What `consul info` prints; all values are texts. */
 static void write_self_stats(struct br_json *json, const struct br_agent *agent)
 {
-    struct bruit_status_member first = {.is_self = false};
-    size_t server_count = count_servers(agent, &first);
-    bool is_leader = first.is_self && br_agent_is_synced(agent);
     br_json_object(json, "Stats");
-    br_json_object(json, "consul");
-    if (agent->options.is_server)
-        br_json_string(json, "leader", is_leader ? "true" : "false");
-    else
-        br_json_printf(json, "known_servers", "\"%zu\"", server_count);
-    br_json_string(json, "server", agent->options.is_server ? "true" : "false");
-    br_json_close(json);
-    if (agent->options.is_server)
-        br_json_printf(json, "raft", "{\"num_peers\":\"%zu\",\"state\":\"%s\"}",
-                       server_count - (server_count > 0), is_leader ? "Leader" : "Follower");
+    br_consul_write_server_stats(json, agent);
     br_json_printf(json, "serf_lan", "{\"encrypted\":\"%s\",\"members\":\"%zu\"}",
                    br_options_is_encrypted(&agent->options) ? "true" : "false", bruit_status_count(agent->engine));
     br_json_close(json);
@@ -114,13 +106,15 @@ void br_consul_get_self(struct br_http_request *request)
     br_json_string(json, "NodeID", catalog->self == NULL ? "" : catalog->self->id);
     br_json_string(json, "Revision", "bruit " BRUIT_VERSION_STRING);
     br_json_bool(json, "Server", agent->options.is_server);
-    br_json_string(json, "Version", API_VERSION);
+    br_json_string(json, "Version", BR_CONSUL_API_VERSION);
     br_json_close(json);
+    if (agent->options.consul != NULL)
+        write_debug_config(json, agent);
     (void)bruit_coord_get(agent->engine, br_bytes_string(agent->options.name), &coordinate); /* else zeros */
     write_coordinate(json, &coordinate);
     for (size_t at = 0; bruit_status_next(agent->engine, &at, &member);)
         if (member.is_self)
-            write_member(json, "Member", &member);
+            write_member(request, "Member", &member);
     write_self_stats(json, agent);
     br_json_object(json, "Meta");
     for (size_t i = 0; i < node->meta_count; i++)
@@ -131,7 +125,7 @@ void br_consul_get_version(struct br_http_request *request)
 {
     br_json_object(&request->json, NULL);
     br_json_string(&request->json, "SHA", "bruit " BRUIT_VERSION_STRING);
-    br_json_string(&request->json, "HumanVersion", API_VERSION);
+    br_json_string(&request->json, "HumanVersion", BR_CONSUL_API_VERSION);
     br_json_string(&request->json, "FIPS", "");
 }
 
@@ -174,29 +168,7 @@ void br_consul_get_members(struct br_http_request *request)
     }
     br_json_array(&request->json, NULL);
     for (size_t at = 0; bruit_status_next(request->agent->engine, &at, &member);)
-        write_member(&request->json, NULL, &member);
-}
-
-static bool is_in_service(const struct br_agent *agent)
-{
-    return br_agent_is_synced(agent) && br_gate_why_shut_out(agent) == NULL;
-}
-
-/* Each agent answers for itself, once it is synced. Scripts wait until the leader is not "". */
-void br_consul_get_leader(struct br_http_request *request)
-{
-    char address[BRUIT_ADDR_TEXT_MAX];
-    struct bruit_member self = br_agent_self(request->agent);
-    br_addr_format(&self.addr, address);
-    if (br_consul_check_scope(request))
-        br_json_string(&request->json, NULL, is_in_service(request->agent) ? address : "");
-}
-
-void br_consul_get_peers(struct br_http_request *request)
-{
-    br_json_array(&request->json, NULL);
-    if (is_in_service(request->agent))
-        br_consul_get_leader(request);
+        write_member(request, NULL, &member);
 }
 
 void br_consul_get_datacenters(struct br_http_request *request)

@@ -3,6 +3,7 @@
 
 #include "agent/catalog/feature.h"
 #include "agent/consul/consul.h"
+#include "agent/consul/servers.h"
 #include "agent/service/feature.h"
 #include "base/time.h"
 
@@ -216,6 +217,8 @@ static const struct br_http_route routes[] = {
 
     GET_FOR(BR_ANY_TOKEN, "status/leader", br_consul_get_leader),
     GET_FOR(BR_ANY_TOKEN, "status/peers", br_consul_get_peers),
+    GET("operator/raft/configuration", br_consul_get_raft_configuration),
+    GET("operator/autopilot/health", br_consul_get_autopilot_health),
     GET("coordinate/nodes", br_consul_get_coordinates),
     NAMED(BR_HTTP_GET, "coordinate/node/*", br_consul_get_coordinates, BR_COORDINATES_OF_NODE, br_consul_names_member),
     GET("coordinate/datacenters", br_consul_get_datacenter_coordinates),
@@ -235,6 +238,8 @@ static const struct br_http_route routes[] = {
     REFUSE("peering*", BR_LACKS_FEDERATION),
     REFUSE("acl/*", BR_LACKS_ACLS),
     REFUSE("agent/token/*", BR_LACKS_ACLS),
+    ROUTE(WRITES, "operator/raft/configuration", br_consul_refuse_route, BR_LACKS_SERVERS),
+    ROUTE(WRITES, "operator/autopilot/health", br_consul_refuse_route, BR_LACKS_SERVERS),
     REFUSE("operator/*", BR_LACKS_SERVERS),
     {0},
 };

@@ -77,6 +77,13 @@ static size_t add_record(struct br_dns_reply *reply, size_t owner, uint16_t type
     return offset;
 }
 
+/* Lets the answers stand for all, if there are more than `earlier_count`. With none, the client must try TCP. */
+static void accept_sample(struct br_dns_reply *reply, uint16_t earlier_count)
+{
+    if (reply->request->zone->samples_services && reply->counts[BR_DNS_ANSWER] > earlier_count)
+        reply->is_truncated = false;
+}
+
 static uint16_t address_type(const struct bruit_addr *addr)
 {
     return addr->size == 4 ? BR_DNS_A : BR_DNS_AAAA;
@@ -416,12 +423,14 @@ static struct lookup add_service(struct br_dns_reply *reply, const struct br_dns
                                  size_t owner, uint16_t type)
 {
     struct selection selection = {0};
+    uint16_t earlier_count = reply->counts[BR_DNS_ANSWER];
     struct lookup result = {.rcode = select_instances(reply, subject, type, &selection)};
     if (type == BR_DNS_SRV)
         add_srv_records(reply, &selection);
     else if (!subject->is_only_srv &&
              (type == BR_DNS_A || type == BR_DNS_AAAA || type == BR_DNS_ANY || type == BR_DNS_CNAME))
         result.alias = add_instance_addresses(reply, &selection, owner, type);
+    accept_sample(reply, earlier_count);
     free((void *)selection.instances);
     free(selection.written.offsets);
     return result;
@@ -501,12 +510,14 @@ enum br_dns_rcode br_dns_write_foreign_addresses(struct br_dns_reply *reply, str
     if (br_dns_open(&reader, response) != 0 || !br_dns_next_question(&reader, &question) ||
         !br_dns_name_equal(&question.name, &reply->foreign_name))
         return BR_DNS_NOERROR;
+    uint16_t earlier_count = reply->counts[BR_DNS_ANSWER];
     reply->is_truncated = (reader.flags & BR_DNS_TRUNCATED) != 0;
     for (size_t i = 0; i < reader.answer_count && br_dns_next_record(&reader, &record); i++) {
         reply->ttl_s = record.ttl < reply->ttl_s ? record.ttl : reply->ttl_s;
         if (record.type == BR_DNS_A || record.type == BR_DNS_AAAA)
             (void)add_record(reply, owner, record.type, record.data);
     }
+    accept_sample(reply, earlier_count);
     return (reader.flags & BR_DNS_RCODE) == BR_DNS_NXDOMAIN ? BR_DNS_NXDOMAIN : BR_DNS_NOERROR;
 }
 
@@ -638,6 +649,8 @@ enum br_dns_rcode br_dns_write_records(struct br_dns_reply *reply, const struct 
 {
     BR_ASSERT(subject->kind != BR_DNS_OUTSIDE);
     reply->domain_offset = subject->domain_offset;
+    if (reply->request->zone->samples_services && subject->kind != BR_DNS_SERVICE)
+        reply->answer_limit = 0; /* a sample of a node's metadata is of no use */
     reply->ttl_s = reply->request->zone->node_ttl_s;
     enum br_dns_rcode rcode = subject->kind == BR_DNS_APEX      ? answer_apex(reply)
                               : subject->kind == BR_DNS_REVERSE ? answer_reverse(reply, &subject->addr)

@@ -110,6 +110,7 @@ int br_dns_zone_init(struct br_dns_zone *zone, const struct br_options *options,
     *zone = (struct br_dns_zone){
         .only_passing = options->dns_only_passing,
         .serves_stale = options->dns_serve_stale,
+        .samples_services = options->dns_samples_services,
         .node_ttl_s = clamped((int64_t)(options->dns_node_ttl / BRUIT_SECOND)),
         .negative_ttl_s = clamped(options->dns_soa_min_ttl),
         .a_record_limit = clamped(options->dns_a_record_limit),

@@ -12,6 +12,7 @@ struct br_dns_zone {
     struct br_dns_name domains[2]; /* -domain and -alt-domain; size 0: none */
     char datacenter[BR_DNS_LABEL_MAX + 1];
     bool only_passing, serves_stale;
+    bool samples_services; /* an answer that lacks instances does not get the flag TC */
     uint32_t node_ttl_s, negative_ttl_s;
     struct br_blob service_ttls;               /* an array of the rules in zone.c */
     uint32_t a_record_limit, srv_record_limit, udp_answer_limit; /* 0: none */

@@ -150,7 +150,7 @@ void br_dropin_warn_like_start(struct br_options *options)
 #define RELOADED_ROWS                                                                                        \
     "server ports.server leave_on_terminate skip_leave_on_interrupt cert_file key_file ca_file ca_path ui " \
     "tls.internal_rpc.ca_file verify_incoming_https recursors service watches auto_reload_config log_level " \
-    "telemetry.prometheus_retention_time"
+    "telemetry.prometheus_retention_time advertise_reconnect_timeout dns_config.enable_truncate"
 
 /* The rows that br_options_note_restarts() sees in the options, as it sees those with a target. */
 #define OPTION_ROWS                                                                                            \
@@ -203,8 +203,7 @@ static void note_settings_of_start(const struct br_options *running, struct br_o
 /* A reload applies the tags, but no new datacenter. So `consul members` must go on showing the old one. */
 static void keep_datacenter_tag(const struct br_options *running, struct br_options *fresh)
 {
-    BR_ASSERT(running->tags.count == fresh->tags.count);
-    for (size_t i = 0; i < fresh->tags.count; i++)
+    for (size_t i = 0; i < fresh->tags.count && i < running->tags.count; i++) /* optional tags come last */
         if (strncmp(fresh->tags.items[i], "dc=", 3) == 0)
             fresh->tags.items[i] = running->tags.items[i];
 }

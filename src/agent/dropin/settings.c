@@ -121,7 +121,7 @@ static json_t *convert_number(const json_t *value)
                : NULL;
 }
 
-static json_t *convert_switch(json_t *value)
+json_t *br_setting_convert_switch(json_t *value)
 {
     if (!is_setting_text(value))
         return json_is_boolean(value) ? value : NULL;
@@ -183,7 +183,7 @@ static json_t *convert_value(enum br_consul_type type, json_t *old, json_t *valu
     switch (type) {
     case BR_CONSUL_TEXT: return is_setting_text(value) ? json_incref(value) : NULL;
     case BR_CONSUL_NUMBER: return convert_number(value);
-    case BR_CONSUL_SWITCH: return convert_switch(value);
+    case BR_CONSUL_SWITCH: return br_setting_convert_switch(value);
     case BR_CONSUL_DURATION: return convert_duration(value);
     case BR_CONSUL_LIST: return join_with_old(old, value, false);
     case BR_CONSUL_MAP: return join_with_old(old, value, true);

@@ -53,6 +53,9 @@ int64_t br_setting_number(const json_t *settings, const char *name);
 bruit_time br_setting_duration(const json_t *settings, const char *name);
 bool br_setting_is_on(const json_t *settings, const char *name);
 
+/* JSON's true or false for a switch, which may be written as a text; NULL for other values. */
+json_t *br_setting_convert_switch(json_t *value);
+
 /* The first of the names, with blanks between them, that is set; or else the last. It lives in `out`. */
 const char *br_setting_among(const json_t *settings, const char *names, char out[BR_CONSUL_NAME_MAX]);
 

@@ -1,6 +1,7 @@
 /* Turns Consul's settings into the options of the agent; see settings.h. The settings own all texts of the options. */
 #include "agent/dropin/settings.h"
 
+#include "agent/consul/servers.h"
 #include "agent/definition/set.h"
 #include "agent/disk/file.h"
 #include "agent/dropin/template.h"
@@ -481,8 +482,35 @@ static void translate_role(struct translation *t)
     options->is_server = is_server;
     options->leave_on_terminate = switch_or(t->settings, "leave_on_terminate", !is_server);
     options->skip_leave_on_interrupt = switch_or(t->settings, "skip_leave_on_interrupt", is_server);
-    if (is_server)
-        add_consul_service(t);
+    if (!is_server)
+        return;
+    add_consul_service(t);
+    unsigned port = read_port(t, "ports.server");
+    if (port != BR_SERVER_PORT_DEFAULT)
+        check_memory(t, br_values_add(&options->tags, derive_text(t, "ports.server", BR_SERVER_PORT_TAG "=%u", port)));
+}
+
+/* Release 0.5 has started with any value of the next two keys, so a wrong one gets only a warning. */
+static void translate_advertised_timeout(struct translation *t)
+{
+    char why[BR_WHY_MAX];
+    bruit_time timeout;
+    const char *name = "advertise_reconnect_timeout", *text = br_setting_text(t->settings, name);
+    if (br_setting(t->settings, name) == NULL)
+        return;
+    if (br_duration_parse(&timeout, text, why) != 0)
+        br_setting_warn_no_effect(t->options, name, "Write a duration such as \"5m\".");
+    else if (timeout > 0)
+        check_memory(t, br_values_add(&t->options->tags, derive_text(t, name, "rc_tm=%s", text)));
+}
+
+static void translate_truncation(struct translation *t)
+{
+    const char *name = "dns_config.enable_truncate";
+    json_t *value = br_setting(t->settings, name);
+    if (value != NULL && (value = br_setting_convert_switch(value)) == NULL)
+        br_setting_warn_no_effect(t->options, name, "Write true or false.");
+    t->options->dns_samples_services = !json_is_true(value);
 }
 
 void br_dropin_translate(const struct br_settings_reader *reader, struct br_options *options)
@@ -503,6 +531,8 @@ void br_dropin_translate(const struct br_settings_reader *reader, struct br_opti
     translate_member_tls(&t);
     translate_rpc(&t);
     translate_role(&t);
+    translate_advertised_timeout(&t);
+    translate_truncation(&t);
     if (t.error != 0)
         br_settings_refuse(reader, why);
     if (reader->refusals->count == 0)

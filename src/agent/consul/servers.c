@@ -1,0 +1,199 @@
+/* The leader, the peers and the operator's views of them; see servers.h. `bruit agent` is its own leader. */
+#include "agent/consul/servers.h"
+
+#include "agent/catalog/feature.h"
+#include "agent/core/gate.h"
+#include "codec/addr.h"
+#include "codec/serf.h"
+
+#include <stdlib.h>
+
+struct live_server {
+    struct bruit_bytes name;
+    char address[BRUIT_ADDR_TEXT_MAX]; /* with its ports.server */
+    bool is_self;
+};
+
+/* Sorted by name, so the leader is first. */
+struct live_servers {
+    struct br_blob memory;
+    const struct live_server *items;
+    size_t count;
+};
+
+uint16_t br_consul_server_port(const struct bruit_status_member *member)
+{
+    struct bruit_bytes value;
+    char text[8] = "";
+    uint64_t port;
+    if (!br_serf_tags_find(member->meta, br_bytes_text("role"), &value) ||
+        !br_bytes_equal(value, br_bytes_text("consul")))
+        return 0;
+    if (br_serf_tags_find(member->meta, br_bytes_text("port"), &value) ||
+        br_serf_tags_find(member->meta, br_bytes_text(BR_SERVER_PORT_TAG), &value))
+        (void)snprintf(text, sizeof text, "%.*s", BR_PRINT_BYTES(value));
+    bool is_port = br_consul_parse_number(text, &port) && port > 0 && port <= UINT16_MAX;
+    return is_port ? (uint16_t)port : BR_SERVER_PORT_DEFAULT;
+}
+
+static int compare_live_servers(const void *a, const void *b)
+{
+    return br_bytes_compare(((const struct live_server *)a)->name, ((const struct live_server *)b)->name);
+}
+
+/* The caller releases `memory`. The list is empty if that has run out. */
+static struct live_servers list_live_servers(const struct br_agent *agent)
+{
+    struct br_blob memory = BR_BLOB_EMPTY;
+    struct bruit_status_member member;
+    for (size_t at = 0; bruit_status_next(agent->engine, &at, &member);) {
+        member.addr.port = br_consul_server_port(&member);
+        if (member.status != BRUIT_STATUS_ALIVE || member.addr.port == 0)
+            continue;
+        struct live_server server = {.name = member.name, .is_self = member.is_self};
+        br_addr_format(&member.addr, server.address);
+        br_blob_add(&memory, br_bytes(&server, sizeof server));
+    }
+    size_t count = memory.failed ? 0 : memory.size / sizeof(struct live_server);
+    if (count > 0)
+        qsort(memory.data, count, sizeof(struct live_server), compare_live_servers);
+    return (struct live_servers){memory, (const void *)memory.data, count};
+}
+
+static struct live_servers list_shown_servers(const struct br_agent *agent)
+{
+    return agent->options.consul != NULL ? list_live_servers(agent) : (struct live_servers){.memory = BR_BLOB_EMPTY};
+}
+
+/* Scripts wait until the leader is not "", and then expect reads to work. */
+static bool names_leader(const struct br_agent *agent)
+{
+    return br_agent_is_synced(agent) && br_gate_why_shut_out(agent) == NULL;
+}
+
+void br_consul_write_server_stats(struct br_json *json, const struct br_agent *agent)
+{
+    struct live_servers servers = list_live_servers(agent);
+    bool has_leader = servers.count > 0 && names_leader(agent), is_leader = has_leader && servers.items[0].is_self;
+    br_json_object(json, "consul");
+    if (agent->options.is_server) {
+        br_json_string(json, "leader", is_leader ? "true" : "false");
+        br_json_string(json, "leader_addr", has_leader ? servers.items[0].address : "");
+    } else {
+        br_json_printf(json, "known_servers", "\"%zu\"", servers.count);
+    }
+    br_json_string(json, "server", agent->options.is_server ? "true" : "false");
+    br_json_close(json);
+    if (agent->options.is_server)
+        br_json_printf(json, "raft", "{\"num_peers\":\"%zu\",\"state\":\"%s\"}", servers.count - (servers.count > 0),
+                       is_leader ? "Leader" : "Follower");
+    br_blob_release(&servers.memory);
+}
+
+/* ------------------------------------------------------------------ status */
+
+/* Without a live server the agent still serves, so it names its own gossip address. */
+static void write_peers(struct br_http_request *request, size_t count_max)
+{
+    struct live_servers servers = list_shown_servers(request->agent);
+    for (size_t i = 0; i < servers.count && i < count_max; i++)
+        br_json_string(&request->json, NULL, servers.items[i].address);
+    if (servers.count == 0) {
+        char address[BRUIT_ADDR_TEXT_MAX];
+        struct bruit_member self = br_agent_self(request->agent);
+        br_addr_format(&self.addr, address);
+        br_json_string(&request->json, NULL, address);
+    }
+    br_blob_release(&servers.memory);
+}
+
+void br_consul_get_leader(struct br_http_request *request)
+{
+    if (!br_consul_check_scope(request))
+        return;
+    if (names_leader(request->agent))
+        write_peers(request, 1);
+    else
+        br_json_string(&request->json, NULL, "");
+}
+
+void br_consul_get_peers(struct br_http_request *request)
+{
+    br_json_array(&request->json, NULL);
+    if (names_leader(request->agent) && br_consul_check_scope(request))
+        write_peers(request, SIZE_MAX);
+}
+
+/* ------------------------------------------------------------------ operator */
+
+/* Returns false if the request has been answered, or comes again. */
+static bool admit_operator_read(struct br_http_request *request, const struct live_servers *servers)
+{
+    if (servers->count == 0)
+        br_consul_refuse(request, BR_LACKS_SERVERS);
+    else if (!names_leader(request->agent))
+        br_http_fail(request, 500, "No cluster leader: \"bruit doctor\" says what this agent waits for");
+    else if (br_consul_check_scope(request))
+        return br_agent_prepare_catalog(request->agent) || !br_http_retry_soon(request);
+    return false;
+}
+
+/* Opens the object of a server, and writes the fields that both views have. */
+static void begin_server(struct br_http_request *request, const struct live_servers *servers, size_t index,
+                         const char *name_key)
+{
+    BR_ASSERT(index < servers->count);
+    const struct live_server *server = &servers->items[index];
+    char name[BRUIT_NAME_MAX + 1];
+    (void)snprintf(name, sizeof name, "%.*s", BR_PRINT_BYTES(server->name));
+    const struct br_catalog_node *node = br_catalog_find_node(br_agent_catalog(request->agent), name);
+    br_json_object(&request->json, NULL);
+    br_json_string(&request->json, "ID", node == NULL ? "" : node->id);
+    br_json_text(&request->json, name_key, server->name);
+    br_json_string(&request->json, "Address", server->address);
+    br_json_bool(&request->json, "Leader", index == 0);
+    br_json_bool(&request->json, "Voter", true);
+}
+
+/* There is no Raft, so versions, terms and indexes are constants for the programs that read them. */
+void br_consul_get_raft_configuration(struct br_http_request *request)
+{
+    struct br_json *json = &request->json;
+    struct live_servers servers = list_shown_servers(request->agent);
+    if (admit_operator_read(request, &servers)) {
+        br_json_object(json, NULL);
+        br_json_uint(json, "Index", 1);
+        br_json_array(json, "Servers");
+        for (size_t i = 0; i < servers.count; i++) {
+            begin_server(request, &servers, i, "Node");
+            br_json_string(json, "ProtocolVersion", "3");
+            br_json_close(json);
+        }
+    }
+    br_blob_release(&servers.memory);
+}
+
+/* Rolling restarts wait for FailureTolerance, so it is that of a quorum among the live servers. */
+void br_consul_get_autopilot_health(struct br_http_request *request)
+{
+    struct br_json *json = &request->json;
+    struct live_servers servers = list_shown_servers(request->agent);
+    if (admit_operator_read(request, &servers)) {
+        br_json_object(json, NULL);
+        br_json_bool(json, "Healthy", true);
+        br_json_uint(json, "FailureTolerance", (servers.count - 1) / 2);
+        br_json_array(json, "Servers");
+        for (size_t i = 0; i < servers.count; i++) {
+            begin_server(request, &servers, i, "Name");
+            br_json_string(json, "SerfStatus", "alive");
+            br_json_string(json, "Version", BR_CONSUL_API_VERSION);
+            br_json_string(json, "LastContact", "0s");
+            br_json_uint(json, "LastTerm", 1);
+            br_json_uint(json, "LastIndex", 1);
+            br_json_bool(json, "Healthy", true);
+            br_json_string(json, "StableSince", "1970-01-01T00:00:00Z");
+            br_json_close(json);
+        }
+    }
+    br_blob_release(&servers.memory);
+}

@@ -1,0 +1,25 @@
+/*
+ * The members that were started as Consul's servers, as scripts and monitors expect to see them. The first live one
+ * by name is the leader. That is no election: each side of a partition has its own.
+ */
+#ifndef BR_AGENT_CONSUL_SERVERS_H
+#define BR_AGENT_CONSUL_SERVERS_H
+
+#include "agent/consul/consul.h"
+
+/* Clients choose features by this version, so it names the API that the agent follows. */
+#define BR_CONSUL_API_VERSION "1.14.0+bruit"
+
+/* A server gossips another ports.server in this tag. With Consul's tag "port", Consul would take it for its own. */
+#define BR_SERVER_PORT_TAG "server_at"
+#define BR_SERVER_PORT_DEFAULT 8300
+
+/* The member's ports.server, or 0 if it is no server. */
+uint16_t br_consul_server_port(const struct bruit_status_member *member);
+
+/* Writes the group "consul" of agent/self's Stats, and for a server also "raft". */
+void br_consul_write_server_stats(struct br_json *json, const struct br_agent *agent);
+
+br_http_fn br_consul_get_raft_configuration, br_consul_get_autopilot_health;
+
+#endif
