@@ -193,7 +193,8 @@ def test_preflight_names_the_commands_of_checks_and_watches_that_bruit_lacks(lab
     with mock_consul(lab, answers) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         for args, wanted in (
-                (["/usr/bin/consul", "operator", "raft", "list-peers"], ["operator"]),
+                (["/usr/bin/consul", "operator", "raft", "remove-peer"], ["operator"]),
+                (["consul", "operator", "raft", "list-peers", "-stale"], []),
                 (["sh", "-c", "sudo -u consul consul lock a b;consul snapshot agent"], ["lock", "snapshot agent"]),
                 (["consul", "kv", "put", "-token", "t", "-cas", "a"], ["kv put -cas"]),
                 ([str(script)], ["rtt", "acl"]),

@@ -1,4 +1,4 @@
-/* consul members and consul catalog. */
+/* consul members, consul operator raft list-peers and consul catalog. */
 #include "cli/consul/invocation.h"
 
 #include "base/pattern.h"
@@ -94,6 +94,27 @@ static int print_members(const struct br_invocation *call, struct br_pattern *st
     if (count > 0)
         print_table(&table);
     return count > 0 ? 0 : EXIT_NO_MEMBERS;
+}
+
+int br_invoke_peers(struct br_invocation *call)
+{
+    struct br_columns table = {.indent = 0};
+    br_invocation_begin(call, "operator/raft/configuration", "");
+    if (!br_invocation_send(call, "GET", "Error getting peers: Failed to retrieve raft configuration"))
+        return 1;
+    const json_t *servers = json_object_get(call->reply, "Servers");
+    br_blob_text(&table.rows, "Node|ID|Address|State|Voter|RaftProtocol\n");
+    for (size_t i = 0; i < json_array_size(servers); i++) {
+        const json_t *server = json_array_get(servers, i);
+        br_columns_add(&table, FIELD(server, "Node"), "|");
+        br_columns_add(&table, FIELD(server, "ID"), "|");
+        br_columns_add(&table, FIELD(server, "Address"), "|%s|%s|",
+                       json_is_true(json_object_get(server, "Leader")) ? "leader" : "follower",
+                       json_is_true(json_object_get(server, "Voter")) ? "true" : "false");
+        br_columns_add(&table, FIELD(server, "ProtocolVersion"), "\n");
+    }
+    print_table(&table);
+    return 0;
 }
 
 int br_invoke_members(struct br_invocation *call)

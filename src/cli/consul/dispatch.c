@@ -8,9 +8,14 @@
 #include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #define EXIT_UNKNOWN_COMMAND 127
 #define ANY_COUNT INT32_MAX
+
+/* From these sizes on, a file is refused unread. The agent judges smaller values, which may come in base64. */
+#define VALUE_FILE_LIMIT ((size_t)4 << 20)
+#define EXPORT_FILE_LIMIT ((size_t)1 << 30)
 
 #define FLAG(name, kind, member, argument, initial, help)                                     \
     {                                                                                         \
@@ -124,6 +129,7 @@ static const struct consul_command {
     {"maint", "", AGENT "|disable|enable|reason|service", 0, br_invoke_maint, "Begins, ends or shows maintenance"},
     {"members", "", AGENT "|detailed|segment|status|wan", 0, br_invoke_members, "Lists the members"},
     {"monitor", "", AGENT "|log-level", 0, br_invoke_monitor, "Follows the agent's log"},
+    {"operator raft list-peers", "", QUERY, 0, br_invoke_peers, "Lists the live servers"},
     {"preflight", "[PATH...]", AGENT "|config-format", ANY_COUNT, br_invoke_preflight,
      "Asks a running Consul, and reads its files, whether it can move to bruit"},
     {"reload", "", AGENT, 0, br_invoke_reload, "Makes the agent read its files again"},
@@ -149,7 +155,7 @@ static const char *const absent_commands[][2] = {
     {"acl|login|logout", "bruit has no ACLs: token_file gives tokens with scopes"},
     {"config|connect|intention|peering|troubleshoot|resource", "bruit has no service mesh"},
     {"lock", "a lock needs consensus, and bruit has no servers"},
-    {"operator", "bruit has no servers and no Raft: \"consul members\" shows the cluster"},
+    {"operator", "there is no Raft, so only \"consul operator raft list-peers\" works"},
     {"exec", "bruit runs no remote commands: fire an event, and give the agents a watch"},
     {"rtt", "use \"bruit rtt\""},
     {"debug", "use \"bruit doctor\""},
@@ -168,23 +174,51 @@ int br_invocation_fail(const char *format, ...)
     return 1;
 }
 
-bool br_invocation_read_data(const char *word, struct br_blob *out)
+/* Whether a list of JSON can begin so, in UTF-8 or UTF-16. */
+static bool may_begin_export(struct bruit_bytes start)
+{
+    for (size_t i = 0; i < start.size; i++) {
+        bool is_padding = start.data[i] == 0 && i > 0 && start.data[0] >= 0xfe;
+        if (!is_padding && !isspace(start.data[i]) && !(i < 3 && start.data[i] >= 0x80))
+            return start.data[i] == '[';
+    }
+    return true;
+}
+
+/* Returns NULL, or why the file was not read. */
+static const char *read_data_file(FILE *file, enum br_invocation_data kind, struct br_blob *out)
 {
     uint8_t block[4096];
+    struct stat status;
+    size_t limit = kind == BR_DATA_VALUE ? VALUE_FILE_LIMIT : EXPORT_FILE_LIMIT;
+    bool is_too_large = fstat(fileno(file), &status) == 0 && status.st_size >= (off_t)limit;
+    while (!is_too_large && !feof(file)) {
+        br_blob_add(out, br_bytes(block, fread(block, 1, sizeof block, file)));
+        if (ferror(file) || out->failed)
+            return strerror(errno);
+        if (kind == BR_DATA_EXPORT && out->size == sizeof block && !may_begin_export(br_blob_bytes(out)))
+            return "it is no list in JSON, as \"consul kv export\" prints it";
+        is_too_large = out->size >= limit;
+    }
+    if (!is_too_large)
+        return NULL;
+    return kind == BR_DATA_VALUE ? "it is too large: a value has at most 512 KiB"
+                                 : "it is too large: an export must be below 1 GiB, so make one for each prefix";
+}
+
+bool br_invocation_read_data(const char *word, enum br_invocation_data kind, struct br_blob *out)
+{
     if (word[0] != '@' && strcmp(word, "-") != 0) {
         br_blob_text(out, word);
         return true;
     }
     FILE *file = word[0] == '@' ? fopen(word + 1, "re") : stdin;
-    while (file != NULL && !feof(file) && !ferror(file) && !out->failed)
-        br_blob_add(out, br_bytes(block, fread(block, 1, sizeof block, file)));
-    bool is_read = file != NULL && !ferror(file) && !out->failed;
-    if (!is_read)
-        (void)br_invocation_fail("Error! Failed to read file: %s: %s", word + (word[0] == '@'),
-                                 strerror(errno));
+    const char *problem = file == NULL ? strerror(errno) : read_data_file(file, kind, out);
+    if (problem != NULL)
+        (void)br_invocation_fail("Error! Failed to read file: %s: %s", word + (word[0] == '@'), problem);
     if (file != NULL && file != stdin)
         (void)fclose(file);
-    return is_read;
+    return problem == NULL;
 }
 
 static int compare_words(const void *a, const void *b)
@@ -259,7 +293,7 @@ static void print_consul_commands(const char *group, FILE *file)
                   group[0] == 0 ? "" : " ");
     for (size_t i = 0; i < CONSUL_COMMAND_COUNT; i++)
         if (group[0] == 0 || is_in_group(&consul_commands[i], group))
-            (void)fprintf(file, "    %-20s %s\n", consul_commands[i].name, consul_commands[i].synopsis);
+            (void)fprintf(file, "    %-24s %s\n", consul_commands[i].name, consul_commands[i].synopsis);
     (void)fprintf(file,
                   "\n\"consul <command> -help\" explains a command. This is bruit: see " BR_CONSUL_PAGE "\n");
 }
@@ -366,18 +400,18 @@ bool br_invocation_is_lacking(int argc, char **argv, char why[BR_WHY_MAX])
 {
     bool is_group = false;
     BR_ASSERT(argc > 0);
-    for (size_t i = 0; i < sizeof absent_commands / sizeof absent_commands[0]; i++) {
-        if (br_word_is_one_of(argv[0], absent_commands[i][0])) {
-            (void)br_why(why, BRUIT_ENOSYS, "\"consul %s\": %s", argv[0], absent_commands[i][1]);
-            return true;
-        }
-    }
     for (size_t i = 0; i < CONSUL_COMMAND_COUNT; i++) {
         const struct consul_command *command = &consul_commands[i];
         int used = count_name_words(command, argc, argv);
         if (used > 0)
             return command->run != NULL && lacks_consul_flag(command, argc - used, argv + used, why);
         is_group |= is_in_group(command, argv[0]);
+    }
+    for (size_t i = 0; i < sizeof absent_commands / sizeof absent_commands[0]; i++) {
+        if (br_word_is_one_of(argv[0], absent_commands[i][0])) {
+            (void)br_why(why, BRUIT_ENOSYS, "\"consul %s\": %s", argv[0], absent_commands[i][1]);
+            return true;
+        }
     }
     if (!is_group || argc == 1 || !islower((unsigned char)argv[1][0])) /* it may be a variable of the shell */
         return false;

@@ -35,7 +35,7 @@ struct br_invocation {
     FILE *reply_file;  /* gets that reply in the place of stdout, unless it is an error; or NULL */
     long silence_seconds_max; /* it fails if no byte comes for this long; 0: never */
 
-    char found_token[256]; /* from a file of bruit's own, if the agent wanted one and none was given */
+    char found_token[256]; /* the last one that was taken from a file */
     void *curl;       /* NULL before the first request */
     long http_status; /* of the last request; 0 if there was no answer */
     char index[24];   /* its X-Consul-Index, or "" */
@@ -76,7 +76,8 @@ const char *br_invocation_number(const json_t *object, const char *key, char out
 int br_invocation_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* Reads a word that stands for data: the text itself, @FILE, or - for stdin. Returns false after an error. */
-bool br_invocation_read_data(const char *word, struct br_blob *out);
+enum br_invocation_data { BR_DATA_VALUE, BR_DATA_EXPORT };
+bool br_invocation_read_data(const char *word, enum br_invocation_data kind, struct br_blob *out);
 
 /* The keys of an object or the texts of a list, sorted. The caller frees `items`. */
 struct br_values br_invocation_sorted(json_t *value);
@@ -108,7 +109,7 @@ bool br_invocation_validate(struct br_invocation *call, struct br_trial_start st
 int br_autocomplete_set(bool is_wanted);
 
 /* catalog.c */
-br_invocation_fn br_invoke_members, br_invoke_datacenters, br_invoke_nodes, br_invoke_services;
+br_invocation_fn br_invoke_members, br_invoke_datacenters, br_invoke_nodes, br_invoke_services, br_invoke_peers;
 
 /* kv.c */
 br_invocation_fn br_invoke_kv_get, br_invoke_kv_put, br_invoke_kv_delete, br_invoke_kv_export,

@@ -158,8 +158,8 @@ static bool add_conditions(struct br_invocation *call)
 static bool read_value_argument(struct br_invocation *call)
 {
     struct br_blob text = BR_BLOB_EMPTY;
-    bool is_read =
-        call->word_count < 2 || br_invocation_read_data(call->words[1], call->base64 ? &text : &call->body);
+    bool is_read = call->word_count < 2 ||
+                   br_invocation_read_data(call->words[1], BR_DATA_VALUE, call->base64 ? &text : &call->body);
     if (is_read && call->base64 && !decode_value(br_blob_string(&text), &call->body, call->why))
         is_read = br_invocation_fail("Error! Cannot base 64 decode data: %s", call->why) == 0;
     br_blob_release(&text);
@@ -294,7 +294,7 @@ int br_invoke_kv_import(struct br_invocation *call)
     struct br_blob text = BR_BLOB_EMPTY;
     if (call->word_count == 0)
         return br_invocation_fail("Error! Missing DATA argument");
-    bool is_read = br_invocation_read_data(call->words[0], &text);
+    bool is_read = br_invocation_read_data(call->words[0], BR_DATA_EXPORT, &text);
     escape_utf16(&text);
     json_t *entries = is_read ? br_invocation_parse(br_blob_bytes(&text), call->why) : NULL;
     br_blob_release(&text);
