@@ -9,6 +9,7 @@
 #include "codec/addr.h"
 
 #include <ctype.h>
+#include <time.h>
 
 /* Coordinates move with every probe. Their result counts as changed only after this time. */
 #define COORDINATES_LIFETIME (5 * BRUIT_SECOND)
@@ -153,6 +154,7 @@ void br_consul_get_host(struct br_http_request *request)
     br_json_string(json, "kernelVersion", system.release);
     br_json_string(json, "kernelArch", system.machine);
     br_json_close(json);
+    br_json_uint(json, "CollectionTime", (uint64_t)time(NULL) * BRUIT_SECOND);
     br_json_printf(json, "Errors", "null");
 }
 

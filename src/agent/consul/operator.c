@@ -125,6 +125,8 @@ void br_consul_monitor(struct br_http_request *request)
     br_pack_string(&body, "LogLevel", level);
     br_pack_bool(&body, "OnlyNew", true);
     call_with_body(request, &command, &body);
+    /* An idle agent logs nothing, and its client could not tell that from a stream that does not work. */
+    BR_LOG(request->agent, DEBUG, "A client of HTTP follows the log at level %s", level);
 }
 
 /* ------------------------------------------------------------------ keyring */
