@@ -8,6 +8,7 @@
 #include "agent/events/feature.h"
 #include "agent/features/list.h"
 #include "agent/rpc/client.h"
+#include "driver/uv/driver.h"
 
 #include <stdio.h>
 
@@ -16,6 +17,7 @@ static struct {
     struct br_rpc *rpc;
     struct bruit_engine *engine;
     struct bruit_uv_options driver;
+    struct bruit_uv uv; /* zero but for its engine */
     bruit_time now;
     char *flags[4];                        /* for the next start() */
     struct bruit_status_member members[3]; /* `members` lists them, repeated up to member_count */
@@ -91,16 +93,22 @@ static inline struct br_call *blocking_call(void)
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 /* NOLINTBEGIN: the linker prescribes these names, and the real functions their parameters. */
 
-int __wrap_br_native_uv_new(struct bruit_uv **out, uv_loop_t *loop, const struct bruit_uv_options *options,
-                            char *why, size_t why_size)
+int __wrap_br_uv_new_with_seeds(struct bruit_uv **out, uv_loop_t *loop, const struct bruit_uv_options *options,
+                                const struct bruit_addr *seeds, size_t seed_count, char *why, size_t why_size)
 {
     struct bruit_config config = *options->config;
     config.advertise = (struct bruit_addr){.ip = {10, 0, 0, 1}, .size = 4, .port = 7946};
     config.seed = 1;
     f.driver = *options;
-    *out = (void *)&f.driver;
-    return bruit_engine_new(&f.engine, &config, &(struct bruit_env){.struct_size = sizeof(struct bruit_env)},
-                            f.now);
+    *out = &f.uv;
+    int error =
+        bruit_engine_new(&f.engine, &config, &(struct bruit_env){.struct_size = sizeof(struct bruit_env)}, f.now);
+    f.uv.engine = f.engine;
+    return error;
+}
+
+void __wrap_br_uv_last_join_add(struct bruit_uv *uv, const char *const *names, size_t count, uint32_t flags)
+{
 }
 
 void __wrap_bruit_uv_close(struct bruit_uv *uv, bruit_uv_closed_fn on_closed, void *context)
