@@ -10,7 +10,7 @@ FROZEN = set("addr aggregate_item bytes cidr cipher coordinate heartbeat_config 
              "module owner_site sim_link sim_set sim_step sim_story store_op tag_filter thread_tls tls_pem "
              "tls_provider topic_reader uv_join_result wire_exchange".split())
 # New since 0.1, with their numbers of fields. They are passed in arrays.
-WITHOUT_WRAPPER = {"service_pair": 2, "service_address": 3, "check": 8, "seed": 2}
+WITHOUT_WRAPPER = {"service_pair": 2, "service_address": 3, "check": 8, "seed": 2, "owner_tag": 2}
 # The caller states the size in the struct, from its first release on.
 SELF_SIZED = {"hooks"}
 STRUCT = re.compile(r"^struct bruit_(\w+) \{(.*?)^\};", re.S | re.M)
