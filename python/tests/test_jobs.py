@@ -160,10 +160,10 @@ def test_equal_events_arrive_once_each_after_a_failed_attempt(seed: bruit.Blocki
     assert list(iter(events.__next__, "end")) == ["reload", "reload"]
 
 
-def test_a_wide_range_that_is_silent_hides_no_seed_from_a_stop(seed: bruit.BlockingMember) -> None:
-    with contextlib.ExitStack() as servers:
+def test_a_wide_range_that_is_silent_hides_no_seed_from_a_stop() -> None:
+    with contextlib.ExitStack() as servers, blocking_member("seed", bind="127.61.0.9:18120") as seed:
         for port in range(18100, 18200):
             servers.enter_context(socket.create_server((HOST, port)))
         with blocking_member("job", join=[f"{HOST}:18100-18199", seed.addr], join_in_background=True) as job:
             job.kv.put("color", "red")
-    assert seed.kv.get("color") == b"red"
+        assert seed.kv.get("color") == b"red"

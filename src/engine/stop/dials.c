@@ -130,7 +130,9 @@ static enum dial_rank rank_of_dial(const struct bruit_engine *engine, const stru
     lower.port = (uint16_t)(lower.port - LOW_PORTS);
     if (dial->silent_since != BRUIT_NEVER)
         return DIAL_SILENT_MEMBER;
-    return bruit_seeds_are_one(engine, &lower, &dial->addr) ? DIAL_HIGH_PORT : DIAL_USUAL;
+    bool is_high =
+        bruit_seeds_are_one(engine, &lower, &dial->addr) && find_dial(&engine->stop.dials, &lower, 0) != NULL;
+    return is_high ? DIAL_HIGH_PORT : DIAL_USUAL;
 }
 
 static void make_dials(struct bruit_engine *engine, enum dial_rank rank)
