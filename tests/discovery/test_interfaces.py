@@ -125,14 +125,14 @@ def test_a_later_bind_wins_over_the_interface_of_an_invitation(lab: Any) -> None
     same(advertised(node), node.address)
 
 
-@discovery({"agrees": {"address": "10.81.1.1", "is_kept": True}, "nat": {"address": PUBLIC, "is_kept": True},
-            "conflicts": {"address": "10.0.2.15", "is_kept": False}})
-def test_only_a_conflict_with_advertise_opens_other_interfaces(lab: Any, address: str, is_kept: bool) -> None:
+@discovery({"nat": {"flag": f"-advertise={PUBLIC}", "bound": "10.81.1.1"},
+            "own": {"flag": "-advertise=10.0.2.15", "bound": "10.0.2.15"},
+            "wildcard": {"flag": "-bind=[::0]:7946", "bound": "10.81.1.1"}})
+def test_an_agent_with_an_interface_listens_at_one_address(lab: Any, flag: str, bound: str) -> None:
     settings = Path(folder(lab))
     (settings / "member.json").write_text('{"interface": "net"}')
-    node = start_unbound(lab, virtual_machines("10.0.2.15"), 1, f"-config-dir={settings}", f"-advertise={address}")
-    becomes(lambda: bool(node.log_since(0, "agent running")), True)
-    same((advertised(node), bool(node.log_since(0, "Using interface"))), (address, is_kept))
+    node = start_unbound(lab, virtual_machines("10.0.2.15"), 1, f"-config-dir={settings}", flag)
+    becomes(lambda: len(node.log_since(0, f"Bind addr: '{bound}:7946'")), 1)
 
 
 @discovery()

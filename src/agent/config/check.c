@@ -14,6 +14,7 @@
 #include "agent/log/syslog.h"
 #include "base/check.h"
 #include "codec/addr.h"
+#include "driver/uv/advertise.h"
 #include "driver/uv/lookup.h"
 #include "driver/uv/sock.h"
 #include "text/why.h"
@@ -297,6 +298,20 @@ static bool find_on_interface(const char *name, const struct bruit_addr *wanted,
     return found;
 }
 
+/* If `advertise` is an address of this host, the agent must listen there. It still must not listen everywhere. */
+static bool bind_advertised(struct br_options *options)
+{
+    struct br_candidate all[BR_CANDIDATES_MAX];
+    struct bruit_addr addr;
+    char why[BR_WHY_MAX];
+    if (options->advertise == NULL || br_options_resolve(options->advertise, BR_GOSSIP_PORT, &addr, why) != 0 ||
+        br_candidates_find(all, br_candidates_list(all), &addr) == NULL)
+        return false;
+    addr.port = options->bind_addr.port;
+    options->bind_addr = addr;
+    return true;
+}
+
 static int check_bind(struct br_options *options, br_options_note_fn note, void *context, char *why)
 {
     char host[BRUIT_ADDR_TEXT_MAX], sentence[160];
@@ -308,7 +323,7 @@ static int check_bind(struct br_options *options, br_options_note_fn note, void 
     int error = br_options_resolve(first, BR_GOSSIP_PORT, &options->bind_addr, why);
     if (error != 0)
         return REFUSE(options->bind, error, "Invalid bind address: %s" ADDRESS_ADVICE, why);
-    if (options->iface == NULL)
+    if (options->iface == NULL || (br_options_is_interface_guessed(options) && bind_advertised(options)))
         return 0;
     bool is_found = find_on_interface(options->iface, &options->bind_addr, &found);
     br_addr_format_ip(is_found ? &found : &options->bind_addr, host);

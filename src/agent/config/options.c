@@ -6,7 +6,7 @@
 #include "agent/config/repeats.h"
 #include "agent/syntax/hcl.h"
 #include "base/check.h"
-#include "driver/uv/advertise.h"
+#include "codec/addr.h"
 #include "text/blob.h"
 #include "text/libc.h"
 
@@ -584,9 +584,10 @@ static int merge_invitation(struct br_options *options, const struct br_options 
 
 static bool binds_one_host(const struct br_options *options)
 {
+    struct bruit_addr addr;
     char host[256] = "", why[BR_WHY_MAX];
     (void)br_endpoint_parse(options->bind, host, &(uint16_t){0}, why); /* the checks judge the ports */
-    return host[0] != 0 && !br_word_is_one_of(host, "0.0.0.0|::");
+    return host[0] != 0 && (br_addr_parse_ip(&addr, host) != 0 || !br_addr_is_unspecified(&addr));
 }
 
 bool br_options_has_address(const struct br_options *options)
@@ -594,32 +595,12 @@ bool br_options_has_address(const struct br_options *options)
     return options->advertise != NULL || binds_one_host(options);
 }
 
-/* Is `advertise` an address of this host at which an agent that binds its interface does not listen? */
-static bool advertises_past_interface(const struct br_options *options)
-{
-    struct br_candidate all[BR_CANDIDATES_MAX];
-    struct bruit_addr addr;
-    char why[BR_WHY_MAX];
-    if (options->advertise == NULL || br_options_resolve(options->advertise, BR_GOSSIP_PORT, &addr, why) != 0)
-        return false;
-    const struct br_candidate *own = br_candidates_find(all, br_candidates_list(all), &addr);
-    return own != NULL && (strcmp(own->name, options->iface) != 0 || !br_candidate_is_first(all, own));
-}
-
-/*
- * `init` and `accept` only guess the interface, so it gives way to an address of the operator's that conflicts with it.
- * Otherwise it stays, because without it the agent would listen on all interfaces.
- */
-static void drop_guessed_interface(struct br_options *options)
+bool br_options_is_interface_guessed(const struct br_options *options)
 {
     const struct br_config_value *origin =
         options->iface == NULL ? NULL : br_config_origin(&options->files, options, options->iface);
-    if (origin == NULL)
-        return;
-    const char *slash = strrchr(origin->path, '/');
-    if (strcmp(slash != NULL ? slash + 1 : origin->path, BR_MEMBER_SETTINGS) == 0 &&
-        (binds_one_host(options) || advertises_past_interface(options)))
-        options->iface = NULL;
+    const char *slash = origin == NULL ? NULL : strrchr(origin->path, '/');
+    return origin != NULL && strcmp(slash != NULL ? slash + 1 : origin->path, BR_MEMBER_SETTINGS) == 0;
 }
 
 int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
@@ -646,8 +627,8 @@ int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
         error = merge_invitation(options, &flags, why);
     if (error == 0)
         error = merge_source(options, &flags, why);
-    if (error == 0)
-        drop_guessed_interface(options);
+    if (error == 0 && br_options_is_interface_guessed(options) && binds_one_host(options))
+        options->iface = NULL;
     br_options_release(&flags);
     options->has_datacenter = options->datacenter != NULL;
     if (!options->has_datacenter)

@@ -218,6 +218,9 @@ const struct br_option *br_option_at(size_t index);
 /* Copies up to `room` flags and returns their number. */
 size_t br_options_flags(struct br_flag *out, size_t room);
 
+/* Is `iface` from the file of `init` and `accept`? They only guess, so an address of the operator's wins. */
+bool br_options_is_interface_guessed(const struct br_options *options);
+
 /* Do -bind or -advertise name a host, and not only a port? */
 bool br_options_has_address(const struct br_options *options);
 

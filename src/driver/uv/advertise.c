@@ -237,7 +237,8 @@ static bool choose_here(struct bruit_addr *out, bool ipv6, bool is_sealed, const
     return true;
 }
 
-bool br_candidate_is_first(const struct br_candidate *candidates, const struct br_candidate *one)
+/* Is `one` of these candidates the address that the setting `interface` binds: the first of its interface? */
+static bool is_first_of_interface(const struct br_candidate *candidates, const struct br_candidate *one)
 {
     for (const struct br_candidate *at = candidates; at < one; at++)
         if (strcmp(at->name, one->name) == 0 && br_advertise_choose_public(at, 1) != NULL)
@@ -258,13 +259,13 @@ void br_advertise_suggest_interface(const struct bruit_addr *seeds, size_t seed_
         return;
     for (size_t i = 0; i < seed_count; i++) { /* a seed must go on listening at the address that the others have */
         const struct br_candidate *own = br_candidates_find(candidates, count, &seeds[i]);
-        if (own != NULL && !own->is_loopback && !br_candidate_is_first(candidates, own))
+        if (own != NULL && !own->is_loopback && !is_first_of_interface(candidates, own))
             return;
     }
     for (size_t i = 0; i < seed_count && out[0] == 0; i++) {
         const struct br_candidate *route = br_candidates_route(candidates, count, &seeds[i]);
         if (route != NULL && !route->is_loopback && br_advertise_choose_public(route, 1) != NULL &&
-            br_candidate_is_first(candidates, route))
+            is_first_of_interface(candidates, route))
             memcpy(out, route->name, sizeof route->name);
     }
 }

@@ -38,9 +38,6 @@ const struct br_candidate *br_candidates_find(const struct br_candidate *candida
 const struct br_candidate *br_candidates_route(const struct br_candidate *candidates, size_t count,
                                                const struct bruit_addr *target);
 
-/* Is `one` of these candidates the address that the setting `interface` binds: the first of its interface? */
-bool br_candidate_is_first(const struct br_candidate *candidates, const struct br_candidate *one);
-
 /* False also if the kernel does not say. */
 bool br_is_local_bridge(unsigned interface);
 
