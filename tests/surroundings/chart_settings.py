@@ -26,11 +26,12 @@ CONVERTED = {
     "services: [{name: web, port: 80, tags: [1], meta: {v: 2}}]":
         [{"name": "web", "port": 80, "tags": ["1"], "meta": {"v": "2"}}],
 }
-REFUSED = [{"kv_memory": "lots"}, {"kv_memory": 256}, {"kv_memory": "1Ti"}, {"kv_memroy": "1Gi"}, {"watch": "maybe"},
-           {"retry_interval": 10}, {"topic_keep": "1h"}, {"packet_size": 100}, {"start_empty": "perhaps"},
-           {"retry_join": "a"}, {"tags": ["a"]}, {"label": {"a": 1}}, {"dns_config": {"node_ttl": "1d"}},
-           {"dns_config.node_ttl": "1s"}, {"service": "web"}, {"protocol": 6}, {"user_event_size_limit": 9217},
-           {"tags": {"version": 1.1}}, {"stop_timeout": "-5s"}, {"datacenter": "a b"}]
+REFUSED: list[dict[str, Any]] = [
+    {"kv_memory": "lots"}, {"kv_memory": 256}, {"kv_memory": "1Ti"}, {"kv_memroy": "1Gi"}, {"watch": "maybe"},
+    {"retry_interval": 10}, {"topic_keep": "1h"}, {"packet_size": 100}, {"start_empty": "perhaps"},
+    {"retry_join": "a"}, {"tags": ["a"]}, {"label": {"a": 1}}, {"dns_config": {"node_ttl": "1d"}},
+    {"dns_config.node_ttl": "1s"}, {"service": "web"}, {"protocol": 6}, {"user_event_size_limit": 9217},
+    {"tags": {"version": 1.1}}, {"stop_timeout": "-5s"}, {"datacenter": "a b"}]
 
 
 def settings_of(values: str) -> Any:
