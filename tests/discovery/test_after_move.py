@@ -18,14 +18,16 @@ def test_plain_udp_gets_a_sample_and_tc_only_if_enabled(lab: Any) -> None:
     services.append({"name": "alias", "address": "web.service.consul"})
     config = json.dumps({"services": services, "node_meta": dict.fromkeys("abcde", "v")})
     dig = "dig @127.0.0.1 -p 8600 +ignore +noedns"
+    edns = "+edns +bufsize=512"
     head = "| grep -oE ' tc |(ANSWER|ADDITIONAL): [0-9]+' | xargs"
     new_site(lab).play(f"""
 box$ echo '{config}' > a.json
 box& consul agent -dev -config-dir=.
-box$ for q in '' SRV '+edns +bufsize=512' +tcp; do {dig} web.service.consul $q {head}; done
+box$ for q in '' SRV '{edns}' 'SRV {edns}' +tcp; do {dig} web.service.consul $q {head}; done
 ANSWER: 3 ADDITIONAL: 0
 ANSWER: 3 ADDITIONAL: 3
 ANSWER: 29 ADDITIONAL: 1
+ANSWER: 7 ADDITIONAL: 8
 ANSWER: 40 ADDITIONAL: 0
 box$ {dig} alias.service.consul {head}; {dig} box.node.consul TXT {head}
 ANSWER: 3 ADDITIONAL: 0

@@ -409,6 +409,12 @@ static void add_srv_records(struct br_dns_reply *reply, struct selection *select
         memcpy(data + SRV_TARGET_OFFSET, target.labels, target.size);
         add_unique_record(reply, &selection->written, QUESTION_NAME, BR_DNS_SRV,
                           br_bytes(data, SRV_TARGET_OFFSET + (size_t)target.size));
+        /* No flag sends the client of a sample to TCP, so this answer must have room for the targets' addresses. */
+        size_t needed = DATA_OFFSET + SRV_TARGET_OFFSET + (size_t)target.size +
+                        (reply->counts[BR_DNS_ANSWER] + 1u) * (DATA_OFFSET + (size_t)instance_address(instance).size);
+        bool is_datagram = br_writer_size(&reply->w) + br_writer_room(&reply->w) <= POINTER_TARGET_MAX;
+        if (reply->request->zone->samples_services && is_datagram && br_writer_room(&reply->w) < needed)
+            return;
     }
 }
 
