@@ -1,4 +1,5 @@
 """Nodes without an agent: catalog/register and catalog/deregister."""
+import base64
 import json
 import os
 import subprocess
@@ -49,6 +50,7 @@ def test_external_service_is_found_changed_and_removed_at_any_agent(lab: Any) ->
     register(beta, Address="db.example.com")
     for name in ("db.service.consul", "rds.node.consul"):
         same(resolve(beta, name).data, ["db.example.com."])
+    assert "db (db.example.com)" in str(beta.read("bruit/doctor")["findings"])
     assert "db.example.com." in str(resolve(beta, "db.service.consul", "SRV").data)
 
     definition = {"HTTP": "https://db.example.com", "Header": {"a": ["b"]}, "Interval": "5s"}
@@ -93,6 +95,21 @@ def test_external_mistakes_change_nothing(lab: Any) -> None:
     node.request("PUT", "catalog/deregister", {"Node": "alpha"}).expect(400, "force-leave")
     node.put("catalog/deregister", {"Node": "unknown"})
     same(node.read("bruit/keys")["Entries"], [])
+    node.request("PUT", "catalog/register", {**RDS, "ID": node.read("catalog/nodes")[0]["ID"]}).expect(400, "this ID")
+    register(node, Service=DB)
+    for part in {"service_id": "other"}, {"Service": {"ID": "other"}}:
+        node.request("PUT", "catalog/deregister", {"Node": "rds", **part}).expect(400, "whole node")
+    node.request("PUT", "agent/service/deregister/db").expect(404, 'external node "rds"')
+    same(node.instances("db"), ["db"])
+
+
+@discovery()
+def test_a_page_of_folders_names_no_external_node(lab: Any) -> None:
+    node = Node(lab)
+    register(node, Service=DB)
+    for key in [f"-{number}" for number in range(99)] + ["z"]:
+        node.put("kv/" + key, "1")
+    same(base64.b64decode(node.read("bruit/folder")["Next"]), b".consul-flags/")
 
 
 @discovery()

@@ -94,7 +94,8 @@ void br_api_serve_folder(struct br_http_request *request)
     for (; count < FOLDER_ROWS && find_next_row(engine, prefix, &entry); count++)
         write_row(&request->json, folder_of(entry.key, prefix), &entry);
     br_json_close(&request->json);
-    struct bruit_bytes last = entry.key;
+    struct bruit_bytes folder = folder_of(entry.key, prefix); /* a key within it may be beyond the token's scopes */
+    struct bruit_bytes last = folder.size > 0 ? folder : entry.key;
     if (count == FOLDER_ROWS && find_next_row(engine, prefix, &entry))
         br_json_base64(&request->json, "Next", last); /* no URL can hold a key with a zero byte */
     const char *doubt = br_kv_is_too_small(engine) ? BR_GATE_MAY_LACK_KEYS : br_gate_why_shut_out(request->agent);

@@ -38,6 +38,8 @@ void br_consul_change_external(struct br_http_request *request)
         return;
     int error = br_registration_plan(&plan, request->agent->engine, request->body, is_removal, why);
     const struct br_catalog_node *node = br_catalog_find_node(consul->get_catalog(request->agent), plan.node);
+    const struct br_catalog_node *holder =
+        plan.node_id[0] == 0 ? NULL : br_catalog_find_node_by_id(consul->get_catalog(request->agent), plan.node_id);
     /* Records that a member hides can be removed, or they would return when it leaves. */
     if (node != NULL && !node->is_external && (!is_removal || json_object_size(plan.changes) == 0))
         br_http_fail(request, 400, "The node \"%s\" is a member, and owns its services. Use %s",
@@ -47,6 +49,9 @@ void br_consul_change_external(struct br_http_request *request)
                                 : "/v1/agent/service/register at its agent, or another name");
     else if (error != 0)
         br_http_fail(request, error == BRUIT_ENOMEM ? 500 : 400, "%s", why);
+    else if (holder != NULL && holder != node)
+        br_http_fail(request, 400, "The node \"%s\" has this ID: deregister that node, or leave the ID out",
+                     BR_ESCAPED(br_bytes_string(holder->name)));
     else
         carry_out_plan(request, &plan, is_removal);
     br_registration_release(&plan);

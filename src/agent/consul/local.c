@@ -1,6 +1,7 @@
 /* The endpoints for the services and checks of this agent, below /v1/agent. */
 #include "agent/consul/consul.h"
 
+#include "agent/catalog/external.h"
 #include "agent/service/scopes.h"
 #include "base/siphash.h"
 #include "text/why.h"
@@ -231,12 +232,28 @@ static int set_maintenance(struct br_http_request *request, char why[BR_WHY_MAX]
                                     br_http_param(request, "reason"), why);
 }
 
+static int deregister_local_service(struct br_http_request *request, char why[BR_WHY_MAX])
+{
+    struct br_external_path path;
+    struct bruit_kv_entry entry = {0};
+    int error = br_local_deregister_service(local_of(request), request->rest, why);
+    if (error != BRUIT_ENOENT || request->rest[0] == 0 || strstr(why, BR_RPC_REGISTERED_AT) != NULL)
+        return error;
+    while (br_external_next(request->agent->engine, BR_EXTERNAL_PREFIX, &entry, &path))
+        if (strcmp(path.service, request->rest) == 0)
+            return br_why(why, error,
+                          "%s\"%s\". " BR_RPC_REGISTERED_AT " external node \"%s\": use /v1/catalog/deregister.",
+                          br_rpc_error_text(BR_RPC_UNKNOWN_SERVICE), BR_ESCAPED(br_bytes_string(path.service)),
+                          BR_ESCAPED(br_bytes_string(path.node)));
+    return error;
+}
+
 static int apply_change(struct br_http_request *request, bool replaces_checks, char why[BR_WHY_MAX])
 {
     struct br_local *local = local_of(request);
     switch (request->route->variant) {
     case BR_REGISTER_SERVICE: return br_local_register_service(local, request->body, replaces_checks, why);
-    case BR_DEREGISTER_SERVICE: return br_local_deregister_service(local, request->rest, why);
+    case BR_DEREGISTER_SERVICE: return deregister_local_service(request, why);
     case BR_REGISTER_CHECK: return br_local_register_check(local, request->body, why);
     case BR_DEREGISTER_CHECK: return br_local_deregister_check(local, request->rest, why);
     default: return set_maintenance(request, why);

@@ -116,7 +116,7 @@ static bool is_uuid(const char *text)
 static void plan_node(struct br_registration *plan, json_t *body)
 {
     struct br_external_space space;
-    const char *address = text_of(plan, body, "Address", BR_NODE_ADDRESS_MAX), *id = text_of(plan, body, "ID", 36);
+    const char *address = text_of(plan, body, "Address", BR_NODE_ADDRESS_MAX), *id = plan->node_id;
     const char *tag;
     json_t *skips = field_of(body, "SkipNodeUpdate"), *value;
     if (skips != NULL && !json_is_boolean(skips))
@@ -265,6 +265,12 @@ static void plan_removal(struct br_registration *plan, json_t *body)
     const char *check = service[0] != 0 ? "" : text_of(plan, body, "CheckID", BRUIT_SERVICE_ID_MAX);
     const char *prefix = BR_EXTERNAL_KEY(plan->node, service[0] != 0 ? service : NULL, "");
     struct br_external_path path;
+    /* With an Address, the client has sent the body of its registration again, and does mean the node. */
+    bool names_part = field_of(body, "service_id") != NULL || field_of(body, "check_id") != NULL ||
+                      (field_of(body, "Address") == NULL &&
+                       (field_of(body, "Service") != NULL || field_of(body, "Check") != NULL));
+    if (names_part && service[0] == 0 && check[0] == 0)
+        br_schema_fail(&plan->reader, "This would remove the whole node: write ServiceID or CheckID, or only Node");
     for (struct bruit_kv_entry entry = {0}; br_external_next(plan->engine, prefix, &entry, &path);)
         if (check[0] == 0 || strcmp(path.check, check) == 0)
             plan_delete(plan, &path);
@@ -277,6 +283,7 @@ int br_registration_plan(struct br_registration *plan, const struct bruit_engine
         .engine = engine, .changes = json_object(), .reader = {.file = &plan->file, .why = why}};
     plan->reader.error = br_definitions_parse_body(&plan->file, body, why);
     plan->node = text_of(plan, plan->file.root, "Node", BRUIT_NAME_MAX);
+    plan->node_id = is_removal ? "" : text_of(plan, plan->file.root, "ID", 36);
     plan->datacenter = text_of(plan, plan->file.root, "Datacenter", BRUIT_NAME_MAX);
     if (plan->node[0] == 0)
         br_schema_fail(&plan->reader, "Must provide node");
@@ -314,6 +321,7 @@ bool br_registration_is_allowed(const struct br_registration *plan, const struct
 {
     const char *key, *name = json_string_value(field_of(field_of(plan->file.root, "Service"), "Service"));
     json_t *change;
+    char allowed[BRUIT_SERVICE_ID_MAX + 1] = ""; /* the keys of one service follow each other */
     bool changes_node = false;
     if (name != NULL && !br_token_allows(token, BR_WRITE_SERVICE, br_bytes_string(name), why))
         return false;
@@ -326,8 +334,10 @@ bool br_registration_is_allowed(const struct br_registration *plan, const struct
         if (path.service[0] == 0)
             changes_node |= bruit_kv_get(plan->engine, br_bytes_string(key), 0, &old) != 0 ||
                             !br_bytes_equal(old.value, br_registration_value(change));
-        else if (!allows_stored(plan->engine, token, BR_EXTERNAL_KEY(plan->node, path.service, ""), why))
+        else if (strcmp(path.service, allowed) != 0 &&
+                 !allows_stored(plan->engine, token, BR_EXTERNAL_KEY(plan->node, path.service, ""), why))
             return false;
+        memcpy(allowed, path.service, strlen(path.service) + 1);
     }
     return !changes_node || allows_stored(plan->engine, token, BR_EXTERNAL_KEY(plan->node, NULL, NULL), why);
 }

@@ -6,7 +6,7 @@
 #include "agent/definition/set.h"
 
 struct br_registration {
-    const char *node, *datacenter; /* in `file` */
+    const char *node, *node_id, *datacenter; /* in `file` */
     json_t *changes; /* keys in the order of writing: a string with the bytes of the value, or null for a delete */
     struct br_json_file file;
     struct br_schema_reader reader;

@@ -156,6 +156,7 @@ static const char *find_foreign_host(const struct br_dns_zone *zone, const struc
 {
     for (size_t i = 0; i < service->instance_count; i++) {
         const char *address = br_instance_address(service->instances[i]);
+        address = address[0] != 0 ? address : service->instances[i]->node->address;
         struct bruit_addr ip;
         struct br_dns_name name;
         struct br_dns_subject subject;

@@ -215,7 +215,8 @@ static void send_watched_changes(struct br_agent *agent, struct br_call *watch)
         watch->value = change.cursor;
         if (!has_change)
             return;
-        if (is_beyond_scopes(watch->client, change.key))
+        if (is_beyond_scopes(watch->client, change.key) ||
+            (br_is_external_key(change.key) && !br_is_external_key(br_blob_bytes(&watch->filter))))
             continue;
         br_pack_map(&record, NULL, 4);
         br_pack_uint(&record, "Cursor", change.cursor);

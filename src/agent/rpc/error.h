@@ -62,6 +62,6 @@ enum br_rpc_error br_rpc_error_parse(struct bruit_bytes sentence);
 unsigned br_rpc_error_status(enum br_rpc_error error, unsigned fallback);
 
 /* Part of the error for an unknown service or check that another member has. Commands look for it. */
-#define BR_RPC_REGISTERED_AT "It is registered at the agent"
+#define BR_RPC_REGISTERED_AT "It is registered at the"
 
 #endif

@@ -53,7 +53,7 @@ static int refuse_unknown(enum br_rpc_error error, const char *id, struct id_hol
     if (holders.count == 0)
         return br_why(why, BRUIT_ENOENT, "%s\"%s\". Ensure that the %s ID is passed, not the %s name.",
                       br_rpc_error_text(error), BR_ESCAPED(br_bytes_string(id)), noun, noun);
-    return br_why(why, BRUIT_ENOENT, "%s\"%s\". " BR_RPC_REGISTERED_AT " \"%s\" (%s)%s: send the request there.",
+    return br_why(why, BRUIT_ENOENT, "%s\"%s\". " BR_RPC_REGISTERED_AT " agent \"%s\" (%s)%s: send the request there.",
                   br_rpc_error_text(error), BR_ESCAPED(br_bytes_string(id)), BR_ESCAPED(br_bytes_string(holders.first)),
                   holders.address, holders.count > 1 ? ", among others" : "");
 }
