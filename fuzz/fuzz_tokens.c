@@ -4,7 +4,7 @@
 #include "agent/access/rights.h"
 #include "base/check.h"
 
-/* Each search looks at all tokens. */
+/* Each decision looks at all grants of its token. */
 #define SEARCHES_MAX 32
 
 static void check_grant(const struct br_token *token, const struct br_grant *grant)
@@ -14,7 +14,7 @@ static void check_grant(const struct br_token *token, const struct br_grant *gra
                                               [BR_SCOPE_TOPIC] = {BR_READ_TOPIC, BR_WRITE_TOPIC},
                                               [BR_SCOPE_SERVICE] = {BR_READ_SERVICES, BR_WRITE_SERVICE}};
     char why[BR_WHY_MAX];
-    BR_ASSERT(br_bytes_equal(grant->secret, token->secret));
+    BR_ASSERT(grant->secret.size == 0 || br_bytes_equal(grant->secret, token->secret));
     BR_ASSERT(br_token_allows(token, rights[grant->kind][0], grant->scope, why));
     BR_ASSERT(!grant->may_write || br_token_allows(token, rights[grant->kind][1], grant->scope, why));
 }
@@ -23,7 +23,7 @@ static void check_token(const struct br_token *token)
 {
     char why[BR_WHY_MAX];
     bool is_admin = false;
-    BR_ASSERT(token->secret.size > 0 && token->secret.size <= BR_TOKEN_SIZE_MAX);
+    BR_ASSERT(token->secret.size <= BR_TOKEN_SIZE_MAX);
     for (size_t i = 0; i < token->grant_count; i++) {
         is_admin |= token->grants[i].kind == BR_SCOPE_NONE && token->grants[i].may_write;
         if (i < SEARCHES_MAX)
@@ -44,7 +44,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     BR_ASSERT(br_tokens_find(&tokens, br_bytes(NULL, 0)) == NULL);
     for (size_t i = 0; i < tokens.count; i++) {
         check_token(&tokens.items[i]);
-        BR_ASSERT(i >= SEARCHES_MAX || br_tokens_find(&tokens, tokens.items[i].secret) == &tokens.items[i]);
+        BR_ASSERT(br_tokens_find_hash(&tokens, &tokens.items[i].hash) == &tokens.items[i]);
+        if (tokens.items[i].secret.size > 0)
+            BR_ASSERT(br_tokens_find(&tokens, tokens.items[i].secret) == &tokens.items[i]);
     }
     br_tokens_release(&tokens);
     br_tokens_release(&strict);

@@ -210,6 +210,8 @@ extern const struct br_command br_command_tags;
 extern const struct br_command br_command_tls;
 extern const struct br_command br_command_tls_ca;
 extern const struct br_command br_command_tls_cert;
+extern const struct br_command br_command_token;
+extern const struct br_command br_command_token_hash;
 extern const struct br_command br_command_topic;
 extern const struct br_command br_command_topic_list;
 extern const struct br_command br_command_topic_publish;

@@ -58,6 +58,8 @@ const struct br_command *const br_commands[] = {
     &br_command_tls,
     &br_command_tls_ca,
     &br_command_tls_cert,
+    &br_command_token,
+    &br_command_token_hash,
     &br_command_topic,
     &br_command_topic_list,
     &br_command_topic_publish,

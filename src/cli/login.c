@@ -42,9 +42,9 @@ const struct br_token *br_login_next_token(const struct br_tokens *tokens, const
 {
     bool has_admin = false;
     for (size_t i = 0; i < tokens->count; i++)
-        has_admin |= tokens->items[i].writes_all;
+        has_admin |= tokens->items[i].writes_all && tokens->items[i].secret.size > 0;
     for (size_t i = previous == NULL ? 0 : (size_t)(previous - tokens->items) + 1; i < tokens->count; i++)
-        if (tokens->items[i].writes_all || !has_admin)
+        if (tokens->items[i].secret.size > 0 && (tokens->items[i].writes_all || !has_admin))
             return &tokens->items[i];
     return NULL;
 }
@@ -59,6 +59,12 @@ static int offer_secret(struct br_session *session, struct bruit_bytes secret)
 
 static int offer_tokens(struct br_session *session, const struct br_tokens *tokens, const char *path)
 {
+    if (br_login_next_token(tokens, NULL) == NULL) {
+        int error = offer_secret(session, br_bytes_text(""));
+        if (br_session_refusal(session, error) != BR_RPC_WRONG_TOKEN)
+            return error;
+        return br_why(session->why, error, "%s: %.300s " BR_ONLY_HASHES, br_rpc_error_text(BR_RPC_WRONG_TOKEN), path);
+    }
     for (const struct br_token *token = NULL; (token = br_login_next_token(tokens, token)) != NULL;) {
         int error = offer_secret(session, token->secret);
         if (br_session_refusal(session, error) != BR_RPC_WRONG_TOKEN)

@@ -15,6 +15,9 @@
 
 #define BR_TOKEN_FILE_VARIABLE "BRUIT_TOKEN_FILE"
 
+/* Follows the name of a file in which br_login_next_token() finds nothing. */
+#define BR_ONLY_HASHES "has only hashes, which admit nobody: give -token-file a file with the token itself"
+
 struct br_login {
     const char *token, *path; /* of the flags, or NULL; after br_login_prepare() at most one is set */
     struct br_tokens tokens;  /* as `path` had them at first: a pipe can be read only once */
@@ -30,6 +33,7 @@ int br_login_open(const struct br_login *login, struct br_session *session, cons
 /*
  * The token to try after `previous`, the first one for NULL, or NULL after the last. An agent's file may have tokens
  * that the agent has not loaded yet. If it has tokens for everything, those of the teams are left alone.
+ * A token of which the file has only the hash is skipped.
  */
 const struct br_token *br_login_next_token(const struct br_tokens *tokens, const struct br_token *previous);
 

@@ -61,7 +61,8 @@ def run(*commands: str) -> None:
 
 def try_without_cluster() -> None:
     Path("agent.json").write_text('{"node_name": "web-1"}')
-    run("version", "keygen", "completion", "validate", "sim", "tls ca", "tls cert")
+    shell("bruit keygen > shop.token")
+    run("version", "keygen", "token hash", "completion", "validate", "sim", "tls ca", "tls cert")
     os.mkdir("invited")
     os.chdir("invited")     # `invite` would take the ca.pem of the current directory
     run("init", "invite", "accept")

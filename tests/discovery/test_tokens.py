@@ -2,6 +2,7 @@
 
 tests/agent/access/test_rules.c walks all routes and commands. Here the requests name real keys, topics and services.
 """
+import hashlib
 import json
 import os
 import re
@@ -77,6 +78,40 @@ def bruit(node: Node, *words: str, **variables: str) -> tuple[int, str]:
 def expect(result: tuple[int, str], code: int, words: str = "") -> None:
     if result[0] != code or words not in result[1]:
         raise Failure(f"got {result}, wanted code {code} and {words!r}")
+
+
+def sha256(token: str) -> str:
+    return hashlib.sha256(token.encode()).hexdigest()
+
+
+@discovery()
+def test_a_hash_admits_its_token_and_is_none_itself(lab: Any) -> None:
+    tokens = ["x" * size for size in (1, 55, 56, 63, 64, 65, 119, 120, 255)]    # around the ends of SHA-256's blocks
+    node = Guarded(lab, ADMIN + TEAM + "".join(f"read-hash {sha256(token)}\n" for token in ["", *tokens]))
+    for token in tokens:
+        node.ask(token, "GET", "kv/a").expect(404)
+        node.ask(token, "PUT", "kv/a").expect(403)
+        node.ask(sha256(token), "GET", "kv/a").expect(403)
+    rpc = login(node, "te4m")
+    for wrong in "", sha256("x"):
+        same(error_of(rpc, "auth", {"AuthKey": wrong}), "Invalid authentication token")
+
+    def hash_line(text: str, *words: str) -> str:
+        return subprocess.run([node.program, "token", "hash", *words], input=text, text=True, capture_output=True,
+                              timeout=SECONDS, check=False).stdout
+
+    line = hash_line("te4m\r\n", "write", "key:app/")
+    same(line, f"write-hash {sha256('te4m')} key:app/\n")
+    for mistake in ("", "read"), (line, "read"), ("a\nb", "read"), ("a",), ("a", "write", ""), ("a", "read", "key:"):
+        same(hash_line(*mistake), "")
+    for _ in range(2):
+        node.change(line + ADMIN)
+        same(is_closed(rpc), False)
+    expect(bruit(node, "members", "-token-file=" + write_file(lab, "hashes", line)), 1, "has only hashes")
+    mixed = write_file(lab, "mixed", f"write-hash {sha256('adm1n')}\n" + TEAM)
+    expect(bruit(node, "kv put", "-token-file=" + mixed, "app/a", "1"), 0)
+    node.change(ADMIN)
+    same(is_closed(rpc), True)
 
 
 @discovery()

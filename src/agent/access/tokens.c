@@ -122,15 +122,35 @@ static bool is_valid_secret(struct bruit_bytes secret)
     return secret.size > 0 && secret.size <= BR_TOKEN_SIZE_MAX;
 }
 
-/* The functions that judge a part of a line return NULL, or what is wrong as a clause that follows "line 3". */
-static const char *judge_name(struct bruit_bytes name, struct bruit_bytes secret)
+static int compare_hashes(const struct br_sha256 *a, const struct br_sha256 *b)
 {
+    return memcmp(a->bytes, b->bytes, sizeof a->bytes);
+}
+
+static bool parse_hash(struct br_sha256 *hash, struct bruit_bytes hex)
+{
+    if (hex.size != 2 * sizeof hash->bytes)
+        return false;
+    for (size_t i = 0; i < hex.size; i += 2) {
+        if (!isxdigit(hex.data[i]) || !isxdigit(hex.data[i + 1]))
+            return false;
+        hash->bytes[i / 2] = (uint8_t)strtoul((char[]){(char)hex.data[i], (char)hex.data[i + 1], 0}, NULL, 16);
+    }
+    return true;
+}
+
+/* The functions that judge a part of a line return NULL, or what is wrong as a clause that follows "line 3". */
+static const char *judge_name(struct bruit_bytes name, const struct br_sha256 *hash)
+{
+    struct br_sha256 of_name = br_sha256_of(name);
     size_t size = 0;
     while (size < name.size && (isalnum(name.data[size]) || is_one_of(name.data[size], "._-")))
         size++;
     if (size == 0 || size != name.size || size > BR_TOKEN_NAME_MAX)
         return "has an invalid name: write up to 64 letters, digits, '.', '_' and '-' behind name=";
-    return br_bytes_equal(name, secret) ? "has its token as its name, which the log shows: choose another name" : NULL;
+    if (compare_hashes(&of_name, hash) == 0)
+        return "has its token as its name, which the log shows: choose another name";
+    return NULL;
 }
 
 static const char *judge_scope(enum br_scope_kind kind, struct bruit_bytes scope)
@@ -164,7 +184,7 @@ static const char *parse_scopes(struct br_blob *grants, struct br_grant grant, s
         if (grant.name.size > 0)
             return "has two names: keep one";
         grant.name = without_start(word, NAME_WORD);
-        const char *wrong = judge_name(grant.name, grant.secret);
+        const char *wrong = judge_name(grant.name, &grant.hash);
         if (wrong != NULL)
             return wrong;
     }
@@ -192,18 +212,27 @@ static const char *parse_line(struct br_blob *grants, struct bruit_bytes text, u
 {
     struct br_reader line;
     br_reader_init(&line, text);
-    struct bruit_bytes first = read_word(&line);
+    struct bruit_bytes first = read_word(&line), second = read_word(&line);
     if (first.size == 0)
         return NULL;
+    /* Releases without hashes refuse such a line, so a rollback cannot make the hash a token. */
+    bool is_write_hash = br_bytes_equal(first, br_bytes_text("write-hash"));
+    if (second.size > 0 && (is_write_hash || br_bytes_equal(first, br_bytes_text("read-hash")))) {
+        struct br_grant hashed = {.line = number, .may_write = is_write_hash};
+        if (!parse_hash(&hashed.hash, second))
+            return "needs a SHA-256 of 64 hexadecimal digits: `bruit token hash` prints such a line";
+        return parse_scopes(grants, hashed, &line);
+    }
     bool is_read = br_bytes_equal(first, br_bytes_text("read"));
     bool is_bare = !is_read && !br_bytes_equal(first, br_bytes_text("write"));
     struct br_grant grant = {
-        .secret = is_bare ? first : read_word(&line), .line = number, .may_write = !is_read, .is_bare = is_bare};
+        .secret = is_bare ? first : second, .line = number, .may_write = !is_read, .is_bare = is_bare};
     /* A mistyped read token must not become a write token. */
     bool is_mistyped = is_bare && ((first.size > 5 && (starts_with(first, "read=") || starts_with(first, "read:"))) ||
-                                   read_word(&line).size > 0);
+                                   second.size > 0);
     if (is_mistyped || !is_valid_secret(grant.secret))
         return "must be 'read TOKEN' or 'write TOKEN', with up to 255 ASCII characters and no blank in TOKEN";
+    grant.hash = br_sha256_of(grant.secret);
     return parse_scopes(grants, grant, &line);
 }
 
@@ -212,9 +241,7 @@ static const char *parse_line(struct br_blob *grants, struct bruit_bytes text, u
 static int compare_grants(const void *left, const void *right)
 {
     const struct br_grant *a = left, *b = right;
-    if (a->secret.size != b->secret.size)
-        return a->secret.size < b->secret.size ? -1 : 1;
-    int order = memcmp(a->secret.data, b->secret.data, a->secret.size);
+    int order = compare_hashes(&a->hash, &b->hash);
     return order != 0 ? order : (a->line > b->line) - (a->line < b->line);
 }
 
@@ -224,17 +251,18 @@ static int compare_first_lines(const void *left, const void *right)
     return (a > b) - (a < b);
 }
 
-/* Makes a token of the first of `count` sorted grants, and of the others that have its secret. */
+/* Makes a token of the first of `count` sorted grants, and of the others that have its hash. */
 static int gather_token(struct br_token *token, const struct br_grant *grants, size_t count, char *why)
 {
     struct bruit_bytes name = br_bytes(NULL, 0);
-    *token = (struct br_token){.secret = grants->secret, .grants = grants};
-    for (const struct br_grant *grant = grants; grant < grants + count && br_bytes_equal(grant->secret, token->secret);
-         grant++, token->grant_count++) {
+    *token = (struct br_token){.hash = grants->hash, .grants = grants};
+    for (const struct br_grant *grant = grants;
+         grant < grants + count && compare_hashes(&grant->hash, &token->hash) == 0; grant++, token->grant_count++) {
         if (name.size > 0 && grant->name.size > 0 && !br_bytes_equal(name, grant->name))
             return br_why(why, BRUIT_EINVAL, "line %u gives the token of line %u a second name: make a token for each",
                           grant->line, grants->line);
         name = grant->name.size > 0 ? grant->name : name;
+        token->secret = grant->secret.size > 0 ? grant->secret : token->secret;
         token->reads_all |= grant->kind == BR_SCOPE_NONE;
         token->writes_all |= grant->kind == BR_SCOPE_NONE && grant->may_write;
     }
@@ -245,13 +273,24 @@ static int gather_token(struct br_token *token, const struct br_grant *grants, s
     return 0;
 }
 
+/* The grants are sorted by hash, so the first grant of each token has its place in that order. */
+static void index_tokens(struct br_tokens *tokens, const struct br_grant *grants)
+{
+    for (size_t i = 0; i < tokens->count; i++)
+        tokens->by_hash[tokens->items[i].grants - grants] = i;
+    for (size_t i = 0, at = 0; i < tokens->count; i++) {
+        tokens->by_hash[i] = tokens->by_hash[at];
+        at += tokens->items[tokens->by_hash[i]].grant_count;
+    }
+}
+
 static int gather_tokens(struct br_tokens *tokens, bool is_strict, char *why)
 {
     struct br_grant *grants = (struct br_grant *)(void *)tokens->grants.data;
     size_t count = tokens->grants.size / sizeof *grants;
     for (size_t i = 0; i < count; i++) {
         tokens->has_scopes |= grants[i].kind != BR_SCOPE_NONE;
-        is_strict |= tokens->has_scopes || grants[i].name.size > 0;
+        is_strict |= tokens->has_scopes || grants[i].name.size > 0 || grants[i].secret.size == 0;
     }
     for (size_t i = 0; is_strict && i < count; i++) {
         if (scope_kind_of(grants[i].secret) != BR_SCOPE_NONE || starts_with(grants[i].secret, NAME_WORD))
@@ -268,7 +307,8 @@ static int gather_tokens(struct br_tokens *tokens, bool is_strict, char *why)
     if (count == 0)
         return br_why(why, BRUIT_EINVAL, "it has no token: add a line 'write TOKEN'; `bruit keygen` makes a good one");
     tokens->items = calloc(count, sizeof *tokens->items);
-    if (tokens->items == NULL)
+    tokens->by_hash = calloc(count, sizeof *tokens->by_hash);
+    if (tokens->items == NULL || tokens->by_hash == NULL)
         return br_why(why, BRUIT_ENOMEM, "out of memory");
     qsort(grants, count, sizeof *grants, compare_grants);
     for (size_t i = 0; i < count; i += tokens->items[tokens->count++].grant_count) {
@@ -277,6 +317,7 @@ static int gather_tokens(struct br_tokens *tokens, bool is_strict, char *why)
             return error;
     }
     qsort(tokens->items, tokens->count, sizeof *tokens->items, compare_first_lines);
+    index_tokens(tokens, grants);
     return 0;
 }
 
@@ -327,6 +368,7 @@ void br_tokens_release(struct br_tokens *tokens)
     br_blob_release(&tokens->text);
     br_blob_release(&tokens->grants);
     free(tokens->items);
+    free(tokens->by_hash);
     *tokens = (struct br_tokens){.count = 0};
 }
 
@@ -340,8 +382,24 @@ bool br_secret_matches(struct bruit_bytes secret, struct bruit_bytes offered)
 
 const struct br_token *br_tokens_find(const struct br_tokens *tokens, struct bruit_bytes offered)
 {
-    const struct br_token *found = NULL;
-    for (size_t i = 0; i < tokens->count && offered.size > 0; i++)
-        found = br_secret_matches(tokens->items[i].secret, offered) ? &tokens->items[i] : found;
-    return found;
+    if (offered.size == 0 || offered.size > BR_TOKEN_SIZE_MAX)
+        return NULL;
+    struct br_sha256 hash = br_sha256_of(offered);
+    return br_tokens_find_hash(tokens, &hash);
+}
+
+const struct br_token *br_tokens_find_hash(const struct br_tokens *tokens, const struct br_sha256 *hash)
+{
+    for (size_t low = 0, high = tokens->count; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        const struct br_token *token = &tokens->items[tokens->by_hash[middle]];
+        int order = compare_hashes(hash, &token->hash);
+        if (order == 0)
+            return token;
+        if (order < 0)
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return NULL;
 }

@@ -4,6 +4,7 @@
  *     write TOKEN name=admin                            everything
  *     read  TOKEN                                       reads everything
  *     write TOKEN service:web key:app/web/ topic:web.   only within these scopes
+ *     write-hash HEX key:app/web/                       the token with this SHA-256; also read-hash
  *     TOKEN                                             short for "write TOKEN", in a file without scopes and names
  *
  * The lines of one token add up. A word that begins with '#' ends its line.
@@ -11,6 +12,7 @@
 #ifndef BR_AGENT_ACCESS_TOKENS_H
 #define BR_AGENT_ACCESS_TOKENS_H
 
+#include "agent/access/sha256.h"
 #include "text/blob.h"
 #include "text/value.h"
 
@@ -27,7 +29,8 @@ enum br_scope_kind { BR_SCOPE_NONE, BR_SCOPE_KEY, BR_SCOPE_TOPIC, BR_SCOPE_SERVI
 
 /* One scope of one line, or a line without scopes. The texts point into the file. */
 struct br_grant {
-    struct bruit_bytes secret, name;
+    struct br_sha256 hash;
+    struct bruit_bytes secret, name; /* the secret is empty if the line has a hash */
     struct bruit_bytes scope; /* a prefix, or the name of a service; empty for "*" */
     enum br_scope_kind kind;
     uint32_t line;
@@ -36,7 +39,8 @@ struct br_grant {
 };
 
 struct br_token {
-    struct bruit_bytes secret;
+    struct br_sha256 hash;
+    struct bruit_bytes secret;     /* empty if the file has only its hash */
     const struct br_grant *grants; /* in the order of the file */
     size_t grant_count;
     bool reads_all, writes_all;
@@ -46,6 +50,7 @@ struct br_token {
 /* All zero: there is no token file. Pointers to the items stay valid when this struct is moved. */
 struct br_tokens {
     struct br_token *items; /* in the order of their first lines */
+    size_t *by_hash;        /* their indexes, in the order of their hashes */
     size_t count;
     bool has_scopes;
     struct br_blob text, grants;
@@ -55,8 +60,8 @@ struct br_tokens {
  * Parses a token file in UTF-8, or in UTF-16 with a byte order mark, into the zeroed `tokens`.
  *
  * A token that looks like a scope, or is alone on its line, is the sign of a forgotten token, a broken line or a stray
- * word, and would grant everything. It is refused if `is_strict`, or if the file has a scope or a name. Other files
- * may be a client's, or older than scopes.
+ * word, and would grant everything. It is refused if `is_strict`, or if the file has a scope, a name or a hash.
+ * Other files may be a client's, or older than scopes.
  *
  * Returns 0 with at least one token, or an error with a sentence that never quotes the file. `tokens` is then zero.
  */
@@ -71,5 +76,8 @@ void br_tokens_release(struct br_tokens *tokens);
 /* These two take a time that does not reveal how much of `offered` was right. The second may return NULL. */
 bool br_secret_matches(struct bruit_bytes secret, struct bruit_bytes offered);
 const struct br_token *br_tokens_find(const struct br_tokens *tokens, struct bruit_bytes offered);
+
+/* Finds the token of another reading of the file, or returns NULL. `hash` must never come from a client. */
+const struct br_token *br_tokens_find_hash(const struct br_tokens *tokens, const struct br_sha256 *hash);
 
 #endif

@@ -33,14 +33,22 @@ static const struct br_token token_of_rpc_auth = {
  * An agent that needs no token takes any, so that its clients can get theirs before it begins to ask. A token without
  * scopes from http_token_file would get around http_writers and client certificates here, and read the gossip keys.
  */
-static const struct br_token *find_token(const struct br_rpc *rpc, struct bruit_bytes secret)
+static const struct br_token *find_hash(const struct br_rpc *rpc, struct br_sha256 hash)
 {
-    const struct br_token *token = br_tokens_find(&rpc->options.access->tokens, secret);
-    if (rpc->auth.size > 0 && br_secret_matches(br_blob_bytes(&rpc->auth), secret))
+    const struct br_token *token = br_tokens_find_hash(&rpc->options.access->tokens, &hash);
+    struct br_sha256 auth = br_sha256_of(br_blob_bytes(&rpc->auth));
+    if (rpc->auth.size > 0 && br_secret_matches(br_bytes(&auth, sizeof auth), br_bytes(&hash, sizeof hash)))
         return &token_of_rpc_auth;
     if (token != NULL && token->reads_all && rpc->options.are_tokens_for_http)
         token = NULL;
     return token != NULL || rpc->options.needs_token ? token : &br_token_unasked;
+}
+
+static const struct br_token *find_token(const struct br_rpc *rpc, struct bruit_bytes secret)
+{
+    if (secret.size > 0 && (secret.size <= BR_TOKEN_SIZE_MAX || secret.size == rpc->auth.size))
+        return find_hash(rpc, br_sha256_of(secret));
+    return rpc->options.needs_token ? NULL : &br_token_unasked;
 }
 
 static bool allows_streams(const struct br_client *client, const struct br_token *token, char why[BR_WHY_MAX])
@@ -104,7 +112,9 @@ static void review_client(struct br_client *client, struct bruit_bytes old_auth)
 {
     const struct br_token *old = client->caller.token;
     char why[BR_WHY_MAX];
-    const struct br_token *token = find_token(client->rpc, old == &token_of_rpc_auth ? old_auth : old->secret);
+    const struct br_token *token =
+        old->grant_count > 0 ? find_hash(client->rpc, old->hash)
+                             : find_token(client->rpc, old == &token_of_rpc_auth ? old_auth : br_bytes(NULL, 0));
     bool had_rpc_auth = old == &token_of_rpc_auth || old == &br_token_retired;
     if (token == NULL && had_rpc_auth && client->rpc->auth.size > 0 && is_only_wrapper(client)) {
         retire_client(client);

@@ -255,6 +255,8 @@ static bool wants_other_token(struct br_invocation *call, long status)
 static long perform_with_each_token(struct br_invocation *call, const char *method, struct br_tokens *tokens)
 {
     long status = 0;
+    if (br_login_next_token(tokens, NULL) == NULL)
+        (void)br_why(call->why, BRUIT_EINVAL, "the token file " BR_ONLY_HASHES);
     for (const struct br_token *token = NULL; (token = br_login_next_token(tokens, token)) != NULL;) {
         (void)snprintf(call->found_token, sizeof call->found_token, "%.*s", BR_PRINT_BYTES(token->secret));
         call->text.size = 0;

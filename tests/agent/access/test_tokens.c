@@ -138,6 +138,7 @@ static void test_a_mistyped_file_grants_nothing_and_is_not_quoted(void **state)
         {"write secret key:\xe2\x80\x9cx/\xe2\x80\x9d", "quote"},
         {"write secret key:.", "reserved"},
         {"write secret key:.consul-flags/a", "reserved"},
+        {"write-hash secret", "64 hexadecimal digits"},
         {"write secret name=", "invalid name"},
         {"write secret name=a name=b", "two names"},
         {"write secret name=secret", "its token as its name"},
@@ -158,11 +159,12 @@ static void test_a_mistyped_file_grants_nothing_and_is_not_quoted(void **state)
 
 static void test_a_file_from_before_scopes_keeps_its_meaning(void **state)
 {
-    struct bruit_bytes file = br_bytes_text("write key:abc\nread a#b\n\"quoted\"\nread twice\nwrite twice");
+    struct bruit_bytes file = br_bytes_text("write key:abc\nread a#b\n\"quoted\"\nread twice\nwrite twice\nread-hash");
     (void)state;
     assert_int_equal(parse(file, false), 0);
     assert_true(allows("key:abc", BR_WRITE_ALL, ""));
     assert_true(allows("\"quoted\"", BR_WRITE_ALL, ""));
+    assert_true(allows("read-hash", BR_WRITE_ALL, ""));
     assert_true(allows("twice", BR_WRITE_ALL, ""));
     assert_true(allows("a#b", BR_READ_KEY, BR_RESERVED_KEY_PREFIX "x"));
     assert_false(allows("a#b", BR_WRITE_KEY, "x"));
