@@ -12,7 +12,8 @@ static void check_grant(const struct br_token *token, const struct br_grant *gra
     static const enum br_right rights[][2] = {[BR_SCOPE_NONE] = {BR_READ_ALL, BR_WRITE_ALL},
                                               [BR_SCOPE_KEY] = {BR_READ_KEY, BR_WRITE_KEY},
                                               [BR_SCOPE_TOPIC] = {BR_READ_TOPIC, BR_WRITE_TOPIC},
-                                              [BR_SCOPE_SERVICE] = {BR_READ_SERVICES, BR_WRITE_SERVICE}};
+                                              [BR_SCOPE_SERVICE] = {BR_READ_SERVICES, BR_WRITE_SERVICE},
+                                              [BR_SCOPE_METRICS] = {BR_READ_METRICS, BR_READ_METRICS}};
     char why[BR_WHY_MAX];
     BR_ASSERT(grant->secret.size == 0 || br_bytes_equal(grant->secret, token->secret));
     BR_ASSERT(br_token_allows(token, rights[grant->kind][0], grant->scope, why));

@@ -80,6 +80,44 @@ def expect(result: tuple[int, str], code: int, words: str = "") -> None:
         raise Failure(f"got {result}, wanted code {code} and {words!r}")
 
 
+@discovery()
+def test_a_list_has_only_the_keys_of_its_token(lab: Any) -> None:
+    node = Guarded(lab, ADMIN + "write one key:a/z,p/ key:a/b/c key:a/b/\nread two key:a/bb/\nread all key:a")
+    for key in "a", "a/b/1", "a/b/c", "a/bb/1", "a/z,p/1":
+        node.put(f"kv/{key}?flags=1", "x")
+    node.put("catalog/register", {"Node": "db", "Address": "127.0.0.9"})
+    for token, path, keys in (("all", "a/?keys&separator=/", ["a/b/", "a/bb/", "a/z,p/"]),
+                              ("one", "a/?keys&separator=/", ["a/b/", "a/z,p/"]),
+                              ("one", "?keys", ["a/b/1", "a/b/c", "a/z,p/1"]), ("two", "?keys", ["a/bb/1"])):
+        same(json.loads(node.ask(token, "GET", "kv/" + path).text), keys)
+    for path in "kv/a", "kv/a?raw", "kv/.?keys", "kv/.consul-flags/?recurse", "snapshot", "bruit/folder":
+        node.ask("one", "GET", path).expect(403)
+    for token, count in ("two", 1), ("adm1n", 5):
+        done = subprocess.run([node.program, "consul", "kv", "export", "-http-addr=" + node.url, "-token=" + token],
+                              text=True, capture_output=True, timeout=SECONDS, check=True)
+        same((len(json.loads(done.stdout)), "within the scopes" in done.stderr), (count, token == "two"))
+
+    one, two, whole = (node.send("GET", f"kv/a?keys&index={node.ask(token, 'GET', 'kv/a?keys').index}",
+                                 headers={"X-Consul-Token": token}) for token in ("one", "two", "all"))
+    node.get("status/leader")
+    node.change(ADMIN + "write one key:a/b/\nread two key:a\nread all key:a/bb/")
+    one.answer().expect(403)
+    whole.answer().expect(403)
+    node.put("kv/a/b/2", "x")
+    node.put("kv/a/bb/2", "x")
+    for answer in two.answer(), node.ask("all", "GET", "kv/a?keys"):    # the wider token has rendered it for both
+        same(json.loads(answer.text), ["a/bb/1", "a/bb/2"])
+
+
+@discovery()
+def test_a_scope_covers_a_family_of_services(lab: Any) -> None:
+    node = Guarded(lab, ADMIN + "write te4m service:shop-* service:pay-")
+    for name, status in ("shop-cart", 200), ("shop", 403), ("pay-in", 403):
+        node.ask("te4m", "PUT", "agent/service/register", {"Name": name}).expect(status)
+        external = {"Node": "db", "Address": "127.0.0.9", "Service": {"Service": name}}
+        node.ask("te4m", "PUT", "catalog/register", external).expect(status)
+
+
 def sha256(token: str) -> str:
     return hashlib.sha256(token.encode()).hexdigest()
 
@@ -126,7 +164,7 @@ def test_a_team_has_its_keys_and_topics_over_http(lab: Any) -> None:
         node.ask("te4m", method, path, "x" if method == "PUT" else None).expect(200)
     for method, path, scope in (
             ("PUT", "kv/config/a", "write key:config/a"), ("GET", "kv/app/db/a", "read key:app/db/a"),
-            ("GET", "kv/app/?keys", "read key:app/"), ("DELETE", "kv/app/web?recurse", "write key:app/web"),
+            ("GET", "kv/app/d?keys", "read key:app/d"), ("DELETE", "kv/app/web?recurse", "write key:app/web"),
             ("DELETE", "kv/?recurse", "write key:*"), ("GET", "bruit/keys", "read key:*"),
             ("GET", "bruit/key/app/db/a?key=app/web/a", "read key:app/db/a"),
             ("GET", "bruit/keys?prefix=app/&prefix=app/web/", "read key:app/"),

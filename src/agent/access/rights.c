@@ -25,6 +25,8 @@ static const struct need {
     [BR_WRITE_KEY] = {BR_SCOPE_KEY, true, false, "key"},
     [BR_READ_TOPIC] = {BR_SCOPE_TOPIC, false, false, "topic"},
     [BR_WRITE_TOPIC] = {BR_SCOPE_TOPIC, true, false, "topic"},
+    [BR_READ_METRICS] = {BR_SCOPE_METRICS, false, true, NULL},
+    [BR_BROWSE_KEYS] = {BR_SCOPE_KEY, false, false, "key"},
     [BR_READ_SERVICES] = {BR_SCOPE_SERVICE, false, true, "service"},
     [BR_WRITE_SOME_SERVICE] = {BR_SCOPE_SERVICE, true, true, "service"},
     [BR_WRITE_SERVICE] = {BR_SCOPE_SERVICE, true, false, "service"},
@@ -41,7 +43,10 @@ static bool covers(const struct br_grant *grant, const struct need *need, struct
         return false;
     if (need->takes_any_scope || grant->scope.size == 0)
         return true;
-    return need->kind == BR_SCOPE_SERVICE ? br_bytes_equal(name, grant->scope) : has_prefix(name, grant->scope);
+    if (need->kind != BR_SCOPE_SERVICE)
+        return has_prefix(name, grant->scope) || (need == &needs[BR_BROWSE_KEYS] && has_prefix(grant->scope, name));
+    struct bruit_bytes stem = br_bytes(grant->scope.data, grant->scope.size - 1);
+    return grant->scope.data[stem.size] == '*' ? has_prefix(name, stem) : br_bytes_equal(name, grant->scope);
 }
 
 static void explain_refusal(const struct br_token *token, const struct need *need, struct bruit_bytes name, char *why)
@@ -55,6 +60,8 @@ static void explain_refusal(const struct br_token *token, const struct need *nee
         (void)snprintf(why, BR_WHY_MAX, BR_DENIED "rpc_auth has changed: send the new token");
     else if (token->reads_all && !may_write)
         (void)snprintf(why, BR_WHY_MAX, BR_DENIED "this token may only read: send a write token");
+    else if (need->kind == BR_SCOPE_METRICS)
+        (void)snprintf(why, BR_WHY_MAX, BR_DENIED "%s lacks the scope 'metrics'", token->label);
     else if (need->kind == BR_SCOPE_NONE)
         (void)snprintf(why, BR_WHY_MAX, BR_DENIED "%s has scopes, and this needs a %s token without scopes",
                        token->label, verb);
@@ -88,6 +95,16 @@ bool br_token_allows_part(const struct br_token *token, const char *part, char w
     (void)snprintf(why, BR_WHY_MAX, BR_DENIED "%s has scopes, and %s needs a write token without scopes", token->label,
                    part);
     return false;
+}
+
+void br_token_keys_within(const struct br_token *token, struct bruit_bytes prefix, struct br_blob *out)
+{
+    for (size_t i = 0; i < token->grant_count; i++) {
+        if (token->grants[i].kind == BR_SCOPE_KEY && has_prefix(token->grants[i].scope, prefix)) {
+            br_blob_add(out, token->grants[i].scope);
+            br_blob_add(out, br_bytes("", 1));
+        }
+    }
 }
 
 void br_access_log_refusal(struct br_access *access, const char *request, const char *peer, const char *why)

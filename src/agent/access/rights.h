@@ -1,8 +1,8 @@
 /*
  * What a token may do. br_token_allows() decides for HTTP and RPC alike (docs/spec/tokens.md).
  *
- * Each route and each command has a rule. A request is admitted or refused whole: no answer is filtered, so caches,
- * indexes and streams need not know who reads them.
+ * Each route and each command has a rule. A request is admitted or refused whole, so caches, indexes and streams need
+ * not know who reads them. Only Consul's lists of keys are filtered: see br_http_key_filter().
  */
 #ifndef BR_AGENT_ACCESS_RIGHTS_H
 #define BR_AGENT_ACCESS_RIGHTS_H
@@ -22,6 +22,8 @@ enum br_right {
     BR_WRITE_KEY,
     BR_READ_TOPIC,
     BR_WRITE_TOPIC,
+    BR_READ_METRICS,
+    BR_BROWSE_KEYS,        /* for a prefix that lies within a scope or contains one; the handler must filter */
     BR_READ_SERVICES,      /* the whole catalogue: DNS shows it anyway */
     BR_WRITE_SOME_SERVICE, /* only the registry knows which one, so the handler asks it (agent/service/scopes.h) */
     BR_WRITE_SERVICE,      /* for a name */
@@ -54,6 +56,9 @@ bool br_token_allows(const struct br_token *token, enum br_right right, struct b
 
 /* The same for BR_WRITE_ALL, where a part of a request needs that. `part` is a noun, such as "a script". */
 bool br_token_allows_part(const struct br_token *token, const char *part, char why[BR_WHY_MAX]);
+
+/* Appends the token's scopes of keys that begin with `prefix`, each with a zero byte at its end. */
+void br_token_keys_within(const struct br_token *token, struct bruit_bytes prefix, struct br_blob *out);
 
 /* Logs a refusal of the command or route `request`, unless too many have come lately. */
 void br_access_log_refusal(struct br_access *access, const char *request, const char *peer, const char *why);

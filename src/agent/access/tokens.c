@@ -153,20 +153,27 @@ static const char *judge_name(struct bruit_bytes name, const struct br_sha256 *h
     return NULL;
 }
 
+/* Spring's folders have commas, as in config/shop,prod/. But "key:a/,key:b/" was meant as two scopes. */
+static bool is_list(enum br_scope_kind kind, struct bruit_bytes rest)
+{
+    return starts_with(rest, ",") && (kind != BR_SCOPE_KEY || scope_kind_of(without_start(rest, ",")) != BR_SCOPE_NONE);
+}
+
 static const char *judge_scope(enum br_scope_kind kind, struct bruit_bytes scope)
 {
     struct bruit_bytes reserved = br_bytes_text(BR_RESERVED_KEY_PREFIX);
     if (scope.size == 0) /* an unset variable of a script must not grant all keys */
         return "has an empty scope: write a prefix or a name directly behind the colon, or * for all";
     for (size_t i = 0; i < scope.size; i++) {
+        struct bruit_bytes rest = br_bytes(scope.data + i, scope.size - i);
         if (scope.data[i] < ' ' || scope.data[i] == 0x7f)
             return "has a control character in a scope: remove it";
-        if (is_one_of(scope.data[i], "\"',;") || starts_with(br_bytes(scope.data + i, scope.size - i), "\xe2\x80"))
+        if (is_one_of(scope.data[i], "\"';") || is_list(kind, rest) || starts_with(rest, "\xe2\x80"))
             return "has a quote, a comma or other punctuation in a scope: write each scope as a plain word, such as "
                    "service:web service:api";
-        if (scope.data[i] == '*' && scope.size > 1)
-            return "has a * inside a scope: key: and topic: take a prefix such as key:app/, service: takes a whole "
-                   "name, and * alone means all";
+        if (scope.data[i] == '*' && scope.size > 1 && (kind != BR_SCOPE_SERVICE || rest.size > 1))
+            return "has a * inside a scope: key: and topic: take a prefix such as key:app/, service: takes a name "
+                   "that may end in *, and * alone means all";
     }
     if (kind == BR_SCOPE_KEY &&
         memcmp(scope.data, reserved.data, scope.size < reserved.size ? scope.size : reserved.size) == 0)
@@ -191,10 +198,16 @@ static const char *parse_scopes(struct br_blob *grants, struct br_grant grant, s
     for (struct bruit_bytes word; (word = read_word(line)).size > 0;) {
         if (starts_with(word, NAME_WORD))
             continue;
+        if (br_bytes_equal(word, br_bytes_text("metrics"))) {
+            grant.kind = BR_SCOPE_METRICS;
+            grant.scope = br_bytes_text("");
+            br_blob_add(grants, br_bytes(&grant, sizeof grant));
+            continue;
+        }
         grant.kind = scope_kind_of(word);
         if (grant.kind == BR_SCOPE_NONE)
             return "must be 'read TOKEN' or 'write TOKEN', with no blank in TOKEN, and then only name=NAME, "
-                   "key:PREFIX, topic:PREFIX and service:NAME";
+                   "key:PREFIX, topic:PREFIX, service:NAME and metrics";
         grant.scope = without_start(word, scope_words[grant.kind]);
         const char *wrong = judge_scope(grant.kind, grant.scope);
         if (wrong != NULL)

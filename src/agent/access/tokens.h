@@ -25,13 +25,13 @@
 /* The agent keeps Consul's flags of all keys here, so no scope reaches these keys. */
 #define BR_RESERVED_KEY_PREFIX ".consul-flags/"
 
-enum br_scope_kind { BR_SCOPE_NONE, BR_SCOPE_KEY, BR_SCOPE_TOPIC, BR_SCOPE_SERVICE };
+enum br_scope_kind { BR_SCOPE_NONE, BR_SCOPE_KEY, BR_SCOPE_TOPIC, BR_SCOPE_SERVICE, BR_SCOPE_METRICS };
 
 /* One scope of one line, or a line without scopes. The texts point into the file. */
 struct br_grant {
     struct br_sha256 hash;
     struct bruit_bytes secret, name; /* the secret is empty if the line has a hash */
-    struct bruit_bytes scope; /* a prefix, or the name of a service; empty for "*" */
+    struct bruit_bytes scope; /* a prefix, or the name of a service, which may end in '*'; empty for "*" */
     enum br_scope_kind kind;
     uint32_t line;
     bool may_write;

@@ -170,8 +170,8 @@ static void serve_external(struct br_http_request *request)
 /* Tells a client what its own token may do, so that the page offers and asks for nothing else. */
 static void serve_token(struct br_http_request *request)
 {
-    static const char *const kinds[] = {
-        [BR_SCOPE_KEY] = "key", [BR_SCOPE_TOPIC] = "topic", [BR_SCOPE_SERVICE] = "service"};
+    static const char *const kinds[] = {[BR_SCOPE_KEY] = "key", [BR_SCOPE_TOPIC] = "topic",
+                                        [BR_SCOPE_SERVICE] = "service", [BR_SCOPE_METRICS] = "metrics"};
     const struct br_token *token = br_http_token(request);
     struct br_json *json = &request->json;
     br_json_object(json, NULL);

@@ -198,7 +198,7 @@ static const struct br_http_route routes[] = {
 
     PUT("agent/join/*", br_consul_join),
     NAMED(BR_HTTP_PUT, "agent/force-leave/*", br_consul_force_leave, 0, br_consul_names_member),
-    GET("agent/metrics", br_consul_get_metrics),
+    GET_FOR(BR_READ_METRICS, "agent/metrics", br_consul_get_metrics),
     GET("agent/monitor", br_consul_monitor),
     KEYRING(BR_HTTP_GET, BR_LIST_KEYS),
     KEYRING(BR_HTTP_POST, BR_INSTALL_KEY),
@@ -208,7 +208,7 @@ static const struct br_http_route routes[] = {
     PUT("event/fire/*", br_consul_fire_event),
     GET("event/list", br_consul_list_events),
 
-    GET_FOR(BR_READ_KEY, "kv/*", br_consul_get_kv),
+    GET_FOR(BR_BROWSE_KEYS, "kv/*", br_consul_get_kv),
     RULED(BR_WRITE_KEY, BR_HTTP_PUT | BR_HTTP_DELETE, "kv/*", br_consul_write_kv, 0, NULL),
 
     GET("snapshot", br_consul_serve_snapshot),

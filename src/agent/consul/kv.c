@@ -57,21 +57,44 @@ static struct flags read_flags(const struct bruit_engine *engine, const struct b
 
 /* ------------------------------------------------------------------ reading */
 
-static bool is_listing(const struct br_http_request *request)
+/* Reads the first key behind `after` that the request asks for and its token may read. */
+static bool next_listed(const struct br_http_request *request, struct bruit_bytes after, struct bruit_kv_entry *out)
 {
-    return br_http_param(request, "recurse") != NULL || br_http_param(request, "keys") != NULL;
+    struct bruit_bytes filter = br_http_key_filter(request), prefix;
+    struct bruit_kv_entry entry;
+    bool is_found = false;
+    if (filter.size == 0)
+        return bruit_kv_list(request->agent->engine, br_bytes_string(request->rest), after, out);
+    for (size_t at = 0; at < filter.size; at += prefix.size + 1) {
+        prefix = br_bytes_string((const char *)filter.data + at);
+        if (bruit_kv_list(request->agent->engine, prefix, after, &entry) &&
+            (!is_found || br_bytes_compare(entry.key, out->key) < 0)) {
+            *out = entry;
+            is_found = true;
+        }
+    }
+    return is_found;
+}
+
+/* The header comes even if no key was left out, or it would tell whether other teams have keys here. */
+static void begin_listing(struct br_http_request *request)
+{
+    if (br_http_key_filter(request).size > 0)
+        br_http_add_header(request, "X-Consul-Results-Filtered-By-ACLs", "true");
+    br_json_array(&request->json, NULL);
 }
 
 /*
  * As in Consul, every write moves the index of an empty prefix. Spring's configuration client waits on several prefixes
  * in turn, most of them empty, and would otherwise sit out each of those waits before it saw a change.
  */
-static bool has_listing_changed(struct bruit_engine *engine, struct bruit_bytes prefix,
+static bool has_listing_changed(const struct br_http_request *request, struct bruit_bytes prefix,
                                 struct br_source_mark *mark)
 {
+    struct bruit_engine *engine = request->agent->engine;
     struct bruit_kv_change change;
     struct bruit_kv_entry entry;
-    mark->is_signal = !bruit_kv_list(engine, prefix, br_bytes(NULL, 0), &entry);
+    mark->is_signal = !next_listed(request, br_bytes(NULL, 0), &entry);
     if (mark->is_signal)
         return bruit_kv_next_change(engine, mark->cursor, br_bytes(NULL, 0), &change);
     return bruit_kv_next_change(engine, mark->cursor, prefix, &change) ||
@@ -89,13 +112,13 @@ static void update_kv_mark(const struct br_http_request *request, struct br_sour
     if (change.cursor != consul->kv_cursor || consul->kv_index == 0)
         consul->kv_index = br_consul_next_index(consul->kv_index);
     consul->kv_cursor = change.cursor;
-    if (!is_listing(request)) { /* some clients block on the ModifyIndex of a key */
+    if (!br_http_lists_keys(request)) { /* some clients block on the ModifyIndex of a key */
         bool exists = bruit_kv_get(engine, key, 0, &entry) == 0;
         mark->index = exists ? read_flags(engine, &entry).modify_index : consul->kv_index;
         if (mark->index >
             consul->kv_index) /* its writer's clock is ahead, and a delete must still raise it */
             consul->kv_index = mark->index;
-    } else if (has_listing_changed(engine, key, mark)) {
+    } else if (has_listing_changed(request, key, mark)) {
         mark->index = consul->kv_index;
     }
     mark->cursor = consul->kv_cursor;
@@ -133,8 +156,8 @@ static void render_listing(struct br_http_request *request)
     struct bruit_bytes prefix = br_bytes_string(request->rest), previous = br_bytes_string("");
     struct bruit_kv_entry entry = {.key = previous};
     bool only_keys = br_http_param(request, "keys") != NULL;
-    br_json_array(&request->json, NULL);
-    while (bruit_kv_list(request->agent->engine, prefix, entry.key, &entry)) {
+    begin_listing(request);
+    while (next_listed(request, entry.key, &entry)) {
         if (br_kv_is_flags_key(entry.key))
             continue;
         struct bruit_bytes name = cut_at_separator(request, entry.key);
@@ -170,9 +193,8 @@ static void render_export_page(struct br_http_request *request, struct bruit_byt
         br_http_fail(request, 500, "This agent %s: %s", br_caveat_clause(caveat), remedy);
         return;
     }
-    br_json_array(&request->json, NULL);
-    while (request->json.out.size < EXPORT_PAGE_SIZE &&
-           (has_more = bruit_kv_list(engine, br_bytes_string(request->rest), entry.key, &entry))) {
+    begin_listing(request);
+    while (request->json.out.size < EXPORT_PAGE_SIZE && (has_more = next_listed(request, entry.key, &entry))) {
         if (br_kv_is_flags_key(entry.key))
             continue;
         if (!br_json_is_text(entry.key) || memchr(entry.key.data, 0, entry.key.size) != NULL) {
@@ -195,7 +217,7 @@ static void render_kv(struct br_http_request *request, struct br_source_mark *ma
 {
     struct bruit_kv_entry entry;
     (void)mark;
-    if (is_listing(request)) {
+    if (br_http_lists_keys(request)) {
         render_listing(request);
     } else if (bruit_kv_get(request->agent->engine, br_bytes_string(request->rest), 0, &entry) != 0) {
         request->status = 404;
@@ -214,7 +236,7 @@ static void render_kv(struct br_http_request *request, struct br_source_mark *ma
         return;
     if (request->status == 404)
         br_http_fail(request, 500, "No such key is known, but " BR_GATE_MAY_LACK_KEYS);
-    else if (is_listing(request) && br_http_param(request, "stale") == NULL)
+    else if (br_http_lists_keys(request) && br_http_param(request, "stale") == NULL)
         br_http_fail(request, 500, "Only ?stale lists the keys here, since " BR_GATE_MAY_LACK_KEYS);
 }
 
@@ -233,7 +255,7 @@ static bool check_key(struct br_http_request *request, bool is_prefix, size_t si
 
 static bool has_answer_here(const struct br_http_request *request)
 {
-    return bruit_kv_can_answer(request->agent->engine, br_bytes_string(request->rest), is_listing(request));
+    return bruit_kv_can_answer(request->agent->engine, br_bytes_string(request->rest), br_http_lists_keys(request));
 }
 
 static bool is_known_absent(const struct br_http_request *request)
@@ -243,15 +265,15 @@ static bool is_known_absent(const struct br_http_request *request)
     struct bruit_kv_entry entry;
     if (br_kv_is_too_small(engine) || br_gate_why_shut_out(request->agent) != NULL)
         return false;
-    return is_listing(request) ? !bruit_kv_list(engine, key, br_bytes(NULL, 0), &entry)
-                               : bruit_kv_get(engine, key, 0, &entry) != 0;
+    return br_http_lists_keys(request) ? !next_listed(request, br_bytes(NULL, 0), &entry)
+                                       : bruit_kv_get(engine, key, 0, &entry) != 0;
 }
 
 void br_consul_get_kv(struct br_http_request *request)
 {
     static const struct br_source source = {.update_mark = update_kv_mark, .render = render_kv};
-    const char *after = is_listing(request) ? br_http_param(request, "bruit-after") : NULL;
-    if (!check_key(request, is_listing(request), BRUIT_KV_KEY_MAX) ||
+    const char *after = br_http_lists_keys(request) ? br_http_param(request, "bruit-after") : NULL;
+    if (!check_key(request, br_http_lists_keys(request), BRUIT_KV_KEY_MAX) ||
         (!has_answer_here(request) && !br_gate_http(request)))
         return;
     if (br_consul_note_unclean_key(request) && request->agent->options.dialect != NULL && is_known_absent(request))

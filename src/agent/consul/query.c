@@ -117,6 +117,9 @@ static struct br_results *create_results(void)
 static struct result *acquire_result(struct br_results *results, const struct br_http_request *request)
 {
     struct br_blob key = BR_BLOB_EMPTY;
+    struct bruit_bytes filter = br_http_key_filter(request);
+    br_blob_add(&key, br_bytes(&filter.size, sizeof filter.size)); /* so no URL can pass for another's filter */
+    br_blob_add(&key, filter);
     br_http_describe(request, "index|wait|token|consistent|dc", &key);
     struct result **place = key.failed ? NULL : find_place(results, &key);
     struct result *result = place == NULL ? NULL : *place;

@@ -79,6 +79,17 @@ static const char *name_for_rule(const struct br_http_request *request)
     return request->rest[0] != 0 || param == NULL ? request->rest : br_http_param(request, param);
 }
 
+bool br_http_lists_keys(const struct br_http_request *request)
+{
+    return br_http_param(request, "recurse") != NULL || br_http_param(request, "keys") != NULL;
+}
+
+static enum br_right right_for_rule(const struct br_http_request *request)
+{
+    enum br_right right = request->route->rule.right;
+    return right == BR_BROWSE_KEYS && !br_http_lists_keys(request) ? BR_READ_KEY : right;
+}
+
 static struct br_http_attempt describe_attempt(const struct br_http_connection *connection)
 {
     const struct br_http_request *request = &connection->request;
@@ -90,7 +101,7 @@ static struct br_http_attempt describe_attempt(const struct br_http_connection *
         .method = request->route != NULL ? request->method : 0,
         .is_public = request->route != NULL && request->route->is_public,
         .takes_any_type = request->route != NULL && request->route->takes_any_type,
-        .right = request->route != NULL ? request->route->rule.right : BR_WRITE_ALL,
+        .right = request->route != NULL ? right_for_rule(request) : BR_WRITE_ALL,
         .name = request->route != NULL ? name_for_rule(request) : NULL,
         .host = br_http_header(request, "Host"),
         .origin = br_http_header(request, "Origin"),
@@ -243,6 +254,25 @@ static bool ends_in_literal_name(const struct br_http_request *request, const st
            (route->names_stored != NULL && route->names_stored(request));
 }
 
+static bool admit_list(struct br_http_connection *connection, const struct br_http_attempt *attempt)
+{
+    const struct br_token *token = br_http_guard_token(&connection->http->guard, attempt);
+    struct bruit_bytes prefix = br_bytes_string(attempt->name);
+    BR_ASSERT(connection->key_filter.size == 0);
+    if (br_token_allows(token, BR_READ_KEY, prefix, (char[BR_WHY_MAX]){0}))
+        return true;
+    br_token_keys_within(token, prefix, &connection->key_filter);
+    BR_ASSERT(connection->key_filter.failed || connection->key_filter.size > 0);
+    if (connection->key_filter.failed)
+        br_http_fail(&connection->request, 503, "This agent is out of memory");
+    return !connection->key_filter.failed;
+}
+
+struct bruit_bytes br_http_key_filter(const struct br_http_request *request)
+{
+    return br_blob_bytes(&BR_HTTP_CONNECTION_OF(request)->key_filter);
+}
+
 bool br_http_admit(struct br_http_connection *connection, const char *method, const char *version)
 {
     struct br_http_request *request = &connection->request;
@@ -275,7 +305,7 @@ bool br_http_admit(struct br_http_connection *connection, const char *method, co
     } else if (request->route == NULL) {
         answer_with_methods(request, method, methods);
     } else {
-        return true;
+        return attempt.right != BR_BROWSE_KEYS || admit_list(connection, &attempt);
     }
     return false;
 }
@@ -348,5 +378,14 @@ struct br_http_refusal br_http_readmit(struct br_http_connection *connection)
         connection->state != BR_HTTP_STREAMING)
         return (struct br_http_refusal){.status = 0};
     struct br_http_attempt attempt = describe_attempt(connection);
-    return br_http_guard_check(&connection->http->guard, &attempt);
+    struct br_http_refusal refusal = {.status = 0};
+    if (attempt.right == BR_BROWSE_KEYS) /* the token must still read all that the answer will show */
+        attempt.right = BR_READ_KEY;
+    if (connection->key_filter.size == 0)
+        return br_http_guard_check(&connection->http->guard, &attempt);
+    for (size_t at = 0; at < connection->key_filter.size && refusal.status == 0; at += strlen(attempt.name) + 1) {
+        attempt.name = (const char *)connection->key_filter.data + at;
+        refusal = br_http_guard_check(&connection->http->guard, &attempt);
+    }
+    return refusal;
 }

@@ -91,6 +91,7 @@ struct br_http_connection {
     enum br_http_state state;
     struct br_http_request request;
     struct br_blob target; /* empty if it is invalid */
+    struct br_blob key_filter; /* of br_http_key_filter() */
     struct br_blob body;
     size_t discarded; /* bytes of a refused body */
     bool has_rights;  /* the request was admitted, even if its body was refused later */

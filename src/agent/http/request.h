@@ -98,6 +98,15 @@ struct bruit_addr br_http_peer(const struct br_http_request *request);
 /* The token of an admitted request to a route that is not public. It is valid until the handler returns. */
 const struct br_token *br_http_token(const struct br_http_request *request);
 
+/* On a route with BR_BROWSE_KEYS: whether the request asks for a list, and not for one key. */
+bool br_http_lists_keys(const struct br_http_request *request);
+
+/*
+ * The prefixes to which that list must be limited, one C string after the other; empty if the token may read all of it.
+ * They stay as they were at admission, since other requests share the answer. A reload that takes one ends the request.
+ */
+struct bruit_bytes br_http_key_filter(const struct br_http_request *request);
+
 /* Answers with 403 and a refusal of br_token_allows(), and logs it. */
 void br_http_deny(struct br_http_request *request, const char *why);
 

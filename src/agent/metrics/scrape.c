@@ -265,7 +265,9 @@ static void fini_prometheus(struct br_agent *agent)
 }
 
 static const struct br_http_route routes[] = {
-    {.path = "/metrics", .handle = br_serve_prometheus, .methods = BR_HTTP_GET | BR_HTTP_HEAD}, {0}};
+    {.path = "/metrics", .handle = br_serve_prometheus, .methods = BR_HTTP_GET | BR_HTTP_HEAD,
+     .rule = {.right = BR_READ_METRICS}},
+    {0}};
 
 const struct br_feature br_feature_prometheus = {
     .state_size = sizeof(struct prometheus),

@@ -1,13 +1,13 @@
 /* What the tab's token may do. The agent decides; the page only keeps refusals out of its log. */
 
-/** @typedef {"key" | "topic" | "service"} Kind */
+/** @typedef {"key" | "topic" | "service" | "metrics"} Kind */
 /** @typedef {{Kind: Kind, Name: string, Writes: boolean}} Scope */
 
 export const token = { ReadsAll: false, WritesAll: false, Scopes: /** @type {Scope[]} */ ([]) };
 
 /** @param {Kind} kind @param {string} name */
 const scopesOver = (kind, name) => token.Scopes.filter(({ Kind, Name }) =>
-  Kind === kind && (kind === "service" && Name ? name === Name : name.startsWith(Name)));
+  Kind === kind && (kind === "service" && /[^*]$/.test(Name) ? name === Name : name.startsWith(Name.replace("*", ""))));
 
 /** @param {Kind} kind @param {string} name */
 export const mayRead = (kind, name) => token.ReadsAll || scopesOver(kind, name).length > 0;

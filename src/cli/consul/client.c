@@ -126,6 +126,7 @@ static size_t take_reply_header(char *line, size_t size, size_t count, void *con
         (void)snprintf(call->caveat, sizeof call->caveat, "%.*s", (int)strcspn(text + 16, "\r\n"), text + 16);
     if (strncasecmp(text, "X-Bruit-Hidden: ", 16) == 0)
         call->hidden = strtoull(text + 16, NULL, 10);
+    call->is_filtered |= strncasecmp(text, "X-Consul-Results-Filtered-By-ACLs: true", 39) == 0;
     return size * count;
 }
 

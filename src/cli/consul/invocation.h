@@ -42,6 +42,7 @@ struct br_invocation {
     char page[8];     /* its X-Bruit-Page, or "" */
     char caveat[16];  /* its X-Bruit-Caveat, or "" */
     uint64_t hidden;  /* its X-Bruit-Hidden, or 0 */
+    bool is_filtered; /* some answer had X-Consul-Results-Filtered-By-ACLs */
     struct br_blob text; /* its body */
     json_t *reply;       /* the body, if that was JSON; numbers above 2^63 are texts */
     char why[BR_WHY_MAX];

@@ -132,6 +132,8 @@ int br_invoke_kv_export(struct br_invocation *call)
         (void)puts(last.size == 0 ? "[]" : "\n]");
     if (is_sound && worst != BR_CAVEAT_NONE)
         (void)br_invocation_fail("Warning: the agent %s, so the export may lack writes", br_caveat_clause(worst));
+    if (is_sound && call->is_filtered)
+        (void)br_invocation_fail("Warning: the export has only the keys within the scopes of its token");
     if (is_sound && hidden > 0)
         (void)br_invocation_fail("Warning: the export lacks values that are hidden while their owner is away: %" PRIu64
                                  " in the whole store. Take another when the owner is back",

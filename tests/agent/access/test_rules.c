@@ -14,6 +14,7 @@
     "write team key:own/ topic:own. service:own\n"          \
     "read viewer key:own/ topic:own. service:*\n"           \
     "write stars key:* topic:* service:*\n"                 \
+    "write scraper metrics\n"                               \
     "read reader\n"
 
 /* Each entry of these lists stands between bars. */
@@ -101,6 +102,7 @@ static void test_commands_admit_only_the_listed_scopes(void **state)
 {
     /* Without an ID, `maintenance`, `service-deregister` and `service-unwrap` are about the node, and so refused. */
     static const char *const rows[][2] = {
+        {"scraper", COMMANDS_OF_ANYBODY},
         {"keys", COMMANDS_OF_ANYBODY},
         {"viewer", COMMANDS_OF_ANYBODY COMMANDS_OF_CATALOGUE},
         {"team", COMMANDS_OF_ANYBODY COMMANDS_OF_CATALOGUE COMMANDS_OF_SERVICES},
@@ -147,6 +149,7 @@ static void walk_route(const struct br_http_route *route, size_t *count)
     static const char *const methods[] = {"GET", "PUT", "POST", "DELETE", "HEAD"};
     static const char *const rows[][2] = {
         {"unknown", ""},
+        {"scraper", ROUTES_OF_ANYBODY "|GET /metrics|HEAD /metrics|GET /v1/agent/metrics|"},
         {"keys", ROUTES_OF_ANYBODY},
         {"viewer", ROUTES_OF_ANYBODY ROUTES_OF_CATALOGUE},
         {"team", ROUTES_OF_ANYBODY ROUTES_OF_CATALOGUE ROUTES_OF_SERVICES},
