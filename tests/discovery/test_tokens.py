@@ -118,6 +118,34 @@ def test_a_scope_covers_a_family_of_services(lab: Any) -> None:
         node.ask("te4m", "PUT", "catalog/register", external).expect(status)
 
 
+@discovery()
+def test_the_log_names_removed_unknown_and_guessable_tokens(lab: Any) -> None:
+    node = Guarded(lab, ADMIN + TEAM + "write ${A} name=a\nread {{b}} name=b\nread <c> name=c\nread CHANGE_ME name=d")
+    for name in "abcd":
+        node.await_line(f"the token '{name}', which looks like a placeholder")
+    expect(bruit(node, "doctor", "-rpc-auth=adm1n"), 0, "placeholder")
+    node.change(ADMIN)
+    node.await_line("The reload has removed the token 'shop'")
+    assert "placeholder" not in bruit(node, "doctor", "-rpc-auth=adm1n")[1]
+    expect(bruit(node, "members", "-rpc-auth=te4m"), 1)
+    for _ in range(100):
+        node.ask("te4m", "GET", "kv/a").expect(403)
+    for protocol in "RPC", "HTTP":
+        node.await_line(f"unknown token over {protocol} from 127")
+    assert len(node.log_since(0, "unknown token")) < 60 and not node.log_since(0, "te4m|removed the token 'admin'")
+
+
+@discovery(long=True)
+def test_a_forgotten_reload_is_reported(lab: Any) -> None:
+    node = Guarded(lab)
+    assert "unapplied" not in bruit(node, "doctor", "-rpc-auth=adm1n", "-format=json")[1]
+    write(node.file, ADMIN)
+    until(lambda: node.log_since(0, "tokens has changed, and is not applied"), 60, "the warning")
+    expect(bruit(node, "doctor", "-rpc-auth=adm1n", "-format=json"), 0, "unapplied")
+    node.put("agent/reload")
+    assert "unapplied" not in bruit(node, "doctor", "-rpc-auth=adm1n", "-format=json")[1]
+
+
 def sha256(token: str) -> str:
     return hashlib.sha256(token.encode()).hexdigest()
 

@@ -8,6 +8,8 @@
 /* A program with a wrong scope may retry without a pause, and must not fill the disk. */
 #define REFUSALS_A_SECOND 2
 #define REFUSALS_AT_ONCE 200
+#define STRANGERS_A_SECOND 1
+#define STRANGERS_AT_ONCE 10
 
 const struct br_token br_token_unasked = {.reads_all = true, .writes_all = true, .label = "a client without a token"};
 const struct br_token br_token_retired = {.label = "the former token of rpc_auth"};
@@ -107,13 +109,37 @@ void br_token_keys_within(const struct br_token *token, struct bruit_bytes prefi
     }
 }
 
+static bool take_log_line(struct br_token_bucket *lines, uint64_t rate, uint64_t burst)
+{
+    if (lines->rate == 0)
+        br_token_bucket_init(lines, rate, burst, uv_hrtime());
+    br_token_bucket_fill(lines, uv_hrtime());
+    if (lines->level <= 0)
+        return false;
+    br_token_bucket_take(lines, 1);
+    return true;
+}
+
 void br_access_log_refusal(struct br_access *access, const char *request, const char *peer, const char *why)
 {
-    if (access->refusals.rate == 0)
-        br_token_bucket_init(&access->refusals, REFUSALS_A_SECOND, REFUSALS_AT_ONCE, uv_hrtime());
-    br_token_bucket_fill(&access->refusals, uv_hrtime());
-    if (access->refusals.level <= 0)
-        return;
-    br_token_bucket_take(&access->refusals, 1);
-    br_log(access->log, BRUIT_TRACE_WARN, "agent", "Refused %s from %s: %s", request, peer, why);
+    if (take_log_line(&access->refusals, REFUSALS_A_SECOND, REFUSALS_AT_ONCE))
+        br_log(access->log, BRUIT_TRACE_WARN, "agent", "Refused %s from %s: %s", request, peer, why);
+}
+
+void br_access_log_stranger(struct br_access *access, const char *protocol, const char *peer)
+{
+    if (take_log_line(&access->strangers, STRANGERS_A_SECOND, STRANGERS_AT_ONCE))
+        br_log(access->log, BRUIT_TRACE_WARN, "agent", "Refused an unknown token over %s from %s", protocol, peer);
+}
+
+void br_access_log_tokens(const struct br_access *access, const struct br_tokens *old)
+{
+    for (size_t i = 0; old != NULL && i < old->count; i++)
+        if (br_tokens_find_hash(&access->tokens, &old->items[i].hash) == NULL)
+            br_log(access->log, BRUIT_TRACE_INFO, "agent", "The reload has removed %s", old->items[i].label);
+    for (size_t i = 0; i < access->tokens.count; i++)
+        if (br_secret_is_placeholder(access->tokens.items[i].secret))
+            br_log(access->log, BRUIT_TRACE_WARN, "agent",
+                   "Others may guess %s, which looks like a placeholder: replace it with one of \"bruit keygen\"",
+                   access->tokens.items[i].label);
 }

@@ -43,6 +43,7 @@ struct br_access {
     struct br_tokens tokens;
     struct br_log *log;
     struct br_token_bucket refusals; /* lines for the log */
+    struct br_token_bucket strangers; /* those about unknown tokens, which must not crowd the others out */
 };
 
 /* Stands for a client of whom the agent asks no token. It may do everything. */
@@ -62,5 +63,11 @@ void br_token_keys_within(const struct br_token *token, struct bruit_bytes prefi
 
 /* Logs a refusal of the command or route `request`, unless too many have come lately. */
 void br_access_log_refusal(struct br_access *access, const char *request, const char *peer, const char *why);
+
+/* The same for a client of "HTTP" or "RPC" whose token the agent does not know. */
+void br_access_log_stranger(struct br_access *access, const char *protocol, const char *peer);
+
+/* Logs each token that looks like a placeholder, and each of `old` that has gone. `old` is NULL at the start. */
+void br_access_log_tokens(const struct br_access *access, const struct br_tokens *old);
 
 #endif

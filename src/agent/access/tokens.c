@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "text/libc.h"
 #include "text/why.h"
+#include "text/word.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -383,6 +384,23 @@ void br_tokens_release(struct br_tokens *tokens)
     free(tokens->items);
     free(tokens->by_hash);
     *tokens = (struct br_tokens){.count = 0};
+}
+
+bool br_secret_is_placeholder(struct bruit_bytes secret)
+{
+    char word[BR_TOKEN_SIZE_MAX + 1] = "";
+    size_t size = 0;
+    BR_ASSERT(secret.size < sizeof word);
+    for (size_t i = 0; i < secret.size; i++)
+        if (!is_one_of(secret.data[i], "\"'-_"))
+            word[size++] = (char)tolower(secret.data[i]);
+    if (size == 0)
+        return secret.size > 0;
+    bool is_bracketed = strchr("<{[(%@", word[0]) != NULL && strchr(">}])%@", word[size - 1]) != NULL;
+    /* "read $UNSET metrics" makes the scope a token. */
+    return is_bracketed || word[0] == '$' || strstr(word, "${") != NULL || strstr(word, "{{") != NULL ||
+           br_word_is_one_of(word, "changeme|replaceme|placeholder|todo|token|admintoken|yourtoken|yourtokenhere|"
+                                   "null|none|undefined|metrics");
 }
 
 bool br_secret_matches(struct bruit_bytes secret, struct bruit_bytes offered)

@@ -73,6 +73,9 @@ int br_tokens_read(struct br_tokens *tokens, const char *path, bool is_strict, c
 /* Wipes and frees the tokens, and leaves the struct zero. */
 void br_tokens_release(struct br_tokens *tokens);
 
+/* Whether it looks like what a template leaves when nobody fills it in, such as ${ADMIN_TOKEN}. */
+bool br_secret_is_placeholder(struct bruit_bytes secret);
+
 /* These two take a time that does not reveal how much of `offered` was right. The second may return NULL. */
 bool br_secret_matches(struct bruit_bytes secret, struct bruit_bytes offered);
 const struct br_token *br_tokens_find(const struct br_tokens *tokens, struct bruit_bytes offered);

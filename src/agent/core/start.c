@@ -231,5 +231,6 @@ void br_agent_start(struct br_agent *agent, const struct br_feature *const *feat
     if (br_options_is_rpc_open(&agent->options))
         BR_LOG(agent, WARN, BR_OPEN_RPC_WARNING, agent->options.rpc_addr);
     br_agent_warn_of_idle_scopes(agent);
+    br_access_log_tokens(&agent->access, NULL);
     BR_CALL_FEATURES(agent, start, agent);
 }

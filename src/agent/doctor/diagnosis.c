@@ -141,6 +141,12 @@ void br_diagnose_setup(struct br_diagnosis *diagnosis, struct br_reply stats)
     struct bruit_bytes http_addr = br_reply_text(br_reply_field(stats, "http"), "open_addr");
     struct bruit_bytes rpc_addr = br_reply_text(br_reply_field(stats, "open"), "rpc_addr");
     struct bruit_bytes not_applied = br_reply_text(br_reply_field(stats, "reload"), "not_applied");
+    struct bruit_bytes placeholder = br_reply_text(br_reply_field(stats, "placeholder"), "token");
+    struct bruit_bytes changed_file = br_reply_text(br_reply_field(stats, "unapplied"), "file");
+    if (placeholder.size > 0)
+        br_diagnosis_add(diagnosis, BR_FAULT_PLACEHOLDER, "%.*s", BR_PRINT_BYTES(placeholder));
+    if (changed_file.size > 0 && not_applied.size == 0)
+        br_diagnosis_add(diagnosis, BR_FAULT_UNAPPLIED, "%.*s", BR_PRINT_BYTES(changed_file));
     if (not_applied.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_RELOAD, "%.*s", BR_PRINT_BYTES(not_applied));
     if (http_addr.size > 0)

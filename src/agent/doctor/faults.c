@@ -271,6 +271,14 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "Its clients are refused, even while its checks pass. Many servers listen on 127.0.0.1 by default.",
          "Let the server listen on that address, or on 0.0.0.0. If it serves only this host, give "
          "`bruit service run` -address=127.0.0.1."},
+    [BR_FAULT_PLACEHOLDER] =
+        {"placeholder-token", "it looks like a placeholder",
+         "A template was probably not filled in. Whoever can read or guess the template has this token.",
+         "Replace it with one of `bruit keygen`, and reload. The log names all such tokens."},
+    [BR_FAULT_UNAPPLIED] =
+        {"unapplied", "this file, and perhaps others, changed after the agent read its configuration",
+         "The agent runs with what it had before: it may take a removed token, or lack TLS and tokens altogether.",
+         "Run `bruit reload`, which names the settings that need a restart. After `init` or `accept`, restart."},
     [BR_FAULT_NO_EFFECT] =
         {"no-effect", "these settings have no effect",
          "The agent runs as if they were not there, so it may be slower or less protected than its files suggest.",

@@ -69,6 +69,7 @@ const struct br_feature *const br_features[] = {
     &br_feature_http_socket,
     &br_feature_watches,
     &br_feature_auto_reload,
+    &br_feature_unapplied,
     &br_feature_systemd,
     &br_feature_join,
     NULL,

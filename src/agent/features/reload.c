@@ -289,6 +289,7 @@ static void apply_fresh_tokens(struct br_agent *agent, struct br_reload_attempt 
         agent->access.tokens = attempt->tokens;
         attempt->tokens = old;
         br_agent_warn_of_idle_scopes(agent);
+        br_access_log_tokens(&agent->access, &old);
     }
     br_rpc_review_clients(agent->rpc, has_auth && !auth.failed ? &auth : NULL);
     if (br_agent_http(agent) != NULL)

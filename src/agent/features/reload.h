@@ -38,6 +38,9 @@ uint64_t br_reload_count(const struct br_agent *agent);
 /* Writes the map "reload" of `stats`, while the last reload has failed in whole or in part. */
 void br_reload_write_stats(const struct br_agent *agent, struct br_blob *out);
 
+/* unapplied.c: writes the map "unapplied" of `stats`, while a file has changed since the agent read it. */
+void br_unapplied_write_stats(const struct br_agent *agent, struct br_blob *out);
+
 /*
  * keyring.c: makes the keys of the files this agent's keys, if the files have changed. `file` is NULL if they could not
  * be read, for the reason in `why`. Returns 0, or an error with a sentence in `why`.

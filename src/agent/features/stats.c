@@ -168,6 +168,18 @@ static void write_open_rpc(struct br_blob *out, const struct br_options *options
     br_pack_string(out, "rpc_addr", options->rpc_addr);
 }
 
+/* Writes the map "placeholder", with the first token that looks like one. */
+static void write_placeholder(struct br_blob *out, const struct br_tokens *tokens)
+{
+    for (size_t i = 0; i < tokens->count; i++) {
+        if (br_secret_is_placeholder(tokens->items[i].secret)) {
+            br_pack_map(out, "placeholder", 1);
+            br_pack_string(out, "token", tokens->items[i].label);
+            return;
+        }
+    }
+}
+
 /* Writes the map "no_effect", with the reason for each setting that has none. */
 static void write_ineffective_settings(struct br_blob *out, const struct br_options *options)
 {
@@ -209,6 +221,7 @@ static const char *execute_stats(struct br_request *request)
     write_ineffective_settings(out, &agent->options);
     br_dns_write_stats(request->agent, out);
     write_open_rpc(out, &agent->options);
+    write_placeholder(out, &agent->access.tokens);
     br_reload_write_stats(agent, out);
     write_rpc_stats(out, agent->rpc);
     write_runtime_stats(out);
@@ -216,6 +229,7 @@ static const char *execute_stats(struct br_request *request)
     br_rpc_write_tags(out, "tags", br_agent_self(agent).meta);
     br_trust_write_stats(agent, out);
     br_topics_write_stats(agent, out);
+    br_unapplied_write_stats(agent, out);
     br_consul_write_stats(agent, out);
     br_rpc_end_map(out, 0);
     return NULL;

@@ -254,6 +254,18 @@ static bool ends_in_literal_name(const struct br_http_request *request, const st
            (route->names_stored != NULL && route->names_stored(request));
 }
 
+/* The web page and "bruit consul" first ask without a token, which is not worth a line. */
+static void log_unknown_token(const struct br_http_connection *connection, const struct br_http_attempt *attempt)
+{
+    char peer[BRUIT_ADDR_TEXT_MAX];
+    struct bruit_addr addr = br_http_peer(&connection->request);
+    bool has_token = attempt->token_header != NULL || attempt->token_param != NULL || attempt->authorization != NULL;
+    if (!has_token || br_http_guard_token(&connection->http->guard, attempt) != NULL)
+        return;
+    br_addr_format(&addr, peer);
+    br_access_log_stranger(connection->http->options.access, "HTTP", peer);
+}
+
 static bool admit_list(struct br_http_connection *connection, const struct br_http_attempt *attempt)
 {
     const struct br_token *token = br_http_guard_token(&connection->http->guard, attempt);
@@ -296,6 +308,7 @@ bool br_http_admit(struct br_http_connection *connection, const char *method, co
     } else if (refusal.lacks_right) {
         br_http_deny(request, refusal.reason);
     } else if (refusal.status != 0) {
+        log_unknown_token(connection, &attempt);
         br_http_fail(request, refusal.status, "%s", refusal.reason);
     } else if (br_http_has_unclean_path(request) && (of_path == NULL || !ends_in_literal_name(request, of_path))) {
         br_http_redirect_to_clean_path(request);

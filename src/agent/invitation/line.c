@@ -294,7 +294,8 @@ int br_invitation_read_file(struct br_invitation *out, const char *path, char wh
     /* A path is rarely so long, and a part of an invitation that has its key is longer. */
     if (fd < 0 && (strstr(path, BR_INVITATION_START) != NULL || strlen(path) > 200))
         return br_why(why, BRUIT_EINVAL,
-                      "give the path of a file, and not the invitation: every local user can read a command line");
+                      "give the path of a file, and not the invitation: every local user can read a command line. "
+                      "This one is exposed, also in sudo's log: revoke its certificate, and invite the host again");
     if (fd < 0)
         return br_why_errno(why, "open", path);
     int error = br_invitation_read(out, fd, why);

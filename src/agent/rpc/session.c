@@ -71,6 +71,8 @@ static const char *execute_auth(struct br_request *request)
     const struct session_args *args = request->args;
     const struct br_client *client = BR_CLIENT_OF(request->client);
     const struct br_token *token = find_token(client->rpc, args->token);
+    if (token == NULL && args->token.size > 0) /* with an empty one, a command asks whether it needs any */
+        br_access_log_stranger(client->rpc->options.access, "RPC", client->caller.peer);
     if (token == NULL)
         return br_rpc_error_text(BR_RPC_WRONG_TOKEN);
     if (!allows_streams(client, token, request->why))

@@ -42,6 +42,8 @@ static int run_token_hash(struct br_cli *cli)
     size_t size = fread(input, 1, sizeof input, stdin);
     bool is_token = size < sizeof input && br_tokens_parse(&given, br_bytes(input, size), false, why) == 0 &&
                     given.count == 1 && given.items->grants->is_bare;
+    if (is_token && br_secret_is_placeholder(given.items->secret)) /* an agent cannot tell that from the hash */
+        br_cli_warn(cli, "this token looks like a placeholder: \"bruit keygen\" makes a good one");
     int code = is_token ? print_hashed_line(cli, &given.items->hash)
                         : br_cli_error(cli, "Error: stdin must hold one token alone, as \"bruit keygen\" prints it");
     br_tokens_release(&given);

@@ -148,7 +148,7 @@ void br_host_tell(const struct br_host *host, const struct br_invitation *invita
     br_cli_line(cli, "%s has the files of the member %.*s. Start its agent:\n", host->folder,
                 BR_PRINT_BYTES(invitation->name));
     if (is_package_folder(host) && getpwnam(PACKAGE_USER) != NULL)
-        br_cli_line(cli, "  sudo systemctl enable --now bruit");
+        br_cli_line(cli, "  sudo systemctl enable --now bruit\n\nIf it runs already, restart it.");
     else
         br_cli_line(cli, "  bruit agent -config-dir=%s", host->folder);
     if (!is_package_folder(host) && host->options.token_file == NULL)
