@@ -110,7 +110,8 @@ def test_fastapi_workers_know_who_is_online(tmp_path: Path) -> None:
           server(tmp_path, "uvicorn", "online:app") as (process, port)):
         seed.wait(3, PATIENCE)
         with connect(f"ws://{HOST}:{port}/ada", proxy=None, open_timeout=PATIENCE):
-            wait_until(lambda: list(seed.kv.items("online/ada/")) and ask(port, "GET", "online") == (200, b'["ada"]'))
+            wait_until(lambda: seed.kv.synced and list(seed.kv.items("online/ada/")))
+            wait_until(lambda: ask(port, "GET", "online") == (200, b'["ada"]'))
         wait_until(lambda: ask(port, "GET", "online") == (200, b"[]"))
         assert len(seed.owners("job", 3, tags={"role": "web"})) == 2
         expect_orderly_end(process, seed, tmp_path)
