@@ -95,9 +95,11 @@ def test_external_mistakes_change_nothing(lab: Any) -> None:
     node.request("PUT", "catalog/deregister", {"Node": "alpha"}).expect(400, "force-leave")
     node.put("catalog/deregister", {"Node": "unknown"})
     same(node.read("bruit/keys")["Entries"], [])
-    node.request("PUT", "catalog/register", {**RDS, "ID": node.read("catalog/nodes")[0]["ID"]}).expect(400, "this ID")
+    taken = node.read("catalog/nodes")[0]["ID"]
+    for field in "ID", "Node":
+        node.request("PUT", "catalog/register", {**RDS, field: taken}).expect(400, "this ID")
     register(node, Service=DB)
-    for part in {"service_id": "other"}, {"Service": {"ID": "other"}}:
+    for part in {"service_id": "other"}, {"ServcieID": "other", "Address": ""}, {"Service": {"ID": "other"}}:
         node.request("PUT", "catalog/deregister", {"Node": "rds", **part}).expect(400, "whole node")
     node.request("PUT", "agent/service/deregister/db").expect(404, 'external node "rds"')
     same(node.instances("db"), ["db"])

@@ -40,6 +40,8 @@ void br_consul_change_external(struct br_http_request *request)
     const struct br_catalog_node *node = br_catalog_find_node(consul->get_catalog(request->agent), plan.node);
     const struct br_catalog_node *holder =
         plan.node_id[0] == 0 ? NULL : br_catalog_find_node_by_id(consul->get_catalog(request->agent), plan.node_id);
+    if (!is_removal && (holder == NULL || holder == node) && strlen(plan.node) == 36) /* readers take it for an ID */
+        holder = br_catalog_find_node_by_id(consul->get_catalog(request->agent), plan.node);
     /* Records that a member hides can be removed, or they would return when it leaves. */
     if (node != NULL && !node->is_external && (!is_removal || json_object_size(plan.changes) == 0))
         br_http_fail(request, 400, "The node \"%s\" is a member, and owns its services. Use %s",
@@ -50,7 +52,7 @@ void br_consul_change_external(struct br_http_request *request)
     else if (error != 0)
         br_http_fail(request, error == BRUIT_ENOMEM ? 500 : 400, "%s", why);
     else if (holder != NULL && holder != node)
-        br_http_fail(request, 400, "The node \"%s\" has this ID: deregister that node, or leave the ID out",
+        br_http_fail(request, 400, "The node \"%s\" has this ID: choose another",
                      BR_ESCAPED(br_bytes_string(holder->name)));
     else
         carry_out_plan(request, &plan, is_removal);

@@ -258,6 +258,26 @@ static void plan_addition(struct br_registration *plan, json_t *body)
     json_decref(owners);
 }
 
+/* A misspelt ServiceID would remove the whole node. With an Address, the client repeats its registration's body. */
+static void refuse_stray_fields(struct br_registration *plan, json_t *body)
+{
+    static const char *const known[] = {"Node",      "Address",   "Datacenter", "ServiceID",    "CheckID",
+                                        "Namespace", "Partition", "PeerName",   "WriteRequest", "Token"};
+    const char *key;
+    json_t *value;
+    json_object_foreach(body, key, value)
+    {
+        bool is_harmless = json_is_null(value);
+        for (size_t i = 0; i < sizeof known / sizeof known[0]; i++)
+            is_harmless |= strcasecmp(key, known[i]) == 0;
+        if (is_harmless)
+            continue;
+        if (text_of(plan, body, "Address", BR_NODE_ADDRESS_MAX)[0] == 0)
+            br_schema_fail(&plan->reader, "This would remove the whole node: write ServiceID or CheckID, or only Node");
+        return;
+    }
+}
+
 /* As in Consul, a ServiceID overrides a CheckID. */
 static void plan_removal(struct br_registration *plan, json_t *body)
 {
@@ -265,12 +285,8 @@ static void plan_removal(struct br_registration *plan, json_t *body)
     const char *check = service[0] != 0 ? "" : text_of(plan, body, "CheckID", BRUIT_SERVICE_ID_MAX);
     const char *prefix = BR_EXTERNAL_KEY(plan->node, service[0] != 0 ? service : NULL, "");
     struct br_external_path path;
-    /* With an Address, the client has sent the body of its registration again, and does mean the node. */
-    bool names_part = field_of(body, "service_id") != NULL || field_of(body, "check_id") != NULL ||
-                      (field_of(body, "Address") == NULL &&
-                       (field_of(body, "Service") != NULL || field_of(body, "Check") != NULL));
-    if (names_part && service[0] == 0 && check[0] == 0)
-        br_schema_fail(&plan->reader, "This would remove the whole node: write ServiceID or CheckID, or only Node");
+    if (service[0] == 0 && check[0] == 0)
+        refuse_stray_fields(plan, body);
     for (struct bruit_kv_entry entry = {0}; br_external_next(plan->engine, prefix, &entry, &path);)
         if (check[0] == 0 || strcmp(path.check, check) == 0)
             plan_delete(plan, &path);
