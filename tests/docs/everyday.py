@@ -141,6 +141,7 @@ def use_commands_of_consul(network: Network) -> None:
     host.run(f"""{AS_CONSUL}cd {host.folder}
 consul members      # prints {host.name}
 {inline_code(CONSUL_RULES, "consul info")}      # prints {inline_code(CONSUL_RULES, "leader =")}
+consul operator raft list-peers      # prints leader
 touch .bashrc
 HOME=$PWD {inline_code(CONSUL_RULES, "consul -autocomplete-install")}
 grep complete .bashrc

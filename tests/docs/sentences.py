@@ -21,6 +21,7 @@ NO_COMMANDS = (
     "no installed key", "no majority in", "no member that", "no verdict", "nobody answers", "not yet",
     "remote state is", "requires TLS", "store failed", "sync behind", "two members have",
     # Settings of HAProxy and Vault, and steps of an address template.
+    "accepted_payload_size",
     "timeout resolve", 'storage "', 'service_registration "', 'include "', 'exclude "', 'sort "default"',
     # Python, which has tests of its own.
     "await member.", "async with",
