@@ -282,7 +282,7 @@ def test_the_page_offers_what_the_token_allows(lab, browser):
         assert list(node.read("agent/checks?token=look")) == ["_service_maintenance:web"]
         offers("keys", "app/web/a", "old", ["Edit", "Delete"])
         edit(page, "new")
-        assert not node.log_since(0, "Refused")
+        assert len(node.log_since(0, "Refused")) == 1 == len(node.log_since(0, "unknown token"))    # the first attempt
         assert page.evaluate(attempt, "shared/b") == 403
 
         Path(tokens).write_text(TOKENS.replace("team", "next"))     # the text outlasts a change of the token
