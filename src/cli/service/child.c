@@ -41,7 +41,7 @@ static int guard_fd = -1;    /* see start_guard() */
 static atomic_int recipient; /* for kill(): 0, then the command, and after its end what it has left */
 static atomic_int stop_count, stop_signal;
 static atomic_bool has_seen_ctrl_c;
-static bruit_time first_stop_at; /* written once, by whoever raises `has_stop`, before stop_count tells of it */
+static bruit_time first_stop_at; /* the thread that sets has_stop writes this, and then raises stop_count */
 static atomic_bool has_stop;
 static sigset_t stop_set, caught_set, ignored_set, original_mask;
 

@@ -11,7 +11,7 @@
 
 struct br_uv_last_seed;
 
-/* The member has these seeds, whoever joins them. `flags` as in bruit_uv_join_names(). Without memory some are lost. */
+/* Records seeds for the stop to dial. `flags` as in bruit_uv_join_names(). Without memory, the stop lacks some. */
 void br_uv_last_join_add(struct bruit_uv *uv, const char *const *names, size_t count, uint32_t flags);
 /* Answers BRUIT_EVENT_SEEDS_DUE during a stop. False: the member has no seeds, or does not stop. */
 bool br_uv_last_join_begin(struct bruit_uv *uv);
