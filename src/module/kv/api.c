@@ -391,7 +391,7 @@ static int compare_version(const struct br_kv *kv, struct bruit_bytes key, const
         return 0;
     uint32_t slot = br_kv_store_find(&kv->store, key), count = 0;
     uint64_t version = slot == BR_KV_NONE ? 0 : shown_version(kv, slot, &count);
-    if (how->mode == BRUIT_KV_COMPARE && kv->catchup.is_awaited)
+    if (how->mode == BRUIT_KV_COMPARE && br_kv_catchup_is_awaited(kv))
         return BRUIT_EBUSY;
     if (how->mode == BRUIT_KV_COMPARE && how->version != version)
         return BRUIT_ECHANGED;
@@ -602,7 +602,7 @@ int bruit_kv_stat(const struct bruit_engine *engine, struct bruit_kv_stat *out)
                                   .syncs = kv->sync.count,
                                   .resets = kv->resets,
                                   .forks = kv->forks,
-                                  .has_given_up = kv->catchup.has_given_up,
+                                  .has_given_up = br_kv_catchup_has_given_up(kv),
                                   .archived = s->context.archive.count,
                                   .clock_ahead = kv->clock_ahead,
                                   .bytes_out = kv->bytes_out,

@@ -4,13 +4,13 @@
  *     store/           the causal map, a CRDT: no time, network or disk
  *     disk/            keeps the store on the disk, and reports what is durable
  *     replication/     messages to and from other members (replication.h)
+ *     initial_sync/    catches up after a start, and says when the store is synced (initial_sync.h)
  *     commit.c         every change of a key, ours or a peer's
  *     disk_waits.c     writes and acknowledgements that wait for the disk
  *     request.c        our writes that the program waits for: durable here, held by k members
  *     disk_members.c   how many members have a disk
  *     actors.c         our actor ID, and the archiving of idle actors
  *     actor_forks.c    actors that have given a dot twice
- *     withheld_keys.c  the keys that a source has left out of each comparison
  *     load.c           reads the records after a restart
  *     upgrade.c        the one check of an old disk of release 0.1 or 0.2
  *     expiry.c         deletes expired values and tombstones
@@ -46,6 +46,7 @@
 #include "module/kv/flood.h"
 #include "module/kv/gossip_loss.h"
 #include "module/kv/health.h"
+#include "module/kv/initial_sync.h"
 #include "module/kv/replication.h"
 #include "module/kv/request.h"
 #include "module/kv/reserved.h"
@@ -75,7 +76,7 @@ struct br_kv {
     struct br_kv_feeds feeds;
     struct br_kv_sync sync;
     struct br_kv_loss silence;
-    struct br_kv_catchup catchup;
+    struct br_kv_catchup *catchup; /* owned */
     struct br_kv_server server;
     struct br_kv_budget budget;
     struct br_kv_health health;

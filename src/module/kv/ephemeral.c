@@ -147,7 +147,7 @@ static enum sight sight_of(struct br_kv *kv, uint32_t sibling)
         return sight;
     }
     bruit_time end = end_of_grace(kv, name);
-    if (end <= br_kv_now(kv) && !kv->catchup.is_awaited)
+    if (end <= br_kv_now(kv) && !br_kv_catchup_is_awaited(kv))
         return SIGHT_HIDDEN;
     walk_by(kv, end > br_kv_now(kv) ? end : br_time_add(br_kv_now(kv), RETRY));
     return SIGHT_UNCHANGED;
@@ -292,7 +292,7 @@ void br_kv_ephemeral_on_alarm(struct br_kv *kv, uint32_t sibling)
     uint32_t absence = absence_of(kv, sibling);
     if (!br_kv_store_has_alarm(&kv->store, sibling) || timeout_of_value(kv, sibling) > waited)
         return;
-    if (kv->catchup.is_awaited || (!(absence & BR_KV_LEFT) && may_have_missed_return(kv, sibling)))
+    if (br_kv_catchup_is_awaited(kv) || (!(absence & BR_KV_LEFT) && may_have_missed_return(kv, sibling)))
         set_deletion_alarm(kv, sibling, kv->options.owner_grace / 2 + RETRY);
     else
         delete_value(kv, sibling);
@@ -321,7 +321,7 @@ void br_kv_ephemeral_on_force_leave(void *self, struct bruit_bytes name)
 {
     struct br_kv *kv = self;
     uint32_t cursor = 0;
-    if (kv->catchup.is_awaited || br_kv_is_in_minority(kv) || find_live_owner(kv, name) != 0)
+    if (br_kv_catchup_is_awaited(kv) || br_kv_is_in_minority(kv) || find_live_owner(kv, name) != 0)
         return;
     for (uint32_t at; (at = br_kv_store_walk_owned(&kv->store, &cursor, name)) != BR_KV_NONE;)
         if (absence_of(kv, at) & BR_KV_HIDDEN) {
@@ -471,7 +471,8 @@ void br_kv_ephemeral_on_write(struct br_kv *kv, const struct br_kv_write *write,
  * meanwhile, so values that others write in our name are meant for this process. */
 static void review_first_sync(struct br_kv *kv)
 {
-    if (!kv->owned.awaits_first_sync || !kv->owned.has_compared || (kv->catchup.is_active && !kv->catchup.has_given_up))
+    if (!kv->owned.awaits_first_sync || !kv->owned.has_compared ||
+        (br_kv_catchup_is_active(kv) && !br_kv_catchup_has_given_up(kv)))
         return;
     kv->owned.awaits_first_sync = false;
     if (kv->owned.record == BR_KV_RESTART_WRITTEN)
@@ -488,7 +489,7 @@ void br_kv_ephemeral_on_compared(struct br_kv *kv)
  * as that sync, and we would end the values that others have written for us meanwhile. */
 void br_kv_ephemeral_on_separation(struct br_kv *kv)
 {
-    if (!kv->catchup.is_active)
+    if (!br_kv_catchup_is_active(kv))
         br_kv_ephemeral_on_compared(kv);
 }
 
@@ -517,7 +518,7 @@ void br_kv_ephemeral_save(struct br_kv *kv)
     const struct br_kv_ephemeral *o = &kv->owned;
     uint8_t bytes[9] = {BR_KV_VERSION};
     uint32_t life = o->migrates_until != 0 ? 0 : our_life(kv) != 0 ? our_life(kv) : RECORD_NO_LIFE;
-    bool is_unsynced = o->awaits_first_sync && (kv->catchup.is_awaited || kv->catchup.has_given_up);
+    bool is_unsynced = o->awaits_first_sync && (br_kv_catchup_is_awaited(kv) || br_kv_catchup_has_given_up(kv));
     br_store_u64(bytes + 1, life | RECORD_KEEPS_WRITES | (is_unsynced ? RECORD_UNSYNCED : 0));
     if (o->record == BR_KV_RESTART_WRITTEN)
         br_kv_disk_save_restart(&kv->disk, br_bytes(bytes, sizeof bytes));
@@ -591,7 +592,7 @@ void br_kv_ephemeral_on_value(struct br_kv *kv, uint32_t sibling)
 
 static void review_doubts(struct br_kv *kv)
 {
-    bool has_doubt = kv->catchup.is_awaited || br_kv_is_in_minority(kv);
+    bool has_doubt = br_kv_catchup_is_awaited(kv) || br_kv_is_in_minority(kv);
     kv->owned.sure_since = has_doubt ? BRUIT_NEVER : br_time_min(kv->owned.sure_since, br_kv_now(kv));
 }
 
@@ -634,7 +635,7 @@ static void continue_walk(struct br_kv *kv)
 bruit_time br_kv_ephemeral_deadline(const struct br_kv *kv)
 {
     const struct br_kv_ephemeral *o = &kv->owned;
-    bool begins_to_serve = o->record == BR_KV_RESTART_FOUND && !kv->catchup.is_awaited;
+    bool begins_to_serve = o->record == BR_KV_RESTART_FOUND && !br_kv_catchup_is_awaited(kv);
     return begins_to_serve || o->cursor != BR_KV_NONE ? 0 : o->walk_at;
 }
 
@@ -643,7 +644,7 @@ void br_kv_ephemeral_tick(struct br_kv *kv)
     struct br_kv_ephemeral *o = &kv->owned;
     review_doubts(kv);
     review_first_sync(kv);
-    if (!kv->catchup.is_awaited)
+    if (!br_kv_catchup_is_awaited(kv))
         br_kv_ephemeral_on_serving(kv);
     if (o->cursor == BR_KV_NONE && o->walk_at <= br_kv_now(kv)) {
         o->cursor = 0;

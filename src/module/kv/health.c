@@ -103,7 +103,7 @@ static void note_refused_write(struct br_kv *kv, struct br_kv_dot dot)
  * we report it only if the initial sync has given up. */
 static enum bruit_kv_limit limit_of_store(const struct br_kv *kv)
 {
-    bool is_inherited = kv->health.limit == BRUIT_KV_LIMIT_NONE && kv->catchup.has_given_up;
+    bool is_inherited = kv->health.limit == BRUIT_KV_LIMIT_NONE && br_kv_catchup_has_given_up(kv);
     return is_inherited ? (enum bruit_kv_limit)kv->disk.marked_limit : kv->health.limit;
 }
 

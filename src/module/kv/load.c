@@ -131,8 +131,10 @@ static int load_gone(struct br_kv *kv, uint32_t index, struct br_reader *r)
         return refusal == BR_KV_NO_MEMORY ? BRUIT_ENOMEM : BRUIT_EFULL;
     for (uint32_t i = 0; i < count; i++)
         (void)br_kv_context_add(&kv->store.context, dots[i]);
-    if (count == 0)
-        kv->disk.is_marked = kv->catchup.was_incomplete = true;
+    if (count == 0) {
+        kv->disk.is_marked = true;
+        br_kv_catchup_on_marked_disk(kv);
+    }
     return 0;
 }
 

@@ -354,7 +354,6 @@ static int kv_init(void *self, struct bruit_host *host)
     br_kv_loss_init(kv);
     br_host_set_on_silence(host, br_kv_on_silence);
     br_host_set_on_force_leave(host, br_kv_ephemeral_on_force_leave);
-    br_kv_catchup_init(kv);
     br_kv_flood_init(kv);
     br_kv_log_init(kv);
     open_store(kv);
@@ -366,7 +365,9 @@ static int kv_init(void *self, struct bruit_host *host)
                                 .on_stop = kv_on_stop,
                                 .hand_over = br_kv_hand_over};
     br_kv_link_hooks(&hooks);
-    int status = kv->seen == NULL ? BRUIT_ENOMEM : bruit_host_hooks(host, &hooks);
+    int status = kv->seen == NULL ? BRUIT_ENOMEM : br_kv_catchup_init(kv);
+    if (status == 0)
+        status = bruit_host_hooks(host, &hooks);
     if (status == 0)
         status = br_host_set_trait(host, BRUIT_TRAIT_FILTERING, true);
     if (status == 0)

@@ -12,11 +12,6 @@
  *     replication/schedule.c        comparison with a peer: when, and with which one
  *     replication/ping.c            comparison with a peer: finds one that answers
  *     replication/gossip_loss.c     repairs soon after a partition too short to fail a member (gossip_loss.h)
- *     replication/catchup.c         catching up after a start: when the store is synced, and when complete
- *     replication/sources.c         catching up: with whom the store compares
- *     replication/disk_marks.c      catching up: records on the disk that the store is incomplete
- *     replication/held_back.c       what holds an empty store back, and how it says why
- *     replication/missing_stores.c  signs of a store that we could not compare with
  *     replication/sync.c            comparison with a peer: asks the questions
  *     replication/sync_reply.c      comparison with a peer: handles the answers, and pushes what the peer lacks
  *     replication/sync_archive.c    comparison with a peer: the archives
@@ -24,9 +19,8 @@
  *     replication/shutdown.c        graceful shutdown: flushes our writes to a peer that stays (shutdown.h)
  *     replication/serve.c           comparison with a peer: answers its questions
  *
- * A *comparison* is one session of anti-entropy, and *catching up* is the initial sync. A *source* is a complete
- * peer that a store catches up from. A *meeting* is the comparison that is due with a peer that has joined or
- * returned.
+ * A *comparison* is one session of anti-entropy. A *meeting* is the comparison that is due with a peer that has
+ * joined or returned.
  */
 #ifndef BR_MODULE_KV_REPLICATION_H
 #define BR_MODULE_KV_REPLICATION_H
@@ -36,7 +30,6 @@
 #include "module/broadcast_log.h"
 #include "module/kv/actor_forks.h"
 #include "module/kv/store/map.h"
-#include "module/kv/withheld_keys.h"
 
 #include <bruit/kv.h>
 
@@ -466,116 +459,6 @@ void br_kv_search_peer(struct br_kv *kv);
 /* A peer has answered a ping. `r` stands at the number of live members that the peer lists, which old releases
  * omit. */
 void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, struct br_reader *r);
-
-/* ---- catchup.c, sources.c and disk_marks.c ---- */
-
-struct br_kv_catchup {
-    bool is_active;
-    bool is_awaited;      /* the program is told that the store is not synced */
-    bool is_done;         /* this process has finished its initial sync */
-    bool has_given_up;    /* the program was told that the store is synced, although it is not complete */
-    bool has_waited;      /* the program has waited for the store, and that has ended */
-    bool is_expected;     /* the program still has seeds to ask */
-    bool is_searching;    /* the engine still has members to ask (module/search.h) */
-    bool is_unanswered;   /* the engine has asked each of those members once, without an answer */
-    bool has_members;     /* the engine has had members to ask at some time */
-    bool was_incomplete;  /* the disk was marked as incomplete, and we have not been complete since */
-    bool has_lost_store;  /* a member of release 0.4 or later has failed that may have had keys for us */
-    bool is_ignorant;     /* the store was empty at the beginning, and config.start_empty is not set */
-    bool has_any_answer;  /* a peer has answered a ping of this store */
-    bool has_met_newcomer;  /* a peer has answered that it is not synced */
-    bool has_required_list; /* we have required the member list of a source */
-    uint32_t members_required; /* how many members that source listed then */
-    bool has_met_current; /* we have compared with a peer that was not new, or with many that were */
-    uint32_t new_meetings;
-    bool seeds_go_first;
-    bool wants_next;                /* a comparison has ended: look for the next peer at once */
-    uint32_t walks;                 /* comparisons that reached their end, but had to leave keys out */
-    struct br_kv_withheld withheld;
-    bruit_time withheld_until;      /* we wait no longer for those keys; 0: the next such comparison sets it */
-    bruit_node source;              /* the synced peer that we have found, or 0 */
-    uint32_t doublings;             /* of a source's time for its first answer; one for each that missed it */
-    bruit_node cursor;              /* the next round begins with this peer; 0: with the first */
-    struct br_kv_contact *contacts; /* owned; by node */
-    uint32_t contact_count;
-    bruit_time round_at;
-    bruit_time give_up_at;
-    bruit_time begun_at;
-    struct br_buf **lost;   /* owned; the names of members that failed before we had their keys */
-    uint32_t lost_count, lost_capacity;
-    bool has_lost_unnamed;  /* there was no memory for one of those names */
-    bruit_node held_peer;   /* the last peer that said BR_KV_HELD_BACK */
-    bruit_time held_until;  /* until when that peer holds our store back too */
-    bruit_node acceptor;    /* a peer that we have compared with, and that says BR_KV_ACCEPTS; or 0 */
-    bruit_time warn_at;     /* the earliest time for the next warning of an obstacle */
-};
-
-void br_kv_catchup_init(struct br_kv *kv);
-void br_kv_catchup_fini(struct br_kv *kv);
-void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
-void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted);
-/* Call this before a write. It marks the disk as incomplete if need be, or the next process would take the few
- * keys on it for the whole state of the cluster. */
-void br_kv_catchup_mark_disk(struct br_kv *kv);
-void br_kv_catchup_on_progress(struct br_kv *kv);
-void br_kv_catchup_on_stall(struct br_kv *kv, bruit_time gap);
-/* A peer has answered a ping. */
-void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members);
-/* The current comparison ends. `is_walked`: it has asked for all that differs. */
-void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walked);
-/* The peer of the current comparison withholds the key with this hash. */
-void br_kv_catchup_on_withheld(struct br_kv *kv, uint64_t hash);
-/* The peer of the current comparison hides its state. */
-void br_kv_catchup_on_hidden(struct br_kv *kv);
-/* Those of BR_KV_UNSYNCED, BR_KV_HAS_SOURCE and BR_KV_HELD_BACK that apply to us. */
-uint8_t br_kv_catchup_flags(const struct br_kv *kv);
-bool br_kv_catchup_is_store_empty(const struct br_kv *kv);
-/* May the initial sync still bring keys? If an empty store has given up waiting, that is so only while it has a
- * source, or soon after a peer has joined. */
-bool br_kv_catchup_may_learn_more(const struct br_kv *kv);
-/* Has our initial sync ended? Also true if the store serves without that, and has compared with `peer`. */
-bool br_kv_catchup_has_caught_up_with(const struct br_kv *kv, bruit_node peer);
-bruit_time br_kv_catchup_deadline(const struct br_kv *kv);
-void br_kv_catchup_tick(struct br_kv *kv);
-
-/* ---- held_back.c ---- */
-
-/* The time between rounds of pings while a store is held back. That may last for hours, so it is longer than
- * usual. */
-#define BR_KV_HELD_ROUND BRUIT_SECOND
-
-/* Until when the store is held back, or was; 0 if obstacles do not concern it. */
-bruit_time br_kv_obstacle_until(const struct br_kv *kv);
-/* Is the store held back, if we disregard peers that say BR_KV_ACCEPTS? */
-bool br_kv_obstacle_stands(const struct br_kv *kv);
-/* Do we tell our peers BR_KV_HELD_BACK? */
-bool br_kv_obstacle_holds_peers(const struct br_kv *kv);
-/* BR_KV_ACCEPTS or 0. */
-uint8_t br_kv_obstacle_acceptance(const struct br_kv *kv);
-/* These two take what a peer has said in the answer to a ping. */
-void br_kv_obstacle_note_peer(struct br_kv *kv, bruit_node from, bool is_held);
-void br_kv_obstacle_note_acceptance(struct br_kv *kv, bruit_node from, bool accepts);
-/* From when the program is told that the store is held back; BRUIT_NEVER if it is not. */
-bruit_time br_kv_obstacle_told_from(const struct br_kv *kv);
-bruit_time br_kv_obstacle_next_warning(const struct br_kv *kv);
-/* Logs the reason, if that is due. */
-void br_kv_obstacle_warn(struct br_kv *kv);
-
-/* ---- missing_stores.c ---- */
-
-/* The member has failed before we had its keys. */
-void br_kv_doubt_note_lost(struct br_kv *kv, bruit_node node);
-void br_kv_doubt_fini(struct br_kv *kv);
-/* Does the disk say that the store is complete, and that all other members have left? */
-bool br_kv_is_last_member(const struct br_kv *kv);
-/* Is the store empty, or is there no proof that its disk was ever complete? */
-bool br_kv_is_newcomer(const struct br_kv *kv);
-/* Must this store heed signs of a missing store, its own or those of peers, before it calls itself complete? */
-bool br_kv_can_doubt(const struct br_kv *kv);
-/* Our own signs of a missing store: 0, BR_KV_IN_DOUBT, or that with BR_KV_LOST_SOURCE. */
-uint8_t br_kv_doubt_flags(const struct br_kv *kv);
-/* A peer has sent these flags. Does the store that it misses keep ours incomplete too? */
-bool br_kv_shares_doubt(const struct br_kv *kv, uint8_t flags);
 
 /* ---- parallel_fetch.c ---- */
 

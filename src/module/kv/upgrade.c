@@ -187,7 +187,7 @@ void br_kv_upgrade_start(struct br_kv *kv)
 
 uint8_t br_kv_upgrade_flags(const struct br_kv *kv)
 {
-    bool is_new = !kv->catchup.has_met_current && !kv->upgrade.has_forgotten && !br_kv_is_stale(kv);
+    bool is_new = !br_kv_catchup_has_met_current(kv) && !kv->upgrade.has_forgotten && !br_kv_is_stale(kv);
     return (uint8_t)((br_kv_is_stale(kv) ? BR_KV_STALE : 0) | (kv->upgrade.has_forgotten ? BR_KV_FORGOT : 0) |
                      (is_new ? BR_KV_NEW : 0));
 }
@@ -196,7 +196,7 @@ uint8_t br_kv_upgrade_flags(const struct br_kv *kv)
  * them only after our initial sync has ended without a check. */
 bool br_kv_upgrade_hides_from(const struct br_kv *kv, uint8_t flags)
 {
-    return br_kv_is_stale(kv) && (((flags & BR_KV_NEW) && !kv->catchup.is_done) ||
+    return br_kv_is_stale(kv) && (((flags & BR_KV_NEW) && !br_kv_catchup_is_done(kv)) ||
                                   (flags & (BR_KV_STALE | BR_KV_FORGOT)) == BR_KV_FORGOT);
 }
 

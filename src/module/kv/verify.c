@@ -111,18 +111,6 @@ static void verify_kv_server(const struct br_kv_server *server)
     }
 }
 
-static void verify_kv_catchup(const struct br_kv *kv)
-{
-    const struct br_kv_catchup *c = &kv->catchup;
-    BR_ASSERT(c->is_active || !c->is_awaited);
-    BR_ASSERT(c->is_active || !c->has_given_up);
-    BR_ASSERT(c->is_active || (c->contacts == NULL && c->lost == NULL));
-    BR_ASSERT(!c->is_active || !c->is_done);
-    BR_ASSERT((c->contacts == NULL) == (c->contact_count == 0));
-    BR_ASSERT(!c->is_active || c->round_at != BRUIT_NEVER || br_kv_next_peer(kv, 0) == 0);
-    BR_ASSERT(!c->is_done || !c->was_incomplete || kv->health.limit != BRUIT_KV_LIMIT_NONE);
-}
-
 static void verify_kv_health(const struct br_kv *kv)
 {
     const struct br_kv_health *health = &kv->health;
@@ -163,7 +151,7 @@ size_t br_kv_verify(const struct br_kv *kv)
     verify_kv_former_actor(kv);
     verify_kv_sync(kv);
     verify_kv_server(&kv->server);
-    verify_kv_catchup(kv);
+    br_kv_catchup_verify(kv);
     verify_kv_health(kv);
     verify_kv_limits(kv);
     verify_kv_handover(kv);

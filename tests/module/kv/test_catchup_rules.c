@@ -1,5 +1,6 @@
-/* How a store catches up (module/kv/replication/catchup.c): its pings, what it tells, and how long it waits. */
+/* How a store catches up (module/kv/initial_sync/catchup.c): its pings, what it tells, and how long it waits. */
 #include "engine/engine.h"
+#include "module/kv/initial_sync/state.h"
 #include "module/kv/puppets.h"
 #include "module/kv_hidden.h"
 
@@ -20,7 +21,7 @@ static void begin_waiting(uint32_t peers)
     br_kv_sync_soon(br_kv_of(engine), 0, 1000 * S);
     forget_heard();
     expect_join();
-    br_kv_of(engine)->catchup.has_any_answer = true; /* else live peers that are silent would hold it back */
+    br_kv_of(engine)->catchup->has_any_answer = true; /* else live peers that are silent would hold it back */
     world_run(w, 5 * MS);
 }
 
@@ -114,7 +115,7 @@ static void test_only_the_first_peer_that_answers_gets_ten_seconds(void **state)
     (void)state;
     begin_waiting(2);
     world_run(w, 25 * S);
-    br_kv_of(engine)->catchup.has_any_answer = false;
+    br_kv_of(engine)->catchup->has_any_answer = false;
     pong(1, BR_KV_UNSYNCED, 9);
     bruit_time first = w->now;
     world_run(w, 5 * S);
@@ -385,7 +386,7 @@ static void test_a_join_that_has_ended_makes_only_a_member_with_company_wait(voi
     start_alone();
     bruit_kv_join_ended(engine, w->now);
     world_settle(w, 0);
-    assert_true(is_synced(w) && !br_kv_of(engine)->catchup.is_active);
+    assert_true(is_synced(w) && !br_kv_catchup_is_active(br_kv_of(engine)));
     assert_int_equal(world_events(w, 0, BRUIT_EVENT_KV_SYNCED, NULL, 0), 0);
     puppets_start(w, &bruit_kv_module, 1);
     w->now += 7;
@@ -472,7 +473,7 @@ static void test_a_store_that_has_forgotten_actors_hears_a_peer_that_is_held_bac
     begin_waiting(1);
     br_kv_of(engine)->upgrade.has_forgotten = true;
     pong(1, BR_KV_UNSYNCED | BR_KV_HELD_BACK | BR_KV_IN_DOUBT, 2);
-    assert_true(br_kv_of(engine)->catchup.held_peer == member_of(1));
+    assert_true(br_kv_of(engine)->catchup->held_peer == member_of(1));
 }
 
 static void test_an_empty_store_that_no_answer_has_ever_reached_is_held_back(void **state)
@@ -480,7 +481,7 @@ static void test_an_empty_store_that_no_answer_has_ever_reached_is_held_back(voi
     char why[BRUIT_KV_WHY_MAX];
     (void)state;
     begin_waiting(2);
-    br_kv_of(engine)->catchup.has_any_answer = false;
+    br_kv_of(engine)->catchup->has_any_answer = false;
     world_run(w, GIVE_UP - S);
     assert_false(bruit_kv_is_held_back(engine, why, sizeof why));
     assert_false(world_wait(w, is_synced, 100 * S));

@@ -35,7 +35,7 @@ static bruit_time after_pauses(const struct br_kv *kv, uint32_t count)
 /* A catch-up and a stop choose their own peers, and a failed comparison has its backoff. */
 static bool may_add_comparison(const struct br_kv *kv)
 {
-    return kv->options.sync_interval != 0 && kv->sync.is_in_use && !kv->catchup.is_active && !kv->is_leaving &&
+    return kv->options.sync_interval != 0 && kv->sync.is_in_use && !br_kv_catchup_is_active(kv) && !kv->is_leaving &&
            kv->sync.failures == 0;
 }
 

@@ -38,14 +38,14 @@ enum {
  * show our hidden values again. Our store need not be complete for that. */
 static uint8_t settlement_for(struct br_kv *kv, bruit_node asker)
 {
-    if (!br_kv_ephemeral_is_settled(kv) || kv->catchup.is_awaited)
+    if (!br_kv_ephemeral_is_settled(kv) || br_kv_catchup_is_awaited(kv))
         return 0;
     return br_kv_catchup_has_caught_up_with(kv, asker) ? SETTLED : UNCOMPARED;
 }
 
 void br_kv_write_pong(struct br_kv *kv, struct br_writer *w, bruit_node asker)
 {
-    uint8_t flags = br_kv_catchup_flags(kv) | br_kv_doubt_flags(kv) | br_kv_obstacle_acceptance(kv);
+    uint8_t flags = br_kv_catchup_pong_flags(kv);
     br_kv_begin_session(kv, w, BR_KV_LEAVES, 0, BR_KV_ANSWER | BR_KV_LAST | flags);
     br_write_u32(w, (uint32_t)bruit_member_alive_count(bruit_host_engine(kv->host)));
     br_write_u8(w, settlement_for(kv, asker));
@@ -103,7 +103,7 @@ void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, struct br_r
     uint32_t members = br_reader_left(r) >= 4 ? br_read_u32(r) : 0;
     if (br_reader_left(r) > 0)
         (void)br_read_u8(r); /* only release 0.4 needs to know whether the sender is settled */
-    if (kv->catchup.is_active)
+    if (br_kv_catchup_is_active(kv))
         br_kv_catchup_on_answer(kv, from, flags, members);
     else if (br_kv_sync_is_unanswered(kv) && from != kv->sync.node)
         br_kv_sync_with(kv, from);

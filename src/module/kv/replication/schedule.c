@@ -166,7 +166,7 @@ bool br_kv_may_lack_all(const struct bruit_engine *engine)
 bool br_kv_has_caught_up(const struct bruit_engine *engine)
 {
     const struct br_kv *kv = br_kv_of(engine);
-    return kv != NULL && kv->catchup.is_done;
+    return kv != NULL && br_kv_catchup_is_done(kv);
 }
 
 /* Adds a meeting with the next peer that the sample has left out, unless another meeting is due. */
@@ -191,7 +191,8 @@ void br_kv_sync_plan_meeting(struct br_kv *kv)
         take_from_rest(kv);
     const struct br_kv_meeting *next = next_meeting(kv);
     bruit_time delay = kv->sync.is_rest_wanted ? 0 : MEETING_DELAY;
-    if (next != NULL && !kv->catchup.is_active && !kv->is_leaving && (kv->sync.failures == 0 || kv->sync.lacks_nothing))
+    if (next != NULL && !br_kv_catchup_is_active(kv) && !kv->is_leaving &&
+        (kv->sync.failures == 0 || kv->sync.lacks_nothing))
         br_kv_sync_soon(kv, 0, next->tries == 0 ? delay : AGAIN);
 }
 
@@ -222,7 +223,7 @@ void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     kv->sync.met_at = br_kv_now(kv);
     kv->sync.lacks_nothing = false;
     kv->sync.met_while_empty = (kv->sync.met_while_empty && br_kv_sync_has_meetings(kv)) ||
-                               (!kv->catchup.is_active && br_kv_catchup_is_store_empty(kv));
+                               (!br_kv_catchup_is_active(kv) && br_kv_catchup_is_store_empty(kv));
     if (kv->options.sync_interval != 0)
         add_meeting(kv, node);
     br_kv_sync_soon(kv, node, 500 * BRUIT_MILLISECOND);
@@ -242,7 +243,7 @@ void br_kv_sync_on_first_answer(struct br_kv *kv, bruit_node node)
 void br_kv_sync_choose_peer(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
-    const struct br_kv_meeting *due = kv->catchup.is_active ? NULL : next_meeting(kv);
+    const struct br_kv_meeting *due = br_kv_catchup_is_active(kv) ? NULL : next_meeting(kv);
     bruit_node named = sync->next;
     if (named != 0 && bruit_host_is_peer(kv->host, named)) {
         sync->node = named;

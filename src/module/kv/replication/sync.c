@@ -509,7 +509,7 @@ static void give_turn(struct br_kv *kv)
 static bool yield_to_newcomer(struct br_kv *kv, uint8_t flags)
 {
     struct br_kv_sync *sync = &kv->sync;
-    if (!(flags & BR_KV_NEW) || kv->catchup.is_active || sync->cause == BR_KV_SYNC_TURN ||
+    if (!(flags & BR_KV_NEW) || br_kv_catchup_is_active(kv) || sync->cause == BR_KV_SYNC_TURN ||
         sync->yielded_to == sync->node || sync->digest.key_count + NEWCOMER_KEYS > sync->ours.key_count)
         return false;
     sync->yielded_to = sync->node;

@@ -40,7 +40,7 @@ static enum stage stage_of(const struct br_run *run, uint32_t node)
     struct bruit_kv_stat stat;
     if (!has_store(run, node) || bruit_kv_stat(engine, &stat) != 0 || stat.is_incomplete)
         return STAGE_OTHER;
-    return br_kv_of(engine)->catchup.is_active ? STAGE_CATCHING_UP : STAGE_COMPLETE;
+    return br_kv_catchup_is_active(br_kv_of(engine)) ? STAGE_CATCHING_UP : STAGE_COMPLETE;
 }
 
 /* Since when `source` could have synced `node`, or BRUIT_NEVER. A silent third may keep it in a comparison. */

@@ -3,7 +3,12 @@
  * or after a restart it would pass for a member that has had all keys. The last member of a cluster marks its disk
  * as the last, so that its restart waits for no other member.
  */
-#include "module/kv/replication/catchup.h"
+#include "module/kv/initial_sync/state.h"
+
+void br_kv_catchup_on_marked_disk(struct br_kv *kv)
+{
+    kv->catchup->was_incomplete = true;
+}
 
 /*
  * A store that began empty gets the mark before its first write. A store that began with keys and without the mark
@@ -12,8 +17,8 @@
  */
 void br_kv_catchup_mark_disk(struct br_kv *kv)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
-    if (!c->is_active)
+    const struct br_kv_catchup *c = kv->catchup;
+    if (!br_kv_catchup_is_active(kv))
         return;
     bool may_lack_keys = (c->is_ignorant && kv->is_started) || br_kv_next_peer(kv, 0) != 0;
     if ((br_kv_is_newcomer(kv) && may_lack_keys) || br_kv_doubt_flags(kv) & BR_KV_LOST_SOURCE)
@@ -23,9 +28,9 @@ void br_kv_catchup_mark_disk(struct br_kv *kv)
 /* Before br_kv_start(), records may still be loading, so we leave the mark. The first comparison then removes it. */
 void br_kv_unmark_if_complete(struct br_kv *kv)
 {
-    if (kv->catchup.is_active || kv->health.limit != BRUIT_KV_LIMIT_NONE || !kv->is_started)
+    if (br_kv_catchup_is_active(kv) || kv->health.limit != BRUIT_KV_LIMIT_NONE || !kv->is_started)
         return;
-    kv->catchup.was_incomplete = false;
+    kv->catchup->was_incomplete = false;
     br_kv_disk_mark_complete(&kv->disk);
 }
 
@@ -38,15 +43,15 @@ bool br_kv_should_be_marked_last(const struct br_kv *kv)
 {
     if (kv->disk.state == BR_KV_DISK_NONE || kv->disk.is_marked || br_kv_knows_others(kv))
         return false;
-    return kv->disk.is_last || (!kv->catchup.is_active && !kv->is_leaving &&
-                                (kv->catchup.has_waited || kv->sync.met_at != 0) && !br_kv_has_failed_member(kv, 0));
+    return kv->disk.is_last || (!br_kv_catchup_is_active(kv) && !kv->is_leaving &&
+                                (kv->catchup->has_waited || kv->sync.met_at != 0) && !br_kv_has_failed_member(kv, 0));
 }
 
 void br_kv_review_last_mark(struct br_kv *kv)
 {
     if (br_kv_should_be_marked_last(kv) == kv->disk.is_last)
         return;
-    kv->catchup.has_members |= kv->disk.is_last; /* or the first member that joins makes us a newcomer */
+    kv->catchup->has_members |= kv->disk.is_last; /* or the first member that joins makes us a newcomer */
     br_kv_start(kv);
     br_kv_disk_mark_last(&kv->disk, !kv->disk.is_last);
 }

@@ -1,5 +1,5 @@
 /* The keys that a source has withheld in each comparison; see withheld_keys.h. */
-#include "module/kv/withheld_keys.h"
+#include "module/kv/initial_sync/withheld_keys.h"
 
 #include "base/check.h"
 

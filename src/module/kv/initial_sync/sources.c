@@ -5,8 +5,7 @@
  * source that does not begin to answer makes way for the next, which gets twice the time: the links may just be slow.
  */
 #include "base/check.h"
-#include "module/kv/replication/catchup.h"
-#include "module/kv/replication/contacts.h"
+#include "module/kv/initial_sync/contacts.h"
 #include "module/kv_hidden.h"
 #include "module/search.h"
 
@@ -23,7 +22,7 @@
  */
 static bool may_have_keys_for_us(const struct br_kv *kv, bruit_node node)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
+    const struct br_kv_catchup *c = kv->catchup;
     struct br_kv_contact contact = br_kv_contact_peek(kv, node);
     bool may_have_store =
         br_host_has_module(kv->host, node) || (br_kv_takes_census(kv) && br_host_is_hearsay(kv->host, node));
@@ -33,20 +32,20 @@ static bool may_have_keys_for_us(const struct br_kv *kv, bruit_node node)
 
 void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
-    struct br_kv_catchup *c = &kv->catchup;
-    if (changes & BRUIT_CHANGE_FAILED && c->is_active && may_have_keys_for_us(kv, node)) {
+    struct br_kv_catchup *c = kv->catchup;
+    if (changes & BRUIT_CHANGE_FAILED && br_kv_catchup_is_active(kv) && may_have_keys_for_us(kv, node)) {
         br_kv_doubt_note_lost(kv, node);
         c->has_lost_store |= br_host_runs_0_4(kv->host, node);
     }
-    if (c->is_awaited && c->round_at == BRUIT_NEVER && changes & BRUIT_CHANGE_JOINED)
+    if (br_kv_catchup_is_awaited(kv) && c->round_at == BRUIT_NEVER && changes & BRUIT_CHANGE_JOINED)
         c->round_at = br_kv_now(kv); /* for the census */
-    if (c->is_done || !(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) ||
+    if (br_kv_catchup_is_done(kv) || !(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) ||
         !bruit_host_is_peer(kv->host, node))
         return;
     bool is_seed = br_host_is_join_target(kv->host, node);
     if (is_seed || kv->has_joined)
         br_kv_catchup_begin(kv);
-    struct br_kv_contact *contact = c->is_active ? br_kv_contact_of(kv, node) : NULL;
+    struct br_kv_contact *contact = br_kv_catchup_is_active(kv) ? br_kv_contact_of(kv, node) : NULL;
     if (contact == NULL)
         return;
     *contact = (struct br_kv_contact){.is_seed = is_seed || contact->is_seed};
@@ -62,8 +61,8 @@ void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted)
     kv->has_joined = true;
     if (br_kv_next_peer(kv, 0) != 0)
         br_kv_catchup_begin(kv);
-    if (kv->catchup.is_active && (kv->catchup.round_at == BRUIT_NEVER || br_kv_next_peer(kv, 0) == 0))
-        kv->catchup.round_at = br_kv_now(kv);
+    if (br_kv_catchup_is_active(kv) && (kv->catchup->round_at == BRUIT_NEVER || br_kv_next_peer(kv, 0) == 0))
+        kv->catchup->round_at = br_kv_now(kv);
 }
 
 /* May we abandon the present comparison for one with the synced peer `node`? Yes if its peer is not synced, or has
@@ -71,52 +70,52 @@ void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted)
 static bool may_interrupt(const struct br_kv *kv, bruit_node node)
 {
     const struct br_kv_sync *sync = &kv->sync;
-    bruit_time patience = BR_KV_ROUND << kv->catchup.doublings;
+    bruit_time patience = BR_KV_ROUND << kv->catchup->doublings;
     if (sync->state == BR_KV_SYNC_IDLE)
         return true;
     if (sync->state == BR_KV_SYNC_DIGEST)
         return sync->node != node &&
-               (sync->node != kv->catchup.source || br_time_since(sync->asked_at, br_kv_now(kv)) >= patience);
+               (sync->node != kv->catchup->source || br_time_since(sync->asked_at, br_kv_now(kv)) >= patience);
     return (sync->peer_flags & BR_KV_UNSYNCED) != 0;
 }
 
 void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members)
 {
-    BR_ASSERT(kv->catchup.is_active);
+    BR_ASSERT(br_kv_catchup_is_active(kv));
     struct br_kv_contact *contact = br_kv_contact_of(kv, from);
     if (contact == NULL)
         return;
     bool awaits_source = (flags & BR_KV_HAS_SOURCE) && !(flags & BR_KV_ACCEPTS);
     if ((!contact->has_answered && !(flags & BR_KV_UNSYNCED)) || (awaits_source && !br_kv_has_source(kv)))
         br_kv_catchup_on_progress(kv);
-    if (!kv->catchup.has_any_answer)
-        kv->catchup.give_up_at = br_time_max(kv->catchup.give_up_at, br_time_add(br_kv_now(kv), FIRST_COMPARISON));
+    if (!kv->catchup->has_any_answer)
+        kv->catchup->give_up_at = br_time_max(kv->catchup->give_up_at, br_time_add(br_kv_now(kv), FIRST_COMPARISON));
     if (!contact->has_answered) /* its answers may have gone to our former address so far */
         br_kv_sync_on_first_answer(kv, from);
-    contact->has_answered = kv->catchup.has_any_answer = true;
+    contact->has_answered = kv->catchup->has_any_answer = true;
     contact->members = members;
     contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;
-    kv->catchup.has_met_newcomer |= !contact->is_synced;
+    kv->catchup->has_met_newcomer |= !contact->is_synced;
     contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);
     contact->doubt = flags & (BR_KV_IN_DOUBT | BR_KV_LOST_SOURCE);
     br_kv_obstacle_note_peer(kv, from, !contact->is_synced && (flags & BR_KV_HELD_BACK));
-    if (kv->catchup.is_awaited)
+    if (br_kv_catchup_is_awaited(kv))
         br_kv_obstacle_note_acceptance(kv, from, contact->is_compared && (flags & BR_KV_ACCEPTS));
-    if (!contact->is_synced && kv->catchup.source == from) /* it has restarted */
-        kv->catchup.source = 0;
+    if (!contact->is_synced && kv->catchup->source == from) /* it has restarted */
+        kv->catchup->source = 0;
     if (!contact->is_synced || !may_interrupt(kv, from))
         return;
-    bool is_passed_over = kv->sync.state == BR_KV_SYNC_DIGEST && kv->sync.node == kv->catchup.source;
-    if (is_passed_over && kv->catchup.doublings < DOUBLINGS_MAX)
-        kv->catchup.doublings++;
-    kv->catchup.source = from;
+    bool is_passed_over = kv->sync.state == BR_KV_SYNC_DIGEST && kv->sync.node == kv->catchup->source;
+    if (is_passed_over && kv->catchup->doublings < DOUBLINGS_MAX)
+        kv->catchup->doublings++;
+    kv->catchup->source = from;
     br_kv_sync_with(kv, from);
 }
 
 void br_kv_catchup_on_hidden(struct br_kv *kv)
 {
-    struct br_kv_contact *contact = kv->catchup.is_active ? br_kv_contact_of(kv, kv->sync.node) : NULL;
+    struct br_kv_contact *contact = br_kv_catchup_is_active(kv) ? br_kv_contact_of(kv, kv->sync.node) : NULL;
     if (contact != NULL)
         *contact = (struct br_kv_contact){.has_answered = true, .is_compared = true, .is_outdated = true};
-    kv->catchup.source = 0;
+    kv->catchup->source = 0;
 }

@@ -14,7 +14,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "codec/addr.h"
-#include "module/kv/core.h"
+#include "module/kv/initial_sync/state.h"
 #include "module/search.h"
 
 #include <bruit/status.h>
@@ -23,14 +23,14 @@
  * in place. */
 bool br_kv_is_last_member(const struct br_kv *kv)
 {
-    return kv->disk.is_last && !kv->disk.is_marked && !kv->catchup.has_members;
+    return kv->disk.is_last && !kv->disk.is_marked && !kv->catchup->has_members;
 }
 
 /* A disk that names no members may be a copy, or that of a member that has left, so its keys may be outdated. The
  * exception is the disk of the cluster's last member. */
 bool br_kv_is_newcomer(const struct br_kv *kv)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
+    const struct br_kv_catchup *c = kv->catchup;
     bool is_disk_doubtful = kv->is_loaded && (!c->has_members || c->was_incomplete);
     return !br_kv_is_last_member(kv) &&
            (c->is_ignorant || (is_disk_doubtful && !bruit_host_config(kv->host)->start_empty));
@@ -40,15 +40,15 @@ bool br_kv_is_newcomer(const struct br_kv *kv)
  * its own before this join. */
 bool br_kv_can_doubt(const struct br_kv *kv)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
-    return c->is_active && (c->is_awaited || c->has_given_up || c->is_ignorant) &&
+    const struct br_kv_catchup *c = kv->catchup;
+    return br_kv_catchup_is_active(kv) && (c->phase != BR_KV_PHASE_BACKGROUND || c->is_ignorant) &&
            br_time_since(c->begun_at, br_kv_now(kv)) < br_kv_forgetting_time(kv);
 }
 
 /* We keep every name, because the return or force-leave of one member says nothing about the keys of another. */
 void br_kv_doubt_note_lost(struct br_kv *kv, bruit_node node)
 {
-    struct br_kv_catchup *c = &kv->catchup;
+    struct br_kv_catchup *c = kv->catchup;
     struct bruit_bytes name = bruit_member_name(bruit_host_engine(kv->host), node);
     size_t size = sizeof(struct br_buf *);
     for (size_t i = 0; i < c->lost_count; i++)
@@ -68,7 +68,7 @@ void br_kv_doubt_note_lost(struct br_kv *kv, bruit_node node)
 
 void br_kv_doubt_fini(struct br_kv *kv)
 {
-    struct br_kv_catchup *c = &kv->catchup;
+    struct br_kv_catchup *c = kv->catchup;
     for (size_t i = 0; i < c->lost_count; i++)
         br_buf_drop(kv->alloc, c->lost[i]);
     br_alloc_free(kv->alloc, c->lost, c->lost_capacity * sizeof(struct br_buf *));
@@ -79,9 +79,9 @@ void br_kv_doubt_fini(struct br_kv *kv)
 /* The mark on a disk does not say whose keys were missing, so each failed member counts then. */
 static bool has_lost_source(const struct br_kv *kv)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
+    const struct br_kv_catchup *c = kv->catchup;
     struct bruit_status_member lost;
-    BR_ASSERT(c->is_active);
+    BR_ASSERT(br_kv_catchup_is_active(kv));
     if (c->was_incomplete || c->has_lost_unnamed)
         return br_kv_has_failed_member(kv, 0);
     for (size_t i = 0; i < c->lost_count; i++)
@@ -105,9 +105,9 @@ static bool has_member_left_at(const struct bruit_engine *engine, const struct b
  * an empty store that has met nobody: that program has decided to begin alone. */
 static bool has_unheard_seed(const struct br_kv *kv)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
+    const struct br_kv_catchup *c = kv->catchup;
     bool may_begin_alone =
-        c->is_ignorant && !c->has_given_up && bruit_member_alive_count(bruit_host_engine(kv->host)) == 1;
+        c->is_ignorant && !br_kv_catchup_has_given_up(kv) && bruit_member_alive_count(bruit_host_engine(kv->host)) == 1;
     return br_host_unheard(kv->host, has_member_left_at) >= (may_begin_alone ? BR_UNHEARD_SILENT : BR_UNHEARD_DOWN);
 }
 

@@ -5,8 +5,8 @@
  * keys, so a store that catches up cannot wait until there are none. It waits for those of its first comparison: any
  * other key has come since, or is newer than the catch-up.
  */
-#ifndef BR_MODULE_KV_WITHHELD_KEYS_H
-#define BR_MODULE_KV_WITHHELD_KEYS_H
+#ifndef BR_MODULE_KV_INITIAL_SYNC_WITHHELD_KEYS_H
+#define BR_MODULE_KV_INITIAL_SYNC_WITHHELD_KEYS_H
 
 #include "module/kv/store/map.h"
 

@@ -24,7 +24,7 @@
  *     BR_KV_GIVE_UP has passed without progress, not counting the time in which we were stalled, or our name was
  *         held at another address
  *
- * An empty store does not give up while it is *held back*; held_back.c says when that is.
+ * An empty store does not give up while it is *held back*; obstacle.c says when that is.
  *
  * *Progress* is keys that arrive, or the first answer of a synced peer. For a store without a source, it is also a
  * peer that still waits for its own. That peer has a source, and so waits for no other newcomer: two stores cannot
@@ -35,8 +35,7 @@
  */
 #include "base/check.h"
 #include "member/reach.h"
-#include "module/kv/replication/catchup.h"
-#include "module/kv/replication/contacts.h"
+#include "module/kv/initial_sync/contacts.h"
 #include "module/kv_hidden.h"
 #include "module/search.h"
 
@@ -51,12 +50,10 @@
 /* After so many comparisons that had to leave keys out, we accept the result. A busy peer always has a key that
  * waits for its disk, and a full store never completes a comparison. */
 #define WALKS_MAX 3
-/* After so many comparisons with new or stale peers, we assume that there are no others. */
-#define MEETINGS 6
 
-void br_kv_catchup_fini(struct br_kv *kv)
+static void forget_peers(struct br_kv *kv)
 {
-    struct br_kv_catchup *c = &kv->catchup;
+    struct br_kv_catchup *c = kv->catchup;
     br_alloc_free(kv->alloc, c->contacts, c->contact_count * sizeof *c->contacts);
     c->contacts = NULL;
     c->contact_count = 0;
@@ -74,19 +71,18 @@ bool br_kv_catchup_is_store_empty(const struct br_kv *kv)
 
 void br_kv_catchup_begin(struct br_kv *kv)
 {
-    struct br_kv_catchup *c = &kv->catchup;
-    if (c->is_active || c->is_done || kv->options.sync_interval == 0)
+    struct br_kv_catchup *c = kv->catchup;
+    if (c->phase != BR_KV_PHASE_IDLE || kv->options.sync_interval == 0)
         return;
-    *c =
-        (struct br_kv_catchup){.has_met_current = c->has_met_current,
-                               .was_incomplete = c->was_incomplete,
-                               .has_waited = c->has_waited,
-                               .is_active = true,
-                               .is_ignorant =
-                                   !bruit_host_config(kv->host)->start_empty && br_kv_catchup_is_store_empty(kv),
-                               .give_up_at = br_time_add(br_kv_now(kv), BR_KV_GIVE_UP),
-                               .begun_at = br_kv_now(kv),
-                               .round_at = BRUIT_NEVER};
+    *c = (struct br_kv_catchup){
+        .new_meetings = br_kv_catchup_has_met_current(kv) ? BR_KV_NEW_MEETINGS_MAX : 0,
+        .was_incomplete = c->was_incomplete,
+        .has_waited = c->has_waited,
+        .is_ignorant = !bruit_host_config(kv->host)->start_empty && br_kv_catchup_is_store_empty(kv),
+        .give_up_at = br_time_add(br_kv_now(kv), BR_KV_GIVE_UP),
+        .begun_at = br_kv_now(kv),
+        .round_at = BRUIT_NEVER};
+    br_kv_phase_enter(kv, BR_KV_PHASE_BACKGROUND);
 }
 
 /* The count of live members alone would miss a single peer after our own leave, when it no longer includes us. */
@@ -95,53 +91,41 @@ bool br_kv_knows_others(const struct br_kv *kv)
     return bruit_member_alive_count(bruit_host_engine(kv->host)) > 1 || br_kv_next_peer(kv, 0) != 0;
 }
 
-/* Does the store still need the state of its cluster? An empty store that has given up serves, but still lacks
- * that state. */
-static bool awaits_state(const struct br_kv_catchup *c)
-{
-    return c->is_awaited || (c->has_given_up && c->is_ignorant);
-}
-
-static void set_awaited(struct br_kv *kv, bool is_awaited)
-{
-    kv->catchup.is_awaited = is_awaited;
-    br_host_set_awaits_state(kv->host, awaits_state(&kv->catchup));
-}
-
 /* From now on the program is told that the store is not synced, unless it has caught up before. */
 static void await_catchup(struct br_kv *kv)
 {
-    struct br_kv_catchup *c = &kv->catchup;
+    struct br_kv_catchup *c = kv->catchup;
     br_kv_catchup_begin(kv);
-    if (c->has_given_up && !c->is_awaited) {
+    if (c->phase == BR_KV_PHASE_GAVE_UP) {
         br_kv_catchup_on_progress(kv);
         c->withheld_until = 0;
+        br_kv_phase_enter(kv, BR_KV_PHASE_AWAITED_AGAIN);
+    } else if (c->phase == BR_KV_PHASE_BACKGROUND) {
+        br_kv_phase_enter(kv, BR_KV_PHASE_AWAITED);
     }
-    set_awaited(kv, c->is_active);
     if (br_kv_knows_others(kv) || kv->has_joined)
         c->round_at = br_kv_now(kv);
 }
 
-static void become_synced(struct br_kv *kv)
+static void become_synced(struct br_kv *kv, enum br_kv_phase next)
 {
-    if (kv->catchup.is_awaited) /* without memory the program finds it when it reads */
+    if (br_kv_catchup_is_awaited(kv)) { /* without memory for the event, the program finds out when it reads */
         (void)br_host_conclude(kv->host, &(struct bruit_event){.type = BRUIT_EVENT_KV_SYNCED});
-    kv->catchup.has_waited |= kv->catchup.is_awaited;
-    set_awaited(kv, false);
+        kv->catchup->has_waited = true;
+    }
+    br_kv_phase_enter(kv, next);
 }
 
-static void end_wait(struct br_kv *kv)
+static void end_wait(struct br_kv *kv, enum br_kv_phase next)
 {
     br_host_census_end(kv->host);
-    become_synced(kv);
+    become_synced(kv, next);
 }
 
-static void end_catchup(struct br_kv *kv)
+static void end_catchup(struct br_kv *kv, enum br_kv_phase next)
 {
-    br_kv_catchup_fini(kv);
-    end_wait(kv);
-    kv->catchup.is_active = kv->catchup.has_given_up = false;
-    br_host_set_awaits_state(kv->host, false);
+    forget_peers(kv);
+    end_wait(kv, next);
     kv->sync.met_while_empty = br_kv_catchup_is_store_empty(kv); /* our source may be as new as we are */
     br_kv_unmark_if_complete(kv);
     br_kv_health_review_room(kv);
@@ -154,25 +138,18 @@ static void end_catchup(struct br_kv *kv)
  */
 static void end_as_only_store(struct br_kv *kv)
 {
-    struct br_kv_catchup *c = &kv->catchup;
+    struct br_kv_catchup *c = kv->catchup;
     if (br_kv_can_doubt(kv) && br_kv_doubt_flags(kv) != 0) {
-        if (!c->has_given_up)
+        if (!br_kv_catchup_has_given_up(kv))
             BR_TRACE(kv->tracer, kv_unsynced, .waited = br_time_since(c->begun_at, br_kv_now(kv)));
-        c->has_given_up = true;
         c->round_at = br_time_add(br_kv_now(kv), BR_KV_HELD_ROUND); /* we poll: a doubt may end without a hook */
         br_kv_catchup_mark_disk(kv);
-        become_synced(kv); /* not end_wait(): the census keeps its answers, and asks only new members */
-    } else if (c->has_given_up && !br_kv_knows_others(kv)) {
-        end_wait(kv);
+        become_synced(kv, BR_KV_PHASE_GAVE_UP); /* the census keeps its answers, and asks only new members */
+    } else if (br_kv_catchup_has_given_up(kv) && !br_kv_knows_others(kv)) {
+        end_wait(kv, BR_KV_PHASE_GAVE_UP);
     } else {
-        end_catchup(kv);
+        end_catchup(kv, BR_KV_PHASE_IDLE);
     }
-}
-
-static void complete_catchup(struct br_kv *kv)
-{
-    kv->catchup.is_done = true;
-    end_catchup(kv);
 }
 
 /* ------------------------------------------------------------------ what we learn */
@@ -180,10 +157,11 @@ static void complete_catchup(struct br_kv *kv)
 static void on_search_news(void *self, enum br_search_news news)
 {
     struct br_kv *kv = self;
-    struct br_kv_catchup *c = &kv->catchup;
+    struct br_kv_catchup *c = kv->catchup;
     switch (news) {
     case BR_SEARCH_BEGUN:
-        if (!c->has_given_up || br_kv_next_peer(kv, 0) == 0) /* else it serves, and the caller may be a newcomer */
+        /* A store that has given up and has peers goes on serving, because the caller may be a newcomer. */
+        if (!br_kv_catchup_has_given_up(kv) || br_kv_next_peer(kv, 0) == 0)
             await_catchup(kv);
         c->is_searching = c->has_members = true;
         break;
@@ -200,40 +178,54 @@ static void on_search_news(void *self, enum br_search_news news)
 static bool is_alone_with_keys(const void *self, bool has_dialled)
 {
     const struct br_kv *kv = self;
-    bool is_starting = !kv->catchup.has_waited && br_time_since(kv->owned.awake_since, br_kv_now(kv)) < BR_KV_GIVE_UP;
-    return !kv->catchup.is_awaited && !(has_dialled && is_starting) && !br_kv_knows_others(kv) &&
+    bool is_starting = !kv->catchup->has_waited && br_time_since(kv->owned.awake_since, br_kv_now(kv)) < BR_KV_GIVE_UP;
+    return !br_kv_catchup_is_awaited(kv) && !(has_dialled && is_starting) && !br_kv_knows_others(kv) &&
            !br_kv_catchup_is_store_empty(kv) && !br_kv_has_failed_member(kv, 0);
 }
 
-void br_kv_catchup_init(struct br_kv *kv)
+int br_kv_catchup_init(struct br_kv *kv)
 {
+    kv->catchup = bruit_host_resize(kv->host, NULL, 0, sizeof *kv->catchup);
+    if (kv->catchup == NULL)
+        return BRUIT_ENOMEM;
+    *kv->catchup = (struct br_kv_catchup){.phase = BR_KV_PHASE_IDLE};
     br_host_set_is_sole_keeper(kv->host, is_alone_with_keys);
     br_host_follow_search(kv->host, on_search_news);
+    return 0;
+}
+
+void br_kv_catchup_fini(struct br_kv *kv)
+{
+    if (kv->catchup == NULL)
+        return;
+    forget_peers(kv);
+    br_alloc_free(kv->alloc, kv->catchup, sizeof *kv->catchup);
 }
 
 /* Should the engine ask the members whether they have a store? Gossip does not always tell. So while we have no
  * peer, it goes on asking even after the store has given up. */
 bool br_kv_takes_census(const struct br_kv *kv)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
-    return c->is_awaited || (c->has_given_up && kv->has_joined && br_kv_next_peer(kv, 0) == 0);
+    const struct br_kv_catchup *c = kv->catchup;
+    return br_kv_catchup_is_awaited(kv) ||
+           (c->phase == BR_KV_PHASE_GAVE_UP && kv->has_joined && br_kv_next_peer(kv, 0) == 0);
 }
 
 bool br_kv_has_source(const struct br_kv *kv)
 {
-    return kv->catchup.source != 0 && bruit_host_is_peer(kv->host, kv->catchup.source);
+    return kv->catchup->source != 0 && bruit_host_is_peer(kv->host, kv->catchup->source);
 }
 
 void br_kv_catchup_on_progress(struct br_kv *kv)
 {
-    kv->catchup.give_up_at = br_time_add(br_kv_now(kv), BR_KV_GIVE_UP);
+    kv->catchup->give_up_at = br_time_add(br_kv_now(kv), BR_KV_GIVE_UP);
 }
 
 /* A pause of this process does not count towards BR_KV_GIVE_UP, because no answer could reach us in it. */
 void br_kv_catchup_on_stall(struct br_kv *kv, bruit_time gap)
 {
-    kv->catchup.give_up_at = br_time_add(kv->catchup.give_up_at, gap);
-    kv->catchup.withheld_until = 0;
+    kv->catchup->give_up_at = br_time_add(kv->catchup->give_up_at, gap);
+    kv->catchup->withheld_until = 0;
 }
 
 /* We do not wait for the key if its value may be too large for our store: the peer would withhold it for ever. */
@@ -241,18 +233,20 @@ void br_kv_catchup_on_withheld(struct br_kv *kv, uint64_t hash)
 {
     bool may_be_too_large =
         br_kv_holds_large_values(kv, kv->sync.node) && kv->store.limits.value_max == BRUIT_KV_VALUE_MAX;
-    if (kv->catchup.is_active && !may_be_too_large && !(kv->sync.peer_flags & BR_KV_UNSYNCED))
-        br_kv_withheld_note(&kv->catchup.withheld, &kv->store, hash);
+    if (br_kv_catchup_is_active(kv) && !may_be_too_large && !(kv->sync.peer_flags & BR_KV_UNSYNCED))
+        br_kv_withheld_note(&kv->catchup->withheld, &kv->store, hash);
 }
 
 void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walked)
 {
-    struct br_kv_catchup *c = &kv->catchup;
+    struct br_kv_catchup *c = kv->catchup;
     bool is_source = !(kv->sync.peer_flags & BR_KV_UNSYNCED);
-    if (is_complete && (!(kv->sync.peer_flags & (BR_KV_NEW | BR_KV_STALE)) || ++c->new_meetings >= MEETINGS))
-        c->has_met_current = true;
-    if (!c->is_active) {
-        c->is_done |= is_complete && is_source;
+    bool is_current = !(kv->sync.peer_flags & (BR_KV_NEW | BR_KV_STALE));
+    if (is_complete && !br_kv_catchup_has_met_current(kv))
+        c->new_meetings = is_current ? BR_KV_NEW_MEETINGS_MAX : c->new_meetings + 1;
+    if (!br_kv_catchup_is_active(kv)) {
+        if (is_complete && is_source)
+            br_kv_phase_enter(kv, BR_KV_PHASE_COMPLETE);
         br_kv_unmark_if_complete(kv);
         return;
     }
@@ -270,7 +264,7 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
         return;
     }
     br_kv_contacts_require_list(kv, is_source);
-    if ((c->is_awaited || c->has_required_list) && br_host_knows_only_rumours(kv->host)) {
+    if ((br_kv_catchup_is_awaited(kv) || c->has_required_list) && br_host_knows_only_rumours(kv->host)) {
         br_host_ask_for_list(kv->host, kv->sync.node);
         return;
     }
@@ -287,50 +281,60 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
     if (contact != NULL) /* `has_answered` stays as it is: only a pong tells the peer's doubts */
         contact->is_compared = true;
     if (is_source)
-        complete_catchup(kv);
+        end_catchup(kv, BR_KV_PHASE_COMPLETE);
     else
         c->wants_next = true;
 }
 
+bool br_kv_catchup_has_met_current(const struct br_kv *kv)
+{
+    return kv->catchup->new_meetings == BR_KV_NEW_MEETINGS_MAX;
+}
+
 bool br_kv_catchup_may_learn_more(const struct br_kv *kv)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
+    const struct br_kv_catchup *c = kv->catchup;
     bool has_met_lately = br_time_since(kv->sync.met_at, br_kv_now(kv)) < 2 * GIVEN_UP_ROUND;
-    return c->is_awaited || (awaits_state(c) && (has_met_lately || br_kv_has_source(kv)));
+    return c->phase == BR_KV_PHASE_GAVE_UP ? c->is_ignorant && (has_met_lately || br_kv_has_source(kv))
+                                           : br_kv_catchup_is_awaited(kv);
 }
 
 /* A comparison with `peer` is enough, and an incomplete store makes one with each peer that answers. Waiting until
  * the store is complete could take a day, if a seed is down. */
 bool br_kv_catchup_has_caught_up_with(const struct br_kv *kv, bruit_node peer)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
-    return !c->is_active || (!c->is_awaited && br_kv_contact_peek(kv, peer).is_compared);
+    return !br_kv_catchup_is_active(kv) || (!br_kv_catchup_is_awaited(kv) && br_kv_contact_peek(kv, peer).is_compared);
 }
 
 uint8_t br_kv_catchup_flags(const struct br_kv *kv)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
-    if (!c->is_active) /* a store that has refused keys must not become a newcomer's source */
+    if (!br_kv_catchup_is_active(kv)) /* a store that has refused keys must not become a newcomer's source */
         return kv->health.limit == BRUIT_KV_LIMIT_NONE ? 0 : BR_KV_UNSYNCED;
     if (br_kv_has_source(kv))
         return BR_KV_UNSYNCED | BR_KV_HAS_SOURCE;
     return br_kv_obstacle_holds_peers(kv) ? BR_KV_UNSYNCED | BR_KV_HELD_BACK : BR_KV_UNSYNCED;
 }
 
+uint8_t br_kv_catchup_pong_flags(const struct br_kv *kv)
+{
+    return br_kv_catchup_flags(kv) | br_kv_doubt_flags(kv) | br_kv_obstacle_acceptance(kv);
+}
+
 /* ------------------------------------------------------------------ the end of the wait */
 
 static bool has_nobody_to_ask(const struct br_kv *kv)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
-    return c->is_awaited && (!c->is_expected || br_kv_is_last_member(kv)) && !c->is_searching && !kv->has_joined;
+    const struct br_kv_catchup *c = kv->catchup;
+    return br_kv_catchup_is_awaited(kv) && (!c->is_expected || br_kv_is_last_member(kv)) && !c->is_searching &&
+           !kv->has_joined;
 }
 
 /* Even the last member of a cluster waits briefly for its seeds, because those who left may be back with newer
  * keys. If the program expects a join but has named no seed yet, the wait has not begun. */
 static bruit_time last_member_synced_at(const struct br_kv *kv)
 {
-    struct br_seed_tally seeds = br_host_tally_seeds(kv->host, kv->catchup.begun_at);
-    return kv->catchup.is_expected && seeds.count == 0 && seeds.settled_at == 0 ? BRUIT_NEVER : seeds.settled_at;
+    struct br_seed_tally seeds = br_host_tally_seeds(kv->host, kv->catchup->begun_at);
+    return kv->catchup->is_expected && seeds.count == 0 && seeds.settled_at == 0 ? BRUIT_NEVER : seeds.settled_at;
 }
 
 /* When a store counts as synced that has nobody to ask, and no peer that knows more. */
@@ -346,10 +350,10 @@ static bruit_time alone_synced_at(const struct br_kv *kv)
 static bruit_time given_up_at(const struct br_kv *kv)
 {
     bruit_time until = br_kv_obstacle_until(kv);
-    if (kv->catchup.has_given_up && !kv->catchup.is_awaited)
+    if (kv->catchup->phase == BR_KV_PHASE_GAVE_UP)
         return BRUIT_NEVER;
-    bool was_delayed = until > br_time_add(kv->catchup.begun_at, USUAL_LOOKUP);
-    return br_time_max(kv->catchup.give_up_at, was_delayed ? br_time_add(until, BR_KV_GIVE_UP) : 0);
+    bool was_delayed = until > br_time_add(kv->catchup->begun_at, USUAL_LOOKUP);
+    return br_time_max(kv->catchup->give_up_at, was_delayed ? br_time_add(until, BR_KV_GIVE_UP) : 0);
 }
 
 /* Could a member that seems to lack the module still turn out to have it? */
@@ -362,13 +366,13 @@ static bool awaits_census(const struct br_kv *kv)
  * way. */
 static bool awaits_first_answers(const struct br_kv *kv)
 {
-    return br_time_since(kv->catchup.begun_at, br_kv_now(kv)) < FIRST_ANSWERS && br_host_is_asking_anybody(kv->host);
+    return br_time_since(kv->catchup->begun_at, br_kv_now(kv)) < FIRST_ANSWERS && br_host_is_asking_anybody(kv->host);
 }
 
 /* Do we know that no other member has a store? */
 static bool is_only_store(const struct br_kv *kv)
 {
-    bool awaits_return = kv->catchup.has_lost_store && kv->catchup.is_awaited && br_kv_doubt_flags(kv) != 0;
+    bool awaits_return = kv->catchup->has_lost_store && br_kv_catchup_is_awaited(kv) && br_kv_doubt_flags(kv) != 0;
     if (br_kv_next_peer(kv, 0) != 0 || awaits_census(kv) || awaits_return)
         return false;
     return (kv->has_joined && br_kv_knows_others(kv) && !awaits_first_answers(kv)) ||
@@ -381,8 +385,8 @@ static bool is_only_store(const struct br_kv *kv)
  */
 static bool has_asked_enough(const struct br_kv *kv)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
-    if (!c->is_awaited || br_kv_has_source(kv) || awaits_census(kv) || br_kv_obstacle_stands(kv))
+    const struct br_kv_catchup *c = kv->catchup;
+    if (!br_kv_catchup_is_awaited(kv) || br_kv_has_source(kv) || awaits_census(kv) || br_kv_obstacle_stands(kv))
         return false;
     struct br_seed_tally seeds = br_host_tally_seeds(kv->host, c->begun_at);
     if (seeds.settled_at > br_kv_now(kv))
@@ -402,10 +406,10 @@ static bool is_fetching(const struct br_kv *kv)
 
 bruit_time br_kv_catchup_deadline(const struct br_kv *kv)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
+    const struct br_kv_catchup *c = kv->catchup;
     if (br_kv_should_be_marked_last(kv) != kv->disk.is_last)
         return 0;
-    if (!c->is_active || is_fetching(kv)) /* the comparison has time limits of its own */
+    if (!br_kv_catchup_is_active(kv) || is_fetching(kv)) /* the comparison has time limits of its own */
         return BRUIT_NEVER;
     bruit_time end = br_time_min(given_up_at(kv), br_kv_obstacle_next_warning(kv));
     if (has_nobody_to_ask(kv) && !br_kv_knows_others(kv))
@@ -417,28 +421,27 @@ bruit_time br_kv_catchup_deadline(const struct br_kv *kv)
 
 static void give_up(struct br_kv *kv, bruit_time waited)
 {
-    struct br_kv_catchup *c = &kv->catchup;
+    struct br_kv_catchup *c = kv->catchup;
     kv->has_joined = false;
-    if (!c->is_awaited && !c->is_ignorant) {
-        end_catchup(kv);
+    if (!br_kv_catchup_is_awaited(kv) && !c->is_ignorant) {
+        end_catchup(kv, BR_KV_PHASE_IDLE);
         return;
     }
     BR_TRACE(kv->tracer, kv_unsynced, .waited = waited);
-    c->has_given_up = true;
     c->source = 0;
     c->round_at = br_time_min(c->round_at, br_time_add(br_kv_now(kv), BR_KV_ROUND));
-    end_wait(kv);
+    end_wait(kv, BR_KV_PHASE_GAVE_UP);
 }
 
 /* A store that has given up and is alone becomes complete when no member is listed as failed any more. We poll for
  * that, because no hook reports the force-leave of a member that only the disk knew. */
 static void review_alone(struct br_kv *kv)
 {
-    struct br_kv_catchup *c = &kv->catchup;
-    bool has_lost_all = c->has_given_up && !c->is_awaited && (c->has_members || c->contacts != NULL);
+    struct br_kv_catchup *c = kv->catchup;
+    bool has_lost_all = c->phase == BR_KV_PHASE_GAVE_UP && (c->has_members || c->contacts != NULL);
     c->round_at = has_lost_all ? br_time_add(br_kv_now(kv), BR_KV_HELD_ROUND) : BRUIT_NEVER;
     if (has_lost_all && !br_kv_has_failed_member(kv, 0) && br_kv_doubt_flags(kv) == 0)
-        end_catchup(kv);
+        end_catchup(kv, BR_KV_PHASE_IDLE);
 }
 
 /* The time until the next round of pings. After a give-up, rounds are quick again when a seed has just appeared:
@@ -446,14 +449,14 @@ static void review_alone(struct br_kv *kv)
 static bruit_time time_of_round(const struct br_kv *kv)
 {
     bruit_time calm = br_time_since(br_host_seed_met_at(kv->host), br_kv_now(kv));
-    if (kv->catchup.has_given_up && !kv->catchup.is_awaited)
+    if (kv->catchup->phase == BR_KV_PHASE_GAVE_UP)
         return br_time_min(br_time_max(calm / 2, BR_KV_ROUND), GIVEN_UP_ROUND);
     return br_kv_obstacle_told_from(kv) <= br_kv_now(kv) ? BR_KV_HELD_ROUND : BR_KV_ROUND;
 }
 
 void br_kv_catchup_tick(struct br_kv *kv)
 {
-    struct br_kv_catchup *c = &kv->catchup;
+    struct br_kv_catchup *c = kv->catchup;
     bruit_time now = br_kv_now(kv);
     br_kv_review_last_mark(kv);
     if (br_kv_catchup_deadline(kv) > now)
@@ -470,7 +473,7 @@ void br_kv_catchup_tick(struct br_kv *kv)
     } else if (!br_kv_knows_others(kv)) {
         review_alone(kv);
     } else if (br_kv_contacts_compare_next(kv) && !awaits_census(kv) && alone_synced_at(kv) <= now) {
-        complete_catchup(kv);
+        end_catchup(kv, BR_KV_PHASE_COMPLETE);
     } else if (has_asked_enough(kv)) {
         give_up(kv, br_time_since(c->begun_at, now));
     } else if (c->round_at <= now) {
@@ -491,11 +494,11 @@ int bruit_kv_expect_join(struct bruit_engine *engine, bool is_expected, bruit_ti
     bruit_host_input(kv->host, now);
     if (is_expected) {
         await_catchup(kv);
-        kv->catchup.is_expected = true;
+        kv->catchup->is_expected = true;
         return 0;
     }
-    kv->catchup.is_expected = false;
-    if (kv->catchup.is_active && is_only_store(kv))
+    kv->catchup->is_expected = false;
+    if (br_kv_catchup_is_active(kv) && is_only_store(kv))
         end_as_only_store(kv);
     return 0;
 }
@@ -506,26 +509,27 @@ void bruit_kv_join_ended(struct bruit_engine *engine, bruit_time now)
     if (kv == NULL)
         return;
     bruit_host_input(kv->host, now);
-    bool was_awaited = kv->catchup.is_awaited;
-    if (kv->catchup.is_expected && !was_awaited && br_kv_contacts_has_compared_any(kv))
+    if (kv->catchup->is_expected && !br_kv_catchup_is_awaited(kv) && br_kv_contacts_has_compared_any(kv))
         return; /* a dead seed has delayed the end of this join, and the store has already waited for it */
+    br_kv_catchup_begin(kv);
+    enum br_kv_phase before = kv->catchup->phase;
     await_catchup(kv);
-    if (!kv->catchup.is_active || !is_only_store(kv))
+    if (!br_kv_catchup_is_active(kv) || !is_only_store(kv))
         return;
-    set_awaited(kv, was_awaited); /* if the program never saw the store unsynced, it gets no event */
+    br_kv_phase_enter(kv, before); /* if the program never saw the store unsynced, it gets no event */
     end_as_only_store(kv);
 }
 
 bool bruit_kv_is_synced(const struct bruit_engine *engine)
 {
     const struct br_kv *kv = br_kv_of(engine);
-    return kv == NULL || !kv->catchup.is_awaited;
+    return kv == NULL || !br_kv_catchup_is_awaited(kv);
 }
 
 bool br_kv_awaits_join(const struct bruit_engine *engine)
 {
     const struct br_kv *kv = br_kv_of(engine);
-    return kv != NULL && kv->catchup.is_awaited && kv->catchup.is_expected;
+    return kv != NULL && br_kv_catchup_is_awaited(kv) && kv->catchup->is_expected;
 }
 
 bool bruit_kv_can_answer(const struct bruit_engine *engine, struct bruit_bytes name, bool is_prefix)
@@ -539,6 +543,6 @@ bool bruit_kv_can_answer(const struct bruit_engine *engine, struct bruit_bytes n
     if (!is_prefix)
         return bruit_kv_get(engine, name, 0, &entry) == 0;
     bool has_only_disk =
-        kv->is_loaded && kv->catchup.is_unanswered && !kv->catchup.is_expected && !br_kv_knows_others(kv);
+        kv->is_loaded && kv->catchup->is_unanswered && !kv->catchup->is_expected && !br_kv_knows_others(kv);
     return has_only_disk && bruit_kv_list(engine, name, br_bytes_text(""), &entry);
 }

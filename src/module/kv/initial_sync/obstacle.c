@@ -7,7 +7,7 @@
  */
 #include "base/check.h"
 #include "base/text.h"
-#include "module/kv/core.h"
+#include "module/kv/initial_sync/state.h"
 #include "module/kv_hidden.h"
 #include "module/search.h"
 
@@ -20,7 +20,7 @@
  * newcomers back for ever. */
 static struct br_obstacle own_obstacle(const struct br_kv *kv)
 {
-    return kv->catchup.is_awaited ? br_host_lasting_obstacle(kv->host) : br_host_obstacle(kv->host);
+    return br_kv_catchup_is_awaited(kv) ? br_host_lasting_obstacle(kv->host) : br_host_obstacle(kv->host);
 }
 
 /*
@@ -30,14 +30,14 @@ static struct br_obstacle own_obstacle(const struct br_kv *kv)
  */
 static bool has_no_state(const struct br_kv *kv)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
+    const struct br_kv_catchup *c = kv->catchup;
     return c->is_ignorant || (c->was_incomplete && kv->disk.marked_limit == 0 && br_kv_is_newcomer(kv));
 }
 
 bool br_kv_prolong_wait(struct bruit_engine *engine, bruit_time now)
 {
     struct br_kv *kv = br_kv_of(engine);
-    if (kv == NULL || !kv->catchup.is_awaited || !has_no_state(kv))
+    if (kv == NULL || !br_kv_catchup_is_awaited(kv) || !has_no_state(kv))
         return false;
     bruit_host_input(kv->host, now);
     br_kv_catchup_on_progress(kv);
@@ -46,12 +46,12 @@ bool br_kv_prolong_wait(struct bruit_engine *engine, bruit_time now)
 
 static bool heeds_obstacles(const struct br_kv *kv)
 {
-    return kv->catchup.acceptor == 0 && has_no_state(kv);
+    return kv->catchup->acceptor == 0 && has_no_state(kv);
 }
 
 bool br_kv_obstacle_stands(const struct br_kv *kv)
 {
-    return has_no_state(kv) && br_time_max(own_obstacle(kv).until, kv->catchup.held_until) > br_kv_now(kv);
+    return has_no_state(kv) && br_time_max(own_obstacle(kv).until, kv->catchup->held_until) > br_kv_now(kv);
 }
 
 /*
@@ -64,7 +64,7 @@ static const char *explain_silent_stores(const struct br_kv *kv)
     bool finds_failures = config->probe_interval > 0 || config->detector == BRUIT_DETECTOR_HEARTBEAT;
     if (!finds_failures)
         return NULL;
-    if (!kv->catchup.has_any_answer && br_kv_next_peer(kv, 0) != 0)
+    if (!kv->catchup->has_any_answer && br_kv_next_peer(kv, 0) != 0)
         return "the members that it has joined do not reach it: see to -advertise and the firewall";
     return br_host_is_anybody_unmet(kv->host)
                ? "only Serf agents reach a member that may have the state: \"bruit doctor\" names it"
@@ -74,8 +74,8 @@ static const char *explain_silent_stores(const struct br_kv *kv)
 /* The obstacle as far as it concerns this store. */
 static struct br_obstacle obstacle_of(const struct br_kv *kv)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
-    if (!c->is_awaited || !heeds_obstacles(kv))
+    const struct br_kv_catchup *c = kv->catchup;
+    if (!br_kv_catchup_is_awaited(kv) || !heeds_obstacles(kv))
         return (struct br_obstacle){.until = 0};
     struct br_obstacle own = own_obstacle(kv);
     bool is_overdue = own.until <= br_kv_now(kv) && c->give_up_at <= br_kv_now(kv);
@@ -109,15 +109,15 @@ bool br_kv_obstacle_holds_peers(const struct br_kv *kv)
 
 void br_kv_obstacle_note_peer(struct br_kv *kv, bruit_node from, bool is_held)
 {
-    if (is_held || kv->catchup.held_peer == from) {
-        kv->catchup.held_peer = is_held ? from : 0;
-        kv->catchup.held_until = br_time_add(br_kv_now(kv), is_held ? HELD_PEER_TIME : BR_KV_HELD_ROUND);
+    if (is_held || kv->catchup->held_peer == from) {
+        kv->catchup->held_peer = is_held ? from : 0;
+        kv->catchup->held_until = br_time_add(br_kv_now(kv), is_held ? HELD_PEER_TIME : BR_KV_HELD_ROUND);
     }
 }
 
 uint8_t br_kv_obstacle_acceptance(const struct br_kv *kv)
 {
-    bool serves = kv->catchup.has_given_up && !kv->catchup.is_awaited;
+    bool serves = kv->catchup->phase == BR_KV_PHASE_GAVE_UP;
     return serves && own_obstacle(kv).until <= br_kv_now(kv) ? BR_KV_ACCEPTS : 0;
 }
 
@@ -125,8 +125,8 @@ uint8_t br_kv_obstacle_acceptance(const struct br_kv *kv)
  * time to find an obstacle and withdraw BR_KV_ACCEPTS. */
 void br_kv_obstacle_note_acceptance(struct br_kv *kv, bruit_node from, bool accepts)
 {
-    struct br_kv_catchup *c = &kv->catchup;
-    BR_ASSERT(c->is_awaited);
+    struct br_kv_catchup *c = kv->catchup;
+    BR_ASSERT(br_kv_catchup_is_awaited(kv));
     if (!accepts && c->acceptor == from)
         c->acceptor = 0;
     if (!accepts || c->acceptor != 0)
@@ -142,7 +142,7 @@ void br_kv_obstacle_note_acceptance(struct br_kv *kv, bruit_node from, bool acce
 /* An obstacle that may still pass, such as a lookup under way, is reported only when the usual wait is over. */
 bruit_time br_kv_obstacle_told_from(const struct br_kv *kv)
 {
-    return !is_held_back(kv) ? BRUIT_NEVER : obstacle_of(kv).is_certain ? 0 : kv->catchup.give_up_at;
+    return !is_held_back(kv) ? BRUIT_NEVER : obstacle_of(kv).is_certain ? 0 : kv->catchup->give_up_at;
 }
 
 bool bruit_kv_is_held_back(const struct bruit_engine *engine, char *why, size_t why_size)
@@ -164,7 +164,7 @@ bool bruit_kv_is_held_back(const struct bruit_engine *engine, char *why, size_t 
 
 bruit_time br_kv_obstacle_next_warning(const struct br_kv *kv)
 {
-    return br_time_max(br_kv_obstacle_told_from(kv), kv->catchup.warn_at);
+    return br_time_max(br_kv_obstacle_told_from(kv), kv->catchup->warn_at);
 }
 
 void br_kv_obstacle_warn(struct br_kv *kv)
@@ -173,6 +173,6 @@ void br_kv_obstacle_warn(struct br_kv *kv)
     if (br_kv_obstacle_next_warning(kv) > br_kv_now(kv) ||
         !bruit_kv_is_held_back(bruit_host_engine(kv->host), why, sizeof why))
         return;
-    kv->catchup.warn_at = br_time_add(br_kv_now(kv), HELD_WARNING_INTERVAL);
+    kv->catchup->warn_at = br_time_add(br_kv_now(kv), HELD_WARNING_INTERVAL);
     BR_TRACE(kv->tracer, kv_waiting, .why = why);
 }

@@ -7,7 +7,7 @@
  * Newcomers also know only a part of the members, and records of unknown members are hidden. So a store that may have
  * its list of members from a newcomer takes that of its source too, before it counts as synced.
  */
-#include "module/kv/replication/contacts.h"
+#include "module/kv/initial_sync/contacts.h"
 
 #include "base/array.h"
 #include "base/check.h"
@@ -18,8 +18,8 @@
 
 struct br_kv_contact *br_kv_contact_of(struct br_kv *kv, bruit_node node)
 {
-    BR_ASSERT(kv->catchup.is_active);
-    struct br_kv_catchup *c = &kv->catchup;
+    BR_ASSERT(br_kv_catchup_is_active(kv));
+    struct br_kv_catchup *c = kv->catchup;
     struct br_kv_contact *contacts =
         br_array_reserve(kv->alloc, c->contacts, &c->contact_count, node + 1, sizeof *contacts);
     if (contacts == NULL)
@@ -30,7 +30,7 @@ struct br_kv_contact *br_kv_contact_of(struct br_kv *kv, bruit_node node)
 
 struct br_kv_contact br_kv_contact_peek(const struct br_kv *kv, bruit_node node)
 {
-    return node < kv->catchup.contact_count ? kv->catchup.contacts[node] : (struct br_kv_contact){0};
+    return node < kv->catchup->contact_count ? kv->catchup->contacts[node] : (struct br_kv_contact){0};
 }
 
 /*
@@ -40,7 +40,7 @@ struct br_kv_contact br_kv_contact_peek(const struct br_kv *kv, bruit_node node)
  */
 static bool may_source_know_more(const struct br_kv *kv, uint32_t members)
 {
-    const struct br_kv_catchup *c = &kv->catchup;
+    const struct br_kv_catchup *c = kv->catchup;
     bool lists_more = members > bruit_member_alive_count(bruit_host_engine(kv->host));
     return c->has_required_list ? lists_more && members > c->members_required : lists_more || c->has_met_newcomer;
 }
@@ -49,8 +49,8 @@ static bool may_source_know_more(const struct br_kv *kv, uint32_t members)
  * all sources ended before their list arrived. */
 void br_kv_contacts_require_list(struct br_kv *kv, bool is_source)
 {
-    BR_ASSERT(kv->catchup.is_active);
-    struct br_kv_catchup *c = &kv->catchup;
+    BR_ASSERT(br_kv_catchup_is_active(kv));
+    struct br_kv_catchup *c = kv->catchup;
     uint32_t members = br_kv_contact_peek(kv, kv->sync.node).members;
     if (br_host_knows_only_rumours(kv->host)) /* an earlier demand is not met, so this one replaces it */
         c->has_required_list = false;
@@ -89,7 +89,7 @@ bool br_kv_contacts_are_compared(const struct br_kv *kv)
 
 bool br_kv_contacts_compare_next(struct br_kv *kv)
 {
-    BR_ASSERT(kv->catchup.is_active);
+    BR_ASSERT(br_kv_catchup_is_active(kv));
     bool shares_doubt = false;
     bruit_node next = 0;
     uint64_t count = 0;
@@ -109,8 +109,8 @@ bool br_kv_contacts_compare_next(struct br_kv *kv)
 
 void br_kv_contacts_ping_round(struct br_kv *kv)
 {
-    BR_ASSERT(kv->catchup.is_active);
-    struct br_kv_catchup *c = &kv->catchup;
+    BR_ASSERT(br_kv_catchup_is_active(kv));
+    struct br_kv_catchup *c = kv->catchup;
     uint32_t left = c->seeds_go_first ? 0 : PINGS_A_ROUND;
     bruit_node from = c->cursor;
     c->seeds_go_first = false;

@@ -1,8 +1,8 @@
 /* What a store knows of each peer during its initial sync. Only catchup.c and sources.c use this. */
-#ifndef BR_MODULE_KV_REPLICATION_CONTACTS_H
-#define BR_MODULE_KV_REPLICATION_CONTACTS_H
+#ifndef BR_MODULE_KV_INITIAL_SYNC_CONTACTS_H
+#define BR_MODULE_KV_INITIAL_SYNC_CONTACTS_H
 
-#include "module/kv/core.h"
+#include "module/kv/initial_sync/state.h"
 
 struct br_kv_contact {
     uint32_t members; /* how many it lists. If we list fewer, an unknown member may have keys */
