@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 
 SOURCES = Path(__file__).resolve().parents[2] / "src"
-FILES = sorted([*(SOURCES / "cipher").glob("*.[ch]"), *(SOURCES / "cli" / "tls").glob("*.[ch]")])
+FILES = sorted([*(SOURCES / "cipher").glob("*.[ch]"), SOURCES / "agent" / "invitation" / "issue.c"])
 
 # The constants that have a name of ours.
 RENAMED = {"CONTROL_GET_TAG": "EVP_CTRL_AEAD_GET_TAG", "CONTROL_SET_TAG": "EVP_CTRL_AEAD_SET_TAG",
@@ -50,7 +50,7 @@ static_assert(!fits<int(int), int(int, int)>::value && !fits<int(int), int(int, 
 static_assert(!fits<int(void *), int(long)>::value && !fits<void(), int()>::value);
 static_assert(!fits<int(int *), int(size_t *)>::value && !fits<int(int (*)(int)), int(int (*)(long))>::value);
 
-/* cli/tls/issue.c keeps one on the stack. */
+/* agent/invitation/issue.c keeps one on the stack. */
 static_assert(sizeof(X509V3_CTX) <= 32 * sizeof(void *));
 """
 

@@ -1,6 +1,6 @@
 /* consul tls ca create and consul tls cert create: the names of files and hosts are those of Consul. */
+#include "agent/invitation/issue.h"
 #include "cli/consul/invocation.h"
-#include "cli/tls/issue.h"
 
 #include <stdlib.h>
 

@@ -2,8 +2,8 @@
 #include "cli/invite/job.h"
 
 #include "agent/disk/file.h"
+#include "agent/invitation/issue.h"
 #include "agent/syntax/json.h"
-#include "cli/tls/issue.h"
 #include "codec/tls/note.h"
 #include "codec/tls/pattern.h"
 

@@ -1,9 +1,9 @@
 /* Makes an invitation from the files of a CA; see job.h. */
 #include "cli/invite/job.h"
 
+#include "agent/invitation/issue.h"
 #include "agent/invitation/pem.h"
 #include "agent/syntax/json.h"
-#include "cli/tls/issue.h"
 
 int br_draft_add_seed(struct br_draft *draft, const char *seed, char why[BR_WHY_MAX])
 {

@@ -2,7 +2,7 @@
 #include "cli/invite/job.h"
 
 #include "agent/disk/file.h"
-#include "cli/tls/issue.h"
+#include "agent/invitation/issue.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,9 +1,9 @@
 /* bruit revoke: shuts a member out of a cluster with TLS, lists who is out, and takes that back; see job.h. */
 #include "cli/revoke/job.h"
 
+#include "agent/invitation/issue.h"
 #include "base/time.h"
 #include "cli/authority.h"
-#include "cli/tls/issue.h"
 #include "codec/tls/pattern.h"
 
 #include <sys/stat.h>

@@ -1,8 +1,8 @@
 /* bruit tls ca and bruit tls cert: an authority and certificates, for those who have none. */
-#include "cli/command.h"
 #include "agent/disk/file.h"
+#include "agent/invitation/issue.h"
 #include "cli/authority.h"
-#include "cli/tls/issue.h"
+#include "cli/command.h"
 
 #include <bruit/tls.h>
 

@@ -1,5 +1,5 @@
 /* Keys and certificates from libcrypto; see issue.h. */
-#include "cli/tls/issue.h"
+#include "agent/invitation/issue.h"
 
 #include "driver/disk/library.h"
 #include "text/libc.h"

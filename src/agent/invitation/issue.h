@@ -1,6 +1,6 @@
 /* Makes a P-256 key and its certificate in PEM. OpenSSL's libcrypto is loaded for it. */
-#ifndef BR_CLI_TLS_ISSUE_H
-#define BR_CLI_TLS_ISSUE_H
+#ifndef BR_AGENT_INVITATION_ISSUE_H
+#define BR_AGENT_INVITATION_ISSUE_H
 
 #include "text/blob.h"
 #include "text/flags.h"
