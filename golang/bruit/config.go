@@ -96,7 +96,7 @@ type Config struct {
 	SyncInterval   time.Duration // between full exchanges of state with a random member
 
 	// The limits that the agent has too. Zero takes the default. Give all members of a cluster the same ones.
-	KVMemory     int           // bytes of keys, values and services, with one key for each 64 bytes; by default 64 MiB
+	KVMemory     int           // bytes of keys and values, one key for each 64; by default 64 MiB. Services get 1/16 more
 	TopicMemory  int           // bytes of kept messages; by default 32 MiB
 	TopicKeep    time.Duration // how long they are kept, from 1 s to 30 minutes; by default 2 minutes
 	TopicFeeds   int           // pairs of a publisher and a topic; by default 4,096

@@ -41,6 +41,16 @@ static inline bool br_kv_is_reserved(struct bruit_bytes key)
     return key.size >= BR_KV_RESERVED_SIZE && memcmp(key.data, BR_KV_RESERVED, BR_KV_RESERVED_SIZE) == 0;
 }
 
+/* Agents keep the services of nodes without an agent in ordinary keys with this prefix (agent/catalog/external.h). */
+#define BR_KV_EXTERNAL ".consul-flags/.consul-flags/catalog/"
+#define BR_KV_EXTERNAL_SIZE (sizeof BR_KV_EXTERNAL - 1)
+
+static inline bool br_kv_is_service(struct bruit_bytes key)
+{
+    return br_kv_is_reserved(key) ||
+           (key.size >= BR_KV_EXTERNAL_SIZE && memcmp(key.data, BR_KV_EXTERNAL, BR_KV_EXTERNAL_SIZE) == 0);
+}
+
 /* A reserved key goes on with the name of its member, behind one byte for the size. */
 static inline bool br_kv_is_record_of(struct bruit_bytes key, struct bruit_bytes member)
 {

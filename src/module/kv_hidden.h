@@ -19,8 +19,10 @@ struct br_kv_abandoned {
     struct bruit_bytes owner; /* of one of them, until the next input. The member list may have forgotten it */
 };
 struct br_kv_abandoned br_kv_count_abandoned(const struct bruit_engine *engine);
-/* The keys of services, which count against keys_max although bruit_kv_stat() leaves them out. */
+/* The keys of services, which bruit_kv_stat() leaves out. */
 uint64_t br_kv_count_reserved(const struct bruit_engine *engine);
+/* What services use of their sixteenth on top of the limits. The engine must have the kv module. */
+void br_kv_count_extra(const struct bruit_engine *engine, uint64_t *keys, uint64_t *bytes);
 /* Has the store had no room for a write of others, which it still lacks? */
 bool br_kv_is_too_small(const struct bruit_engine *engine);
 /* Does it hold more than its limits allow? That takes a call of bruit_kv_set_limits(). */

@@ -507,14 +507,15 @@ def test_a_restore_that_is_one_byte_too_large_changes_nothing(lab):
 
 @discovery()
 def test_a_snapshot_with_too_many_keys_changes_nothing(lab):
-    """Flags take a key of their own, and so does a service."""
+    """Flags take a key of their own, and so does a service beyond the share of services."""
     large, small = Node(lab), Node(lab, name="small", flags=["-kv-memory=4KiB"])
     for number in range(call(small, "kv-stat")["keys_max"] // 2):
         put(large, b"%d" % number, b"", Flags=1)
     backup = command(lab, large, "backup", "-")
     command(lab, small, "restore", "-dry-run", "-", data=backup)
-    small.put("agent/service/register", {"Name": "web"})
-    until(lambda: small.instances("web"), 40, "the service is stored")
+    for number in range(5):
+        small.put("agent/service/register", {"Name": "web", "ID": str(number)})
+    until(lambda: len(small.instances("web")) == 5, 40, "the services are stored")
     assert "keys, and this agent's limit" in small.request("PUT", "snapshot", backup).text
     same(contents(small), {})
 

@@ -113,6 +113,16 @@ def test_a_store_that_fills_up_warns_before_it_refuses(lab: Any) -> None:
 
 
 @discovery()
+def test_a_store_that_is_full_of_keys_takes_services(lab: Any) -> None:
+    node = Node(lab, flags=["-kv-memory=32000"])
+    node.put("kv/k", "x" * 31999)
+    node.register("web")
+    node.put("catalog/register", {"Node": "rds", "Address": "10.9.0.7", "Service": {"Service": "db"}})
+    becomes(lambda: node.read("catalog/services"), {"db": [], "web": []})
+    same(metric(node, "bruit_kv_used_percent"), 100)
+
+
+@discovery()
 def test_a_service_keeps_its_series_after_its_last_instance(lab: Any) -> None:
     node = Node(lab)
     node.get("/metrics")    # an agent that nobody reads keeps no catalogue

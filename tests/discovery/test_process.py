@@ -543,7 +543,8 @@ def test_the_old_process_is_dropped_after_a_restart_if_the_pid_file(lab: Any, is
 def test_a_service_that_a_full_store_has_dropped_is_reported(lab: Any) -> None:
     def unpublished() -> list[str]:
         return [found["who"] for found in node.read("bruit/doctor")["findings"] if found["id"] == "unpublished"]
-    node = Node(lab, flags=["-kv-memory=1MiB"])
+    node = Node(lab, flags=["-kv-memory=128KiB"])
+    node.register("large", Tags=[f"{i:0200}" for i in range(50)])   # it uses up the share of services
     node.register("web", Check={"TTL": "1h", "Status": "passing"})
     await_passing(node)
     for size in (100000, 10000, 1000, 100, 10, 0):

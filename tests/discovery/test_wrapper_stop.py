@@ -58,7 +58,8 @@ def test_a_late_confirmation_shortens_the_drain(lab: Any) -> None:
 @discovery()
 def test_an_instance_that_waits_for_room_in_the_store_gets_its_drain(lab: Any) -> None:
     """It is listed the moment that there is room, and its wrapper hears of that up to 2 s later."""
-    node = Node(lab, flags=["-kv-memory=1MiB"])
+    node = Node(lab, flags=["-kv-memory=128KiB"])
+    node.register("large", Tags=[f"{i:0200}" for i in range(50)])   # it uses up the share of services
     first = Wrapped(lab, node)  # a full store refuses only a new ID
     await_passing(node)
     os.kill(first.pid, signal.SIGKILL)

@@ -1,6 +1,7 @@
 """Today's agent forms a cluster with the agent of each release."""
 import json
 import subprocess
+from pathlib import Path
 
 from agents import PATIENCE, Agent, address, wait_until
 from support import FIRST, Case, output_of, since
@@ -108,6 +109,29 @@ class ExternalServices(Cluster):
             wait_until(lambda: not old.json("kv", "list")["entries"])
             restorer.command("restore", self.scratch / "backup")
             wait_until(lambda: later.read("catalog/services") == {"db": []})
+
+
+class ServicesAboveTheLimit(Cluster):
+    releases = since("0.5")[:1]
+
+    def test_a_store_that_keys_and_services_fill_restores_and_opens_in_the_release(self) -> None:
+        def start(program: Path, name: str, port: int) -> Agent:
+            return Agent(self, program, name, port, "-data-dir=" + name, "-kv-memory=32000", "-http-addr",
+                         address(port + 200))
+
+        full, empty = start(self.build / "bruit", "full", 17001), start(self.build / "bruit", "empty", 17002)
+        full.put("kv/k", "x" * 31999)
+        for agent in full, empty:
+            agent.put("agent/service/register", {"Name": "web"})
+        full.put("catalog/register", {"Node": "rds", "Address": "10.9.0.7", "Service": {"Service": "db"}})
+        full.command("backup", self.scratch / "backup")
+        empty.command("restore", self.scratch / "backup")
+        wait_until(lambda: empty.read("catalog/services") == {"db": [], "web": []})
+        for number in range(100):
+            full.request("PUT", "agent/service/register", {"Name": f"s{number}"})
+        self.assertGreater(full.json("kv", "stat")["bytes"], 33900)
+        full.kill()
+        self.assertEqual(start(self.released_program(), "full", 17001).entries()["k"]["value"], "x" * 31999)
 
 
 class CrlWithDistributionPoint(Case):

@@ -12,7 +12,7 @@ QUICK = ["library.Interface", "library.Wrappers", "library.Programs", "library.B
          "stored.ConsulAgent", "stored.Backup", "stored.Sealed", "stored.SealedBackup", "stored.Invited",
          "stored.Migration"]
 LONG = ["library.OtherBinaries", "library.GrownStructs", "mixed.MixedCluster", "mixed.ServicesThroughTheFirstRelease",
-        "mixed.CrlWithDistributionPoint", "mixed.ExternalServices",
+        "mixed.CrlWithDistributionPoint", "mixed.ExternalServices", "mixed.ServicesAboveTheLimit",
         "rolling.RollingUpgrade", "rolling.ThereAndBack", "rolling.Rollback", "rolling.Backup",
         "rolling.TiedServices", "rolling.LargeValues", "mixtures.Mixtures"]
 CANNOT_RUN = 77

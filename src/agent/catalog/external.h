@@ -15,11 +15,12 @@
 
 #include "agent/access/tokens.h"
 #include "agent/catalog/catalog.h"
+#include "codec/kv.h"
 
 #include <bruit/kv.h>
 
-/* With the reserved prefix only once, these would be the flags of a user's keys. */
-#define BR_EXTERNAL_PREFIX BR_RESERVED_KEY_PREFIX BR_RESERVED_KEY_PREFIX "catalog/"
+/* The prefix has BR_RESERVED_KEY_PREFIX twice, or these would be the flags of a user's keys. */
+#define BR_EXTERNAL_PREFIX BR_KV_EXTERNAL
 
 static inline bool br_is_external_key(struct bruit_bytes key)
 {

@@ -338,6 +338,12 @@ static const char *execute_kv_stat(struct br_request *request)
     br_pack_uint(out, "bytes", stat.bytes);
     br_pack_uint(out, "bytes_max", stat.bytes_max);
     br_pack_uint(out, "keys_max", stat.keys_max);
+    uint64_t extra_keys, extra_bytes;
+    br_kv_count_extra(request->agent->engine, &extra_keys, &extra_bytes);
+    if (extra_bytes > 0) {
+        br_pack_uint(out, "extra_bytes", extra_bytes);
+        br_pack_uint(out, "extra_keys", extra_keys);
+    }
     br_pack_uint(out, "percent_used", stat.percent);
     br_pack_uint(out, "actors", stat.actors);
     br_rpc_write_hex(out, "actor", stat.actor);

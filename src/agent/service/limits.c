@@ -2,6 +2,7 @@
 #include "agent/service/change.h"
 
 #include "agent/core/gate.h"
+#include "codec/kv.h"
 #include "text/json.h"
 
 #include <stdlib.h>
@@ -157,7 +158,8 @@ int br_change_validate_room(const struct br_local *local, const struct br_change
     void *value = calloc(1, size);
     if (value == NULL)
         return br_why(why, BRUIT_ENOMEM, "out of memory");
-    int error = br_agent_check_write(local->agent, br_bytes_text("\377unused"), br_bytes(value, size), why);
+    /* The bare prefix is no record, but the store counts it as a service. */
+    int error = br_agent_check_write(local->agent, br_bytes_text(BR_KV_EXTERNAL), br_bytes(value, size), why);
     free(value);
     return error == 0 ? 0 : br_why(why, BRUIT_EFULL, "Services are kept in replicated state, but %s", why);
 }

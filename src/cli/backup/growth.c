@@ -2,6 +2,7 @@
 #include "cli/backup/growth.h"
 
 #include "agent/consul/flags.h"
+#include "codec/kv.h"
 #include "text/why.h"
 
 void br_backup_usage_add(struct br_backup_usage *usage, const struct br_backup_record *record, bool is_short)
@@ -9,6 +10,7 @@ void br_backup_usage_add(struct br_backup_usage *usage, const struct br_backup_r
     char text[BR_KV_FLAGS_TEXT_MAX];
     if (usage->keys == 0)
         *usage = (struct br_backup_usage){.bytes = record->key.size, .keys = 1};
+    usage->is_service = br_kv_is_service(record->key);
     usage->bytes += record->value.size + record->owner.size;
     if (record->flags == 0)
         return;
@@ -25,6 +27,8 @@ static uint64_t excess(uint64_t value, uint64_t limit)
 
 void br_backup_growth_add(struct br_backup_growth *growth, struct br_backup_usage before, struct br_backup_usage after)
 {
+    if (after.is_service && after.bytes > before.bytes)
+        return; /* the record may fit into the sixteenth that services have on top */
     growth->added.bytes += excess(after.bytes, before.bytes);
     growth->freed.bytes += excess(before.bytes, after.bytes);
     growth->added.keys += excess(after.keys, before.keys);

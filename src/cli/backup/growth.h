@@ -10,6 +10,7 @@
 /* What the values of one key take of the store's two limits. Begin with zero. */
 struct br_backup_usage {
     uint64_t bytes, keys;
+    bool is_service; /* an external one */
 };
 
 /* The sums over all keys that grow, and over all that shrink. Begin with zero. */

@@ -162,6 +162,10 @@ int br_backup_source_check(struct br_backup_source *source, const struct br_cli 
         source->bytes_max = br_reply_uint(stat, "bytes_max");
         source->keys_max = br_reply_uint(stat, "keys_max");
     }
+    if (br_reply_type(stat, "extra_bytes") != BR_MP_INVALID) {
+        source->bytes_max += br_reply_uint(stat, "extra_bytes");
+        source->keys_max += br_reply_uint(stat, "extra_keys");
+    }
     if (br_reply_type(stat, "service_keys") != BR_MP_INVALID)
         source->service_count = br_reply_uint(stat, "service_keys");
     source->merged_count = br_reply_uint(stat, "merged");

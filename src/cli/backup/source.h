@@ -27,7 +27,7 @@ struct br_backup_source {
     enum br_caveat caveat;       /* the worst at any check */
     bool has_flags;              /* the store has a key of flags */
     uint64_t page_ms, values_ms; /* the wall time at which each was read */
-    uint64_t bytes_max, keys_max; /* the limits of the store; 0 if the agent does not tell them */
+    uint64_t bytes_max, keys_max; /* the store's limits, plus what services use on top; 0 if not told */
     uint64_t service_count;      /* keys of services, which count against keys_max besides key_count */
     uint64_t byte_count;         /* of all keys and values */
     uint64_t key_count;          /* in the whole store */

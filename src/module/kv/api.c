@@ -9,6 +9,7 @@
 #include "base/phrases.h"
 #include "base/text.h"
 #include "module/kv/core.h"
+#include "module/kv/store/capacity.h"
 #include "module/kv_hidden.h"
 #include "module/kv_version.h"
 
@@ -261,15 +262,16 @@ static int check_room(const struct br_kv *kv, struct bruit_bytes key, struct bru
 {
     const struct br_kv_store *s = &kv->store;
     uint64_t held = br_kv_store_live_bytes(s);
-    if (s->live_keys < s->limits.keys_max && held + key.size + value.size <= s->limits.bytes_max)
+    struct br_kv_usage capacity = br_kv_store_capacity(s, key);
+    if (s->live_keys < capacity.keys && held + key.size + value.size <= capacity.bytes)
         return 0;
     uint32_t slot = br_kv_store_find(s, key);
     bool is_new = slot == BR_KV_NONE || br_kv_store_live_count(s, slot) == 0;
-    if (is_new && s->live_keys >= s->limits.keys_max)
+    if (is_new && s->live_keys >= capacity.keys)
         return refuse_as_full(kv, true, text, size);
     uint64_t less = is_new ? 0 : size_of_values(s, slot);
     uint64_t more = value.size + (is_new ? key.size : 0);
-    if (more > less && held + (more - less) > s->limits.bytes_max)
+    if (more > less && held + (more - less) > capacity.bytes)
         return refuse_as_full(kv, false, text, size);
     return 0;
 }

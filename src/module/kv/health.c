@@ -14,6 +14,7 @@
  */
 #include "base/check.h"
 #include "module/kv/core.h"
+#include "module/kv/store/capacity.h"
 #include "module/kv_hidden.h"
 
 #include <bruit/status.h>
@@ -123,14 +124,18 @@ bool br_kv_is_too_small(const struct bruit_engine *engine)
 bool br_kv_is_overfull(const struct bruit_engine *engine)
 {
     const struct br_kv *kv = br_kv_of(engine);
-    return kv != NULL && (kv->store.live_keys > kv->store.limits.keys_max ||
-                          br_kv_store_live_bytes(&kv->store) > kv->store.limits.bytes_max);
+    if (kv == NULL)
+        return false;
+    struct br_kv_usage extra = br_kv_store_extra(&kv->store);
+    return kv->store.live_keys - extra.keys > kv->store.limits.keys_max ||
+           br_kv_store_live_bytes(&kv->store) - extra.bytes > kv->store.limits.bytes_max;
 }
 
 static uint64_t used_percent(const struct br_kv_store *store)
 {
-    uint64_t by_bytes = 100 * (uint64_t)br_kv_store_live_bytes(store) / store->limits.bytes_max;
-    uint64_t by_keys = 100 * (uint64_t)store->live_keys / store->limits.keys_max;
+    struct br_kv_usage extra = br_kv_store_extra(store);
+    uint64_t by_bytes = 100 * (br_kv_store_live_bytes(store) - extra.bytes) / store->limits.bytes_max;
+    uint64_t by_keys = 100 * (store->live_keys - extra.keys) / store->limits.keys_max;
     return by_bytes > by_keys ? by_bytes : by_keys;
 }
 

@@ -1,6 +1,8 @@
 /* The reserved keys; see reserved.h. */
 #include "base/check.h"
 #include "module/kv/core.h"
+#include "module/kv/store/capacity.h"
+#include "module/kv_hidden.h"
 
 void br_kv_reserved_listen(struct br_kv *kv, br_kv_reserved_fn on_change, void *context)
 {
@@ -53,7 +55,15 @@ bruit_time br_kv_reserved_fresh_since(const struct br_kv *kv)
 bool br_kv_reserved_fits(const struct br_kv *kv, size_t size)
 {
     const struct br_kv_store *s = &kv->store;
-    return s->live_keys < s->limits.keys_max && br_kv_store_live_bytes(s) + size <= s->limits.bytes_max;
+    struct br_kv_usage capacity = br_kv_store_capacity(s, br_bytes_text(BR_KV_RESERVED));
+    return s->live_keys < capacity.keys && br_kv_store_live_bytes(s) + size <= capacity.bytes;
+}
+
+void br_kv_count_extra(const struct bruit_engine *engine, uint64_t *keys, uint64_t *bytes)
+{
+    struct br_kv_usage extra = br_kv_store_extra(&br_kv_of(engine)->store);
+    *keys = extra.keys;
+    *bytes = extra.bytes;
 }
 
 bool br_kv_reserved_next_seal(struct br_kv *kv, struct bruit_bytes key, uint64_t *seal)

@@ -4,6 +4,7 @@
 struct totals {
     uint64_t bytes, deleted_bytes, root;
     uint32_t keys, live_keys, empty_keys, live_siblings, tombstones, owned, changes;
+    struct br_kv_usage services;
     struct br_kv_hidden hidden;
 };
 
@@ -46,6 +47,7 @@ static bool is_key_consistent(const struct br_kv_store *s, uint32_t slot, struct
     const struct br_kv_key *key = br_kv_store_key(s, slot);
     struct bruit_bytes name = br_kv_store_name(s, slot);
     uint32_t count = 0, live = 0;
+    uint64_t bytes_before = totals->bytes;
     for (uint32_t at = key->first; at != BR_KV_NONE; at = br_kv_store_next(s, at), count++) {
         const struct br_kv_sibling *sibling = br_kv_store_sibling(s, at);
         if (sibling->key != slot || (sibling->next != BR_KV_NONE && !wins_over(s, at, sibling->next)))
@@ -56,6 +58,10 @@ static bool is_key_consistent(const struct br_kv_store *s, uint32_t slot, struct
         live += !sibling->is_delete;
     }
     totals->bytes += name.size;
+    if (live > 0 && br_kv_is_service(name)) {
+        totals->services.keys++;
+        totals->services.bytes += totals->bytes - bytes_before;
+    }
     totals->deleted_bytes += live == 0 ? name.size : 0;
     totals->root ^= br_kv_store_version(s, slot);
     totals->keys++;
@@ -82,6 +88,7 @@ bool br_kv_store_is_consistent(const struct br_kv_store *s)
            totals.tombstones == s->tombstones.count && totals.owned == s->owned_count &&
            totals.hidden.count == s->hidden.count && totals.hidden.own_count == s->hidden.own_count &&
            totals.hidden.bytes == s->hidden.bytes &&
+           totals.services.keys == s->services.keys && totals.services.bytes == s->services.bytes &&
            totals.changes == br_ring_count(&s->changes) && siblings == br_kv_slots_count(&s->siblings) &&
            is_context_consistent(&s->context, siblings);
 }

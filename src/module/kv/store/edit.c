@@ -122,7 +122,12 @@ static void count_live(struct br_kv_store *s, const struct br_kv_sibling *siblin
     br_kv_count_if_hidden(s, at, by, &s->hidden);
     if (s->has_index)
         br_kv_index_change(s, at, by > 0);
-    if (BR_LIKELY(!br_kv_is_reserved(br_kv_key_name(key))))
+    if (BR_LIKELY(!br_kv_is_service(br_kv_key_name(key))))
+        return;
+    uint32_t size = (uint32_t)(sibling->value_size + sibling->owner_size);
+    s->services.keys += (uint64_t)keys_by;
+    s->services.bytes += (uint64_t)keys_by * key->name_size + (uint64_t)by * size;
+    if (!br_kv_is_reserved(br_kv_key_name(key)))
         return;
     s->reserved.live_keys += (uint32_t)keys_by;
     s->reserved.live_siblings += (uint32_t)by;

@@ -77,6 +77,11 @@ struct br_kv_reserved {
     void *context;
 };
 
+/* Keys with a value, and their bytes as br_kv_store_live_bytes() counts them. */
+struct br_kv_usage {
+    uint64_t keys, bytes;
+};
+
 /* The owned values that are hidden. */
 struct br_kv_hidden {
     uint32_t count;
@@ -115,6 +120,7 @@ struct br_kv_store {
     uint8_t secret[16];
     struct br_kv_stats stats;
     struct br_kv_reserved reserved;
+    struct br_kv_usage services; /* of the keys with br_kv_is_service(); part of the counts above */
     struct br_kv_hidden hidden;
 };
 

@@ -11,6 +11,7 @@
  * refused instead, each member would keep those that happened to reach it first.
  */
 #include "base/check.h"
+#include "module/kv/store/capacity.h"
 #include "module/kv/store/edit.h"
 #include "module/kv/store/merge.h"
 
@@ -478,12 +479,8 @@ static enum br_kv_refusal plan_bytes(struct br_kv_merge *m)
         more += m->writes[i].value.size + m->writes[i].owner.size;
         adds_value |= !m->writes[i].is_delete;
     }
-    uint64_t keys_max = s->limits.keys_max, bytes_max = s->limits.bytes_max;
-    if (may_exceed_limits(m)) {
-        keys_max += keys_max / 4;
-        bytes_max += bytes_max < UINT64_MAX / 2 ? bytes_max / 4 : 0;
-    }
-    if (m->add_count > 0 && !has_room_for_key(m, adds_value, keys_max))
+    struct br_kv_usage capacity = may_exceed_limits(m) ? br_kv_store_ceiling(s) : br_kv_store_capacity(s, m->name);
+    if (m->add_count > 0 && !has_room_for_key(m, adds_value, capacity.keys))
         return BR_KV_KEYS_FULL;
     if (m->places == 0 ? m->add_count > 0 : adds_value && br_kv_store_live_count(s, m->key) == 0)
         more += m->name.size;
@@ -493,7 +490,7 @@ static enum br_kv_refusal plan_bytes(struct br_kv_merge *m)
         if ((m->leaving >> place & 1) != 0)
             less += sibling->value_size + sibling->owner_size;
     }
-    bool fits = more <= less || br_kv_store_live_bytes(s) + (more - less) <= bytes_max;
+    bool fits = more <= less || br_kv_store_live_bytes(s) + (more - less) <= capacity.bytes;
     return fits ? BR_KV_ACCEPTED : BR_KV_BYTES_FULL;
 }
 
