@@ -101,8 +101,10 @@ static bool needs_sync(const struct br_http_request *request)
 {
     unsigned variant = request->route->variant;
     const char *key = variant == KEYS ? br_http_param(request, "prefix") : request->rest;
+    struct bruit_bytes name = br_bytes_string(key == NULL ? "" : key);
+    enum br_read_answer answer = variant == KEYS ? BR_ANSWER_KEYS : BR_ANSWER_VALUE;
     if (variant == KEYS || variant == KEY)
-        return !bruit_kv_can_answer(request->agent->engine, br_bytes_string(key == NULL ? "" : key), variant == KEYS);
+        return br_doubt_of_read(request->agent->engine, answer, &name) != BR_DOUBT_NONE;
     return variant == OWNERS || variant == SHARES;
 }
 

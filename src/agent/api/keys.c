@@ -3,7 +3,6 @@
 
 #include "agent/core/gate.h"
 #include "agent/http/feature.h"
-#include "module/kv_hidden.h"
 #include "module/kv_version.h"
 #include "text/reply.h"
 
@@ -86,7 +85,7 @@ void br_api_serve_folder(struct br_http_request *request)
         br_http_fail(request, 400, "The parameter 'page' must be the Next of an earlier answer, URL-encoded");
         return;
     }
-    if (!bruit_kv_can_answer(engine, prefix, true) && !br_gate_http(request))
+    if (br_doubt_of_read(engine, BR_ANSWER_KEYS, &prefix) != BR_DOUBT_NONE && !br_gate_http(request))
         return;
     struct bruit_kv_entry entry = {.key = br_bytes(after, after_size)};
     br_json_object(&request->json, NULL);
@@ -98,7 +97,7 @@ void br_api_serve_folder(struct br_http_request *request)
     struct bruit_bytes last = folder.size > 0 ? folder : entry.key;
     if (count == FOLDER_ROWS && find_next_row(engine, prefix, &entry))
         br_json_base64(&request->json, "Next", last); /* no URL can hold a key with a zero byte */
-    const char *doubt = br_kv_is_too_small(engine) ? BR_GATE_MAY_LACK_KEYS : br_gate_why_shut_out(request->agent);
+    const char *doubt = br_gate_why_missing(request->agent, BR_GATE_MAY_LACK_KEYS);
     if (doubt != NULL)
         br_json_string(&request->json, "Warning", doubt);
 }

@@ -69,8 +69,8 @@ struct br_catalog {
     const char *datacenter;
     bool is_unsynced;                     /* anything may be missing */
     bool is_name_lost;                    /* anything may be outdated: the news goes to the holder of our name */
-    bool is_too_small;                    /* a service may be missing, because the store had no room for it */
-    const char *why_shut_out;             /* or NULL. A service may be missing, because no news arrives */
+    bool may_lack_nodes;                  /* a node that is missing here may exist */
+    const char *why_missing;              /* why a service may be missing even after the initial sync, or NULL */
     const struct br_catalog_node *self;   /* NULL once this agent has left */
     struct br_catalog_node **nodes;       /* sorted by name, without regard to case */
     struct br_catalog_service **services; /* likewise */

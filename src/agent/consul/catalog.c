@@ -10,7 +10,6 @@
 #include "agent/catalog/feature.h"
 #include "agent/catalog/snapshot.h"
 #include "agent/catalog/sorted.h"
-#include "agent/core/gate.h"
 #include "agent/http/feature.h"
 #include "agent/http/local.h"
 #include "agent/http/target.h"
@@ -511,9 +510,8 @@ static struct view *open_view(struct br_http_request *request)
     struct view *view = malloc(sizeof *view);
     if (view == NULL)
         return NULL;
-    *view = (struct view){.request = request,
-                          .doubt = catalog->is_too_small ? BR_GATE_TOO_SMALL : catalog->why_shut_out,
-                          .schema = views[request->route->variant].schema};
+    *view = (struct view){
+        .request = request, .doubt = catalog->why_missing, .schema = views[request->route->variant].schema};
     br_catalog_open_snapshot(catalog, &view->snapshot);
     if (br_consul_begin_filter(request, view->schema, &view->filter) && views[request->route->variant].begin != NULL)
         views[request->route->variant].begin(view, catalog);

@@ -5,7 +5,6 @@
 #include "agent/consul/registration.h"
 #include "agent/core/gate.h"
 #include "agent/http/feature.h"
-#include "module/kv_hidden.h"
 
 #include <strings.h>
 
@@ -13,7 +12,7 @@ static void carry_out_plan(struct br_http_request *request, const struct br_regi
 {
     const struct br_token *token = br_http_token(request);
     const char *why_shut_out = br_gate_why_shut_out(request->agent);
-    bool may_lack_records = br_kv_is_too_small(plan->engine);
+    bool may_lack_records = br_doubt_of_read(plan->engine, BR_ANSWER_WHOLE, NULL) != BR_DOUBT_NONE;
     char why[BR_WHY_MAX];
     if (plan->datacenter[0] != 0 && strcasecmp(plan->datacenter, request->agent->options.datacenter) != 0)
         br_http_fail(request, 500, "No path to datacenter");

@@ -229,15 +229,18 @@ static void render_kv(struct br_http_request *request, struct br_source_mark *ma
         br_json_array(&request->json, NULL);
         write_kv_entry(request, &entry);
     }
-    if (request->status == 404 && br_gate_why_shut_out(request->agent) != NULL)
-        br_http_fail(request, 500, "No such key is known, but %s", br_gate_why_shut_out(request->agent));
-    /* A list denies each key that it lacks. As in a Consul without a leader, ?stale accepts an outdated one. */
-    if (!br_kv_is_too_small(request->agent->engine) || request->status == 400)
+    bool is_empty = request->status == 404;
+    enum br_read_doubt doubt =
+        br_doubt_of_read(request->agent->engine, is_empty ? BR_ANSWER_ABSENT : BR_ANSWER_WHOLE, NULL);
+    if (doubt == BR_DOUBT_NONE || request->status == 400)
         return;
-    if (request->status == 404)
-        br_http_fail(request, 500, "No such key is known, but " BR_GATE_MAY_LACK_KEYS);
-    else if (br_http_lists_keys(request) && br_http_param(request, "stale") == NULL)
+    const char *shut_out = br_gate_why_shut_out(request->agent); /* this route names it before a lack of room */
+    /* A list denies each key that it lacks. As in a Consul without a leader, ?stale accepts an outdated one. */
+    bool needs_all = br_http_lists_keys(request) && br_http_param(request, "stale") == NULL;
+    if (doubt == BR_DOUBT_NO_ROOM && needs_all && (!is_empty || shut_out != NULL))
         br_http_fail(request, 500, "Only ?stale lists the keys here, since " BR_GATE_MAY_LACK_KEYS);
+    else if (is_empty)
+        br_http_fail(request, 500, "No such key is known, but %s", shut_out != NULL ? shut_out : BR_GATE_MAY_LACK_KEYS);
 }
 
 static bool check_key(struct br_http_request *request, bool is_prefix, size_t size_max)
@@ -253,9 +256,11 @@ static bool check_key(struct br_http_request *request, bool is_prefix, size_t si
     return false;
 }
 
-static bool has_answer_here(const struct br_http_request *request)
+static bool gate_key(struct br_http_request *request)
 {
-    return bruit_kv_can_answer(request->agent->engine, br_bytes_string(request->rest), br_http_lists_keys(request));
+    struct bruit_bytes key = br_bytes_string(request->rest);
+    enum br_read_answer answer = br_http_lists_keys(request) ? BR_ANSWER_KEYS : BR_ANSWER_VALUE;
+    return br_doubt_of_read(request->agent->engine, answer, &key) == BR_DOUBT_NONE || br_gate_http(request);
 }
 
 static bool is_known_absent(const struct br_http_request *request)
@@ -263,7 +268,7 @@ static bool is_known_absent(const struct br_http_request *request)
     struct bruit_engine *engine = request->agent->engine;
     struct bruit_bytes key = br_bytes_string(request->rest);
     struct bruit_kv_entry entry;
-    if (br_kv_is_too_small(engine) || br_gate_why_shut_out(request->agent) != NULL)
+    if (br_doubt_of_read(engine, BR_ANSWER_ABSENT, NULL) != BR_DOUBT_NONE)
         return false;
     return br_http_lists_keys(request) ? !next_listed(request, br_bytes(NULL, 0), &entry)
                                        : bruit_kv_get(engine, key, 0, &entry) != 0;
@@ -273,8 +278,7 @@ void br_consul_get_kv(struct br_http_request *request)
 {
     static const struct br_source source = {.update_mark = update_kv_mark, .render = render_kv};
     const char *after = br_http_lists_keys(request) ? br_http_param(request, "bruit-after") : NULL;
-    if (!check_key(request, br_http_lists_keys(request), BRUIT_KV_KEY_MAX) ||
-        (!has_answer_here(request) && !br_gate_http(request)))
+    if (!check_key(request, br_http_lists_keys(request), BRUIT_KV_KEY_MAX) || !gate_key(request))
         return;
     if (br_consul_note_unclean_key(request) && request->agent->options.dialect != NULL && is_known_absent(request))
         br_http_redirect_to_clean_path(request);
@@ -480,7 +484,7 @@ void br_consul_write_kv(struct br_http_request *request)
         return;
     }
     /* A delete removes only what we hold. */
-    if (request->method == BR_HTTP_DELETE && !has_answer_here(request) && !br_gate_http(request))
+    if (request->method == BR_HTTP_DELETE && !gate_key(request))
         return;
     (void)br_consul_note_unclean_key(request); /* a write takes the key as it is */
     request->context = calloc(1, sizeof(struct kv_write));
@@ -490,7 +494,8 @@ void br_consul_write_kv(struct br_http_request *request)
     }
     request->on_close = free_kv_write;
     ((struct kv_write *)request->context)->may_miss =
-        request->method == BR_HTTP_DELETE && br_kv_is_too_small(request->agent->engine) &&
+        request->method == BR_HTTP_DELETE &&
+        br_doubt_of_read(request->agent->engine, BR_ANSWER_WHOLE, NULL) != BR_DOUBT_NONE &&
         (is_recursive || !br_kv_is_deletable(request->agent->engine, br_bytes_string(request->rest)));
     if (is_recursive)
         log_recursive_delete(request);

@@ -22,7 +22,6 @@
 #include "agent/http/local.h"
 #include "base/siphash.h"
 #include "base/time.h"
-#include "module/kv_hidden.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -210,8 +209,8 @@ uint64_t br_consul_next_index(uint64_t previous)
 /* There is no leader. Clients take these two headers for "the answer is current", and for its age. */
 static bool knows_leader(const struct br_agent *agent)
 {
-    return br_agent_is_synced(agent) && bruit_service_cut_since(agent->engine) == BRUIT_NEVER &&
-           !br_kv_is_too_small(agent->engine) && br_gate_why_shut_out(agent) == NULL;
+    return br_doubt_of_read(agent->engine, BR_ANSWER_CURRENT, NULL) == BR_DOUBT_NONE &&
+           bruit_service_cut_since(agent->engine) == BRUIT_NEVER;
 }
 
 static bruit_time contact_age(struct br_agent *agent)

@@ -68,7 +68,7 @@ static struct live_servers list_shown_servers(const struct br_agent *agent)
 /* Scripts wait until the leader is not "", and then expect reads to work. */
 static bool names_leader(const struct br_agent *agent)
 {
-    return br_agent_is_synced(agent) && br_gate_why_shut_out(agent) == NULL;
+    return br_doubt_of_read(agent->engine, BR_ANSWER_MEMBERS, NULL) == BR_DOUBT_NONE;
 }
 
 void br_consul_write_server_stats(struct br_json *json, const struct br_agent *agent)

@@ -1,12 +1,32 @@
-/* Postpones requests until the agent is synced; see gate.h. */
+/* Decides whether a read may answer, and postpones requests until the agent is synced; see gate.h. */
 #include "agent/core/gate.h"
 
+#include "module/kv_hidden.h"
 #include "module/search.h"
 
 #include <bruit/service.h>
 #include <bruit/status.h>
 
 #include <stdio.h>
+
+enum br_read_doubt br_doubt_of_read(const struct bruit_engine *engine, enum br_read_answer answer,
+                                    const struct bruit_bytes *key)
+{
+    BR_ASSERT((key != NULL) == (answer == BR_ANSWER_VALUE || answer == BR_ANSWER_KEYS));
+    if (key != NULL)
+        return bruit_kv_can_answer(engine, *key, answer == BR_ANSWER_KEYS) ? BR_DOUBT_NONE : BR_DOUBT_UNSYNCED;
+    if ((answer == BR_ANSWER_MEMBERS || answer == BR_ANSWER_CURRENT) && !bruit_service_is_synced(engine))
+        return BR_DOUBT_UNSYNCED;
+    if (answer != BR_ANSWER_MEMBERS && br_kv_is_too_small(engine)) /* members take no room in the store */
+        return BR_DOUBT_NO_ROOM;
+    return answer != BR_ANSWER_WHOLE && bruit_tls_standing(engine) != 0 ? BR_DOUBT_SHUT_OUT : BR_DOUBT_NONE;
+}
+
+const char *br_gate_why_missing(const struct br_agent *agent, const char *no_room)
+{
+    enum br_read_doubt doubt = br_doubt_of_read(agent->engine, BR_ANSWER_ABSENT, NULL);
+    return doubt == BR_DOUBT_NONE ? NULL : doubt == BR_DOUBT_NO_ROOM ? no_room : br_gate_why_shut_out(agent);
+}
 
 bool br_agent_is_synced(const struct br_agent *agent)
 {

@@ -28,6 +28,25 @@
     "this agent has no room for the state of the cluster: ask another agent, or raise the limit that "                \
     "\"bruit kv stat\" names"
 
+/* What an answer would tell the client. The last two leave out the initial sync, which a read has awaited by then. */
+enum br_read_answer {
+    BR_ANSWER_VALUE,   /* this is what we hold of `key` */
+    BR_ANSWER_KEYS,    /* this is what we hold below the prefix `key` */
+    BR_ANSWER_MEMBERS, /* the cluster has no members but those that we know */
+    BR_ANSWER_CURRENT, /* we hold the cluster's state, and news reaches us */
+    BR_ANSWER_WHOLE,   /* this list leaves out no key or service that has reached us */
+    BR_ANSWER_ABSENT,  /* there is no such key or service */
+};
+
+enum br_read_doubt { BR_DOUBT_NONE, BR_DOUBT_UNSYNCED, BR_DOUBT_NO_ROOM, BR_DOUBT_SHUT_OUT };
+
+/* May a read give this answer? If not, returns the first reason that applies. `key` is NULL if the answer has none. */
+enum br_read_doubt br_doubt_of_read(const struct bruit_engine *engine, enum br_read_answer answer,
+                                    const struct bruit_bytes *key);
+
+/* The doubt of BR_ANSWER_ABSENT as a sentence, or NULL. `no_room` is the caller's sentence for BR_DOUBT_NO_ROOM. */
+const char *br_gate_why_missing(const struct br_agent *agent, const char *no_room);
+
 /* Why a read that finds nothing fails at an agent that is shut out (BR_RPC_SHUT_OUT). NULL at any other agent. */
 const char *br_gate_why_shut_out(const struct br_agent *agent);
 

@@ -319,8 +319,7 @@ static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const stru
     const struct br_dns_request *request = reply->request;
     const struct br_catalog_service *service = br_catalog_find_service(request->catalog, subject->name);
     enum bruit_health worst = request->zone->only_passing ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_WARNING;
-    bool may_lack_services = request->catalog->is_too_small || request->catalog->why_shut_out != NULL;
-    enum br_dns_rcode absent = may_lack_services ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
+    enum br_dns_rcode absent = request->catalog->why_missing != NULL ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
     if (request->catalog->is_unsynced)
         return BR_DNS_SERVFAIL;
     if (service == NULL)
@@ -446,10 +445,9 @@ static struct lookup add_node(struct br_dns_reply *reply, const char *name, size
 {
     const struct br_catalog_node *node = find_node_in_any_case(reply, name);
     const struct br_catalog *catalog = reply->request->catalog;
-    bool is_in_doubt = catalog->is_unsynced || catalog->why_shut_out != NULL;
     struct br_dns_name host;
     if (node == NULL || catalog->is_name_lost)
-        return (struct lookup){.rcode = is_in_doubt ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN};
+        return (struct lookup){.rcode = catalog->may_lack_nodes ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN};
     if (node->addr.size == 0 && type != BR_DNS_TXT && type != BR_DNS_SRV && br_dns_host_parse(&host, node->address))
         return (struct lookup){.alias = node->address};
     add_address(reply, owner, type, &node->addr);

@@ -216,8 +216,9 @@ static const char *gate_write(struct br_request *request, bool is_delete)
     bruit_time patience = args->how.ack_timeout != 0 ? args->how.ack_timeout : BR_GATE_PATIENCE;
     if ((compares || misses_key) && br_gate_command(request, patience) != NULL)
         return "nothing was written, because " BR_GATE_UNSYNCED;
-    if (compares && misses_key && br_agent_doubt_of_absence(request->agent) != NULL)
-        return br_request_error(request, "nothing was written, because %s", br_agent_doubt_of_absence(request->agent));
+    const char *doubt = compares && misses_key ? br_gate_why_missing(request->agent, BR_GATE_MAY_LACK_KEYS) : NULL;
+    if (doubt != NULL)
+        return br_request_error(request, "nothing was written, because %s", doubt);
     /* An older value that this agent has not received would show again when an ephemeral or expiring one ends. So that
      * write waits for the initial sync. After its patience it goes ahead, or a partition would block it for good. */
     if (args->how.lifetime != BRUIT_KV_PERMANENT && args->how.mode == BRUIT_KV_REPLACE &&

@@ -18,9 +18,9 @@ static const struct br_mp_field show_fields[] = {
     BR_RPC_FIELD(show_args, tags, "Tags", LIST, BR_MP_NO_PLACE),
 };
 
-static void pack_warning(struct br_blob *out, const struct br_catalog *catalog)
+static void pack_warning(struct br_blob *out, bool may_be_short)
 {
-    if (catalog->is_too_small)
+    if (may_be_short)
         br_pack_string(out, "Warning", "this list may be short, because " BR_GATE_NO_ROOM);
 }
 
@@ -33,9 +33,11 @@ static const char *execute_service_list(struct br_request *request)
     bool is_cut_off = bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER;
     if (unsynced != NULL)
         return unsynced;
-    if (catalog->service_count == 0 && catalog->why_shut_out != NULL)
-        return catalog->why_shut_out;
-    br_pack_map(request->out, NULL, 1u + is_cut_off + catalog->is_too_small);
+    if (catalog->service_count == 0 &&
+        br_doubt_of_read(request->agent->engine, BR_ANSWER_MEMBERS, NULL) == BR_DOUBT_SHUT_OUT)
+        return br_gate_why_shut_out(request->agent);
+    bool may_be_short = br_doubt_of_read(request->agent->engine, BR_ANSWER_WHOLE, NULL) != BR_DOUBT_NONE;
+    br_pack_map(request->out, NULL, 1u + is_cut_off + may_be_short);
     if (is_cut_off)
         br_pack_bool(request->out, "CutOff", true);
     br_pack_array(request->out, "Services", catalog->service_count);
@@ -50,7 +52,7 @@ static const char *execute_service_list(struct br_request *request)
         br_pack_uint(request->out, "Passing", counts[BRUIT_HEALTH_PASSING]);
         br_pack_uint(request->out, "Warning", counts[BRUIT_HEALTH_WARNING]);
     }
-    pack_warning(request->out, catalog);
+    pack_warning(request->out, may_be_short);
     return NULL;
 }
 
@@ -126,10 +128,8 @@ static const char *execute_service_show(struct br_request *request)
         return unsynced;
     (void)snprintf(name, sizeof name, "%.*s", BR_PRINT_BYTES(args->name));
     const struct br_catalog_service *service = br_catalog_find_service(catalog, name);
-    if (service == NULL && catalog->is_too_small)
-        return BR_GATE_TOO_SMALL;
-    if (service == NULL && catalog->why_shut_out != NULL)
-        return catalog->why_shut_out;
+    if (service == NULL && catalog->why_missing != NULL)
+        return catalog->why_missing;
     if (service == NULL) {
         const char *nearest = NULL;
         unsigned best = br_word_reach(name);
@@ -145,11 +145,12 @@ static const char *execute_service_show(struct br_request *request)
     bool is_hidden = is_hidden_by_cut(service, args);
     if (is_hidden && !args->allows_stale)
         return "this agent is cut off from all healthy instances: -stale shows their last known state";
-    br_pack_map(request->out, NULL, 1u + catalog->is_too_small);
+    bool may_be_short = br_doubt_of_read(request->agent->engine, BR_ANSWER_WHOLE, NULL) != BR_DOUBT_NONE;
+    br_pack_map(request->out, NULL, 1u + may_be_short);
     br_pack_array(request->out, "Instances", service->instance_count);
     for (size_t i = 0; i < service->instance_count; i++)
         pack_instance(request->out, service->instances[i], is_hidden);
-    pack_warning(request->out, catalog);
+    pack_warning(request->out, may_be_short);
     return NULL;
 }
 
