@@ -118,14 +118,9 @@ static uint32_t write_key_entries(struct br_blob *out, const struct bruit_engine
     return count;
 }
 
-const char *br_agent_doubt_of_absence(const struct br_agent *agent)
-{
-    return br_kv_is_too_small(agent->engine) ? BR_GATE_MAY_LACK_KEYS : br_gate_why_shut_out(agent);
-}
-
 const char *br_agent_explain_missing_key(const struct br_agent *agent)
 {
-    const char *doubt = br_agent_doubt_of_absence(agent);
+    const char *doubt = br_gate_why_missing(agent, BR_GATE_MAY_LACK_KEYS);
     return doubt != NULL ? doubt : br_rpc_error_text(BR_RPC_NO_SUCH_KEY);
 }
 
@@ -134,7 +129,7 @@ static const char *execute_kv_get(struct br_request *request)
 {
     const struct read_args *args = request->args;
     br_pack_map(request->out, NULL, 1);
-    if (bruit_kv_can_answer(request->agent->engine, args->key, false) &&
+    if (br_doubt_of_read(request->agent->engine, BR_ANSWER_VALUE, &args->key) == BR_DOUBT_NONE &&
         write_key_entries(request->out, request->agent->engine, args->key, args->all ? UINT32_MAX : 1) > 0)
         return NULL;
     const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE);
@@ -182,8 +177,9 @@ static const char *execute_kv_list(struct br_request *request)
     struct bruit_bytes key = args->after;
     struct br_blob *out = request->out;
     size_t limit = args->limit == 0 || args->limit > PAGE_ENTRIES ? PAGE_ENTRIES : args->limit;
-    bool is_last = false, may_lack_keys = br_kv_is_too_small(request->agent->engine);
-    bool can_answer = bruit_kv_can_answer(request->agent->engine, args->prefix, true);
+    bool is_last = false;
+    bool may_lack_keys = br_doubt_of_read(request->agent->engine, BR_ANSWER_WHOLE, NULL) != BR_DOUBT_NONE;
+    bool can_answer = br_doubt_of_read(request->agent->engine, BR_ANSWER_KEYS, &args->prefix) == BR_DOUBT_NONE;
     const char *unsynced = can_answer ? NULL : br_gate_command(request, BR_GATE_PATIENCE);
     if (unsynced != NULL)
         return unsynced;
@@ -199,7 +195,8 @@ static const char *execute_kv_list(struct br_request *request)
     br_pack_bool(out, "Last", is_last && !may_lack_keys);
     if (args->counts_returning)
         br_pack_uint(out, "Returning", br_kv_count_returning(request->agent->engine, args->prefix));
-    return count == 0 && (may_lack_keys || args->after.size == 0) ? br_agent_doubt_of_absence(request->agent) : NULL;
+    bool denies_keys = count == 0 && (may_lack_keys || args->after.size == 0);
+    return denies_keys ? br_gate_why_missing(request->agent, BR_GATE_MAY_LACK_KEYS) : NULL;
 }
 
 /* ------------------------------------------------------------------ watching */
@@ -233,7 +230,7 @@ static void warn_watches(uv_timer_t *timer)
 {
     struct br_agent *agent = timer->data;
     struct kv *kv = br_feature_state(agent, &br_feature_kv);
-    bool lacks_room = br_kv_is_too_small(agent->engine);
+    bool lacks_room = br_doubt_of_read(agent->engine, BR_ANSWER_WHOLE, NULL) != BR_DOUBT_NONE;
     for (struct br_call *watch = kv->watches.first; watch != NULL; watch = watch->next) {
         if (watch->id == WARNING_UNWANTED)
             continue;

@@ -10,10 +10,7 @@ extern const char *const br_kv_lifetime_words[];
 /* Gives the module the wall time, with which it stamps writes. */
 void br_agent_set_wall_time(struct br_agent *agent, bruit_time now);
 
-/* Why a key that this agent lacks may exist; NULL if it does not. */
-const char *br_agent_doubt_of_absence(const struct br_agent *agent);
-
-/* The error for a key that this agent lacks: that doubt, or BR_RPC_NO_SUCH_KEY. */
+/* The error for a key that this agent lacks: why the key may exist, or BR_RPC_NO_SUCH_KEY. */
 const char *br_agent_explain_missing_key(const struct br_agent *agent);
 
 #endif
