@@ -33,8 +33,9 @@ enum br_trait {
 #define BR_MORE_RELEASE_0_4 1u /* it has all traits that every member of release 0.4 has */
 #define BR_MORE_FILTERING 2u   /* its kv module hides the values of other lives, and its own name its life */
 #define BR_MORE_FLOODS 4u      /* its kv module takes floods, and passes them on */
+#define BR_MORE_ZONES 8u       /* it spreads data zone by zone */
 #define BR_MORE_DISK 128u      /* its kv module has a disk */
-#define BR_MORE_KNOWN (BR_MORE_RELEASE_0_4 | BR_MORE_FILTERING | BR_MORE_FLOODS | BR_MORE_DISK)
+#define BR_MORE_KNOWN (BR_MORE_RELEASE_0_4 | BR_MORE_FILTERING | BR_MORE_FLOODS | BR_MORE_ZONES | BR_MORE_DISK)
 /* The bytes of "More" for each member in a sync. A reader takes any width. */
 #define BR_MORE_WIDTH (BR_MORE_KNOWN > 255 ? 2u : 1u)
 /* Only in the view, which has it for each member: see br_process_rests_on_link(). */

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "codec/addr.h"
+#include "codec/serf.h"
 #include "engine/shared.h"
 #include "engine/counters.h"
 
@@ -333,6 +334,15 @@ struct bruit_bytes bruit_member_name(const struct bruit_engine *engine, bruit_no
 {
     const struct br_core *core = &engine->core;
     return br_view_is_known(&core->view, node) ? br_core_name(core, node) : br_bytes(NULL, 0);
+}
+
+struct bruit_bytes bruit_member_zone(const struct bruit_engine *engine, bruit_node node)
+{
+    struct bruit_member member;
+    struct bruit_bytes zone = br_bytes_text("");
+    if (bruit_member_get(engine, node, &member) == 0)
+        (void)br_serf_tags_find(member.meta, br_bytes_text("zone"), &zone); /* else it stays empty */
+    return zone;
 }
 
 bruit_node bruit_member_find(const struct bruit_engine *engine, struct bruit_bytes name)

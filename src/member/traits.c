@@ -15,6 +15,7 @@ static const struct br_life trait_bits[] = {
     [BRUIT_TRAIT_DISK] = {.more = BR_MORE_DISK},
     [BRUIT_TRAIT_FILTERING] = {.more = BR_MORE_FILTERING},
     [BRUIT_TRAIT_FLOODS] = {.more = BR_MORE_FLOODS},
+    [BRUIT_TRAIT_ZONES] = {.more = BR_MORE_ZONES},
 };
 
 #define TRAIT_COUNT (sizeof trait_bits / sizeof trait_bits[0])

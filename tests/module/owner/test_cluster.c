@@ -92,6 +92,20 @@ static void set_meta(struct world *w, uint32_t node, struct bruit_bytes meta)
     world_settle(w, node);
 }
 
+static void test_the_zone_of_a_member_follows_its_tag(void **state)
+{
+    (void)state;
+    struct world *w = owner_cluster(1, 2);
+    const struct bruit_engine *engine = w->nodes[0].engine;
+    bruit_node other = bruit_member_find(engine, world_bytes(w->nodes[1].name));
+    assert_int_equal(bruit_member_zone(engine, other).size, 0);
+    set_meta(w, 1, meta_of("eu", "2"));
+    world_run(w, S);
+    assert_true(br_bytes_equal(bruit_member_zone(engine, other), br_bytes_text("eu")));
+    assert_int_equal(bruit_member_zone(engine, 1000).size, 0);
+    world_free(w);
+}
+
 /* The first owners of all keys as `node` sees them, as numbers of the world's nodes. */
 static void snapshot(const struct world *w, uint32_t node, uint32_t owners[KEYS])
 {
@@ -422,6 +436,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_owners_among_some_are_those_of_a_cluster_without_the_others),
         cmocka_unit_test(test_equal_checksums_mean_equal_owners),
+        cmocka_unit_test(test_the_zone_of_a_member_follows_its_tag),
         cmocka_unit_test(test_time_decides_nothing),
         cmocka_unit_test(test_suspicion_moves_nothing_and_death_the_dead_ones_keys),
         cmocka_unit_test(test_who_leaves_owns_nothing_any_more),
