@@ -206,7 +206,7 @@ def test_an_invitation_survives_its_journey_or_is_refused(lab: Any) -> None:
     changed = line[:900] + ("a" if line[900] != "a" else "b") + line[901:]
     for sentence, text in (("this is no invitation", ""), ("lacks 1 of its characters", line[:-1]),
                            ("is damaged", changed), ("is damaged", line[:900] + line[901:] + " regards"),
-                           ("later release", line.replace("bruit1", "bruit2")),
+                           ("later release", line.replace("bruit1", "bruit3")),
                            ("several invitations", line + "\n" + site.invite("c"))):
         assert line[20:60] not in site.refuses(sentence, *accept, text=text)
     site.b.accept(line)

@@ -1,6 +1,7 @@
 /* Keys and certificates from libcrypto; see issue.h. */
 #include "agent/invitation/issue.h"
 
+#include "base/bytes.h"
 #include "driver/disk/library.h"
 #include "text/libc.h"
 
@@ -27,6 +28,7 @@
     X(int, PEM_write_PrivateKey, (FILE *, void *, void *, void *, int, void *, void *))          \
     X(int, ASN1_INTEGER_set_uint64, (void *, uint64_t))                                          \
     X(int, ASN1_TIME_diff, (int *, int *, const void *, const void *))                           \
+    X(void, ASN1_TIME_free, (void *))                                                            \
     X(void *, d2i_X509, (void **, const uint8_t **, long))                                       \
     X(char *, X509_NAME_oneline, (const void *, char *, int))                                    \
     X(void *, X509_new, (void))                                                                  \
@@ -47,6 +49,23 @@
     X(void *, X509V3_EXT_nconf, (void *, void *, const char *, const char *))                    \
     X(int, X509_add_ext, (void *, void *, int))                                                  \
     X(void, X509_EXTENSION_free, (void *))                                                       \
+    X(int, EVP_PKEY_get_bn_param, (const void *, const char *, void **))                         \
+    X(int, EVP_PKEY_get_raw_private_key, (const void *, uint8_t *, size_t *))                    \
+    X(int, BN_num_bits, (const void *))                                                          \
+    X(int, BN_bn2binpad, (const void *, uint8_t *, int))                                         \
+    X(void, BN_clear_free, (void *))                                                             \
+    X(const void *, EVP_sha512, (void))                                                          \
+    X(void *, HMAC, (const void *, const void *, int, const char *, size_t, void *, void *))     \
+    X(void *, d2i_AutoPrivateKey, (void **, const uint8_t **, long))                             \
+    X(void *, X509_CRL_new, (void))                                                              \
+    X(void, X509_CRL_free, (void *))                                                             \
+    X(int, X509_CRL_set_issuer_name, (void *, const void *))                                     \
+    X(int, X509_CRL_set1_lastUpdate, (void *, const void *))                                     \
+    X(int, X509_CRL_add0_revoked, (void *, void *))                                              \
+    X(int, X509_CRL_sign, (void *, void *, const void *))                                        \
+    X(void *, d2i_X509_REVOKED, (void **, const uint8_t **, long))                               \
+    X(void, X509_REVOKED_free, (void *))                                                         \
+    X(int, PEM_write_X509_CRL, (FILE *, const void *))                                           \
     X(int, X509_sign, (void *, void *, const void *))
 
 /* Constants of OpenSSL's headers, which are part of its ABI. */
@@ -55,7 +74,10 @@
 
 #define COMMON_NAME_MAX 64
 #define DNS_NAME_MAX 253
-#define DAYS_MAX 36500
+#define SECRET_SIZE_MAX 2048 /* the private exponent of RSA with 16,384 bits */
+#define P256_SIZE 32
+/* All invitations of a group have this serial number, so one CRL ends them without any record of them. */
+#define INVITATION_SERIAL 1
 #define INTERMEDIATES_MAX 4
 /* A host whose clock is behind must accept a certificate that was just made. */
 #define BACKDATED_SECONDS 3600
@@ -129,7 +151,8 @@ bool br_issue_add_name(struct br_issue *issue, const char *kind, const char *nam
                              "between them", name);
     }
     bool is_constraint = issue->authority_file == NULL;
-    const char *start = issue->names.size > 0 ? "," : is_constraint ? "critical," : "";
+    bool is_critical = is_constraint || issue->role == BR_ISSUE_GROUP_HOST; /* RFC 5280 wants that without a subject */
+    const char *start = issue->names.size > 0 ? "," : is_critical ? "critical," : "";
     br_blob_printf(&issue->names, "%s%s%s:%s", start, is_constraint ? "permitted;" : "", kind, name);
     return true;
 }
@@ -166,6 +189,49 @@ bool br_issue_add_further_names(struct br_issue *issue, const char *domain, stru
     return true;
 }
 
+/* Puts the tag and the size of DER before `hex`, which has two digits for each byte. */
+static void wrap_in_der(struct br_blob *hex, unsigned tag)
+{
+    struct br_blob outer = {.failed = hex->failed};
+    size_t size = hex->size / 2;
+    br_blob_printf(&outer, "%02x%s%0*zx%s", tag, size > 0xff ? "82" : size > 0x7f ? "81" : "", size > 0xff ? 4 : 2,
+                   size, br_blob_string(hex));
+    br_blob_release(hex);
+    *hex = outer;
+}
+
+/*
+ * Name constraints (RFC 5280, 4.2.1.10) leave each kind of name free that they do not mention. Every subject is
+ * excluded, because curl would take the common name "web1" for that host. OpenSSL's text form cannot say so, hence DER.
+ * Go refuses such an extension if it is critical; OpenSSL and Go enforce the constraints either way.
+ */
+bool br_issue_confine(struct br_issue *issue, const char *domain)
+{
+    enum { SEQUENCE = 0x30, DNS_NAME = 0x82, PERMITTED = 0xa0 };
+    struct br_blob hex = BR_BLOB_EMPTY;
+    if (!br_issue_add_name(issue, "DNS", domain))
+        return false;
+    br_blob_printf(&hex, "%02x", '.');
+    for (const char *c = domain; *c != 0; c++)
+        br_blob_printf(&hex, "%02x", *c);
+    wrap_in_der(&hex, DNS_NAME);
+    wrap_in_der(&hex, SEQUENCE);
+    br_blob_text(&hex, "30098607696e76616c6964"   /* URIs only of the host "invalid" */
+                       "30098107696e76616c6964"); /* and mail addresses */
+    wrap_in_der(&hex, PERMITTED);
+    br_blob_printf(&hex, "a136"           /* excluded: */
+                         "3004a4023000"   /* every subject */
+                         "300a8708%016d"  /* 0.0.0.0/0 */
+                         "30228720%064d", /* ::/0 */
+                   0, 0);
+    wrap_in_der(&hex, SEQUENCE);
+    issue->names.size = 0;
+    br_blob_printf(&issue->names, "DER:%s", br_blob_string(&hex));
+    issue->names.failed |= hex.failed;
+    br_blob_release(&hex);
+    return true;
+}
+
 bool br_issue_name_subject(struct bruit_bytes certificate, char out[BR_WHY_MAX])
 {
     struct br_issue issue;
@@ -184,7 +250,8 @@ bool br_issue_name_subject(struct bruit_bytes certificate, char out[BR_WHY_MAX])
 
 static FILE *open_input(struct br_issue *issue, const char *path)
 {
-    FILE *file = fopen(path, "re");
+    const struct br_blob *pem = issue->authority_pem;
+    FILE *file = pem != NULL ? fmemopen(pem->data, pem->size, "r") : fopen(path, "re");
     if (file == NULL)
         (void)refuse(issue, "open %s: %s", path, strerror(errno));
     return file;
@@ -258,18 +325,74 @@ static bool read_authority(struct br_issue *issue, struct key_pair *out, struct 
     return issue->days > 0 || refuse(issue, "the authority in %s has expired: make a new one", issue->authority_file);
 }
 
+/* ---- a group's CA ---- */
+
+/* Writes the secret number of a key, which its file's format and password do not alter. Returns its size, or 0. */
+static size_t read_secret(const void *key, uint8_t out[SECRET_SIZE_MAX])
+{
+    void *number = NULL;
+    size_t size = SECRET_SIZE_MAX;
+    if (crypto.EVP_PKEY_get_bn_param(key, "priv", &number) != 1 && crypto.EVP_PKEY_get_bn_param(key, "d", &number) != 1)
+        return crypto.EVP_PKEY_get_raw_private_key(key, out, &size) == 1 ? size : 0;
+    size = ((size_t)crypto.BN_num_bits(number) + 7) / 8;
+    bool is_read = size <= SECRET_SIZE_MAX && crypto.BN_bn2binpad(number, out, (int)size) > 0;
+    crypto.BN_clear_free(number);
+    return is_read ? size : 0;
+}
+
+/* Returns the key, or NULL. A change here would make the existing groups irrevocable (wire/invitation.md). */
+static void *derive_group_key(const void *ca_key, const char *group, char name[COMMON_NAME_MAX + 1])
+{
+    enum { NUMBER_AT = 7 };
+    uint8_t secret[SECRET_SIZE_MAX], digest[2 * P256_SIZE] = {0};
+    /* An ECPrivateKey (RFC 5915): the version, the number, and the OID of P-256. */
+    uint8_t der[] = {0x30, 49, 2, 1, 1, 4, P256_SIZE, [NUMBER_AT + P256_SIZE] = 0xa0, 10, 6, 8,
+                     0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7};
+    size_t size = read_secret(ca_key, secret);
+    (void)snprintf(name, COMMON_NAME_MAX + 1, "bruit group %s", group);
+    bool is_good = size > 0 && crypto.HMAC(crypto.EVP_sha512(), secret, (int)size, name, strlen(name), digest, NULL);
+    (void)snprintf(name, COMMON_NAME_MAX + 1, "group %s %016" PRIx64, group, br_load_u64(digest + P256_SIZE));
+    digest[0] &= 0x7f; /* the number must be below the order of the curve */
+    memcpy(der + NUMBER_AT, digest, P256_SIZE);
+    void *key = is_good ? crypto.d2i_AutoPrivateKey(NULL, &(const uint8_t *){der}, sizeof der) : NULL;
+    explicit_bzero(secret, sizeof secret);
+    explicit_bzero(digest, sizeof digest);
+    explicit_bzero(der, sizeof der);
+    return key;
+}
+
+static bool print_group_crl(FILE *file, const struct key_pair *group)
+{
+    /* An entry of a CRL in DER: the serial number, revoked since 1970. */
+    static const uint8_t der[] = {0x30, 18,  2,   1,   INVITATION_SERIAL, 0x17, 13,  '7', '0', '0', '1',
+                                  '0',  '1', '0', '0', '0', '0', '0', '0', 'Z'};
+    void *crl = crypto.X509_CRL_new(), *entry = crypto.d2i_X509_REVOKED(NULL, &(const uint8_t *){der}, sizeof der);
+    void *now = crypto.X509_time_adj_ex(NULL, 0, 0, NULL);
+    bool is_good = crl != NULL && now != NULL && entry != NULL && crypto.X509_CRL_add0_revoked(crl, entry) == 1;
+    if (!is_good)
+        crypto.X509_REVOKED_free(entry);
+    is_good = is_good && crypto.X509_CRL_set_issuer_name(crl, crypto.X509_get_subject_name(group->certificate)) == 1 &&
+              crypto.X509_CRL_set1_lastUpdate(crl, now) == 1 && crypto.X509_CRL_sign(crl, group->key, NULL) > 0 &&
+              crypto.PEM_write_X509_CRL(file, crl) == 1;
+    crypto.ASN1_TIME_free(now);
+    crypto.X509_CRL_free(crl);
+    return is_good;
+}
+
 /* ---- the certificate ---- */
 
 static bool add_extensions(struct br_issue *issue, void *certificate, void *issuer)
 {
-    bool is_authority = certificate == issuer, is_added = !issue->names.failed;
+    bool is_invitation = issue->role == BR_ISSUE_GROUP_INVITATION, is_added = !issue->names.failed;
+    bool is_authority = certificate == issuer || issue->role == BR_ISSUE_GROUP || is_invitation;
     const char *const extensions[][3] = {
         /* its name, its value for an authority, and that for others */
-        {"basicConstraints", "critical,CA:TRUE", "critical,CA:FALSE"},
-        {"keyUsage", "critical,digitalSignature,keyCertSign,cRLSign", "critical,digitalSignature"},
+        {"basicConstraints", is_invitation ? "critical,CA:TRUE,pathlen:0" : "critical,CA:TRUE", "critical,CA:FALSE"},
+        {"keyUsage", is_invitation ? "critical,keyCertSign" : "critical,digitalSignature,keyCertSign,cRLSign",
+         "critical,digitalSignature"},
         {"extendedKeyUsage", "", issue->is_client_only ? "clientAuth" : "serverAuth,clientAuth"},
         {"subjectKeyIdentifier", "hash", "hash"},
-        {"authorityKeyIdentifier", "", "keyid,issuer"},
+        {"authorityKeyIdentifier", certificate == issuer ? "" : "keyid,issuer", "keyid,issuer"},
         {"nameConstraints", br_blob_string(&issue->names), ""},
         {"subjectAltName", "", br_blob_string(&issue->names)},
     };
@@ -290,14 +413,19 @@ static bool add_extensions(struct br_issue *issue, void *certificate, void *issu
 static bool make_pair(struct br_issue *issue, struct key_pair *own, const struct key_pair *issuer)
 {
     char name[COMMON_NAME_MAX + 1];
-    uint64_t serial = 0;
+    uint64_t serial = INVITATION_SERIAL;
     void *made = own->certificate = crypto.X509_new();
-    own->key = crypto.EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256");
-    bool is_made = made != NULL && own->key != NULL && bruit_entropy_os(NULL, (uint8_t *)&serial, sizeof serial) == 0;
+    bool is_made =
+        issue->role == BR_ISSUE_GROUP_INVITATION || bruit_entropy_os(NULL, (uint8_t *)&serial, sizeof serial) == 0;
     (void)snprintf(name, sizeof name, own == issuer ? "%s %016" PRIx64 : "%s", issue->subject, serial);
+    own->key = issue->role == BR_ISSUE_GROUP ? derive_group_key(issuer->key, issue->subject, name)
+                                             : crypto.EVP_PKEY_Q_keygen(NULL, NULL, "EC", "P-256");
+    is_made = is_made && made != NULL && own->key != NULL;
+    if (is_made && issue->role != BR_ISSUE_GROUP_HOST)
+        is_made =
+            crypto.X509_NAME_add_entry_by_txt(crypto.X509_get_subject_name(made), "CN", TEXT_UTF8, name, -1, -1, 0);
     is_made = is_made && crypto.X509_set_version(made, VERSION_3) == 1 && crypto.X509_set_pubkey(made, own->key) == 1 &&
               crypto.ASN1_INTEGER_set_uint64(crypto.X509_get_serialNumber(made), serial) == 1 &&
-              crypto.X509_NAME_add_entry_by_txt(crypto.X509_get_subject_name(made), "CN", TEXT_UTF8, name, -1, -1, 0) &&
               crypto.X509_set_issuer_name(made, crypto.X509_get_subject_name(issuer->certificate)) == 1 &&
               crypto.X509_time_adj_ex(crypto.X509_getm_notBefore(made), 0, -BACKDATED_SECONDS, NULL) != NULL &&
               crypto.X509_time_adj_ex(crypto.X509_getm_notAfter(made), (int)issue->days, 0, NULL) != NULL &&
@@ -336,7 +464,8 @@ static bool append_pem(struct br_issue *issue, const struct key_pair *pair, stru
     char *text = NULL;
     size_t size = 0;
     FILE *file = open_memstream(&text, &size);
-    bool is_written = file != NULL && print_pem(file, pair, false) && print_pem(file, pair, true);
+    bool is_written = file != NULL && print_pem(file, pair, false) && print_pem(file, pair, true) &&
+                      (issue->role != BR_ISSUE_GROUP || print_group_crl(file, pair));
     if (file != NULL && fclose(file) == 0) {
         br_blob_add(pem, br_bytes(text, size));
         explicit_bzero(text, size);
@@ -371,8 +500,8 @@ bool br_issue_make(struct br_issue *issue, struct br_blob *pem)
 {
     struct key_pair own = {.key = NULL}, authority = {.key = NULL};
     bool is_written = false;
-    if (issue->days < 1 || issue->days > DAYS_MAX) {
-        (void)refuse(issue, "-days must be 1 to %d", DAYS_MAX);
+    if (issue->days < 1 || issue->days > BR_ISSUE_DAYS_MAX) {
+        (void)refuse(issue, "-days must be 1 to %d", BR_ISSUE_DAYS_MAX);
     } else if (load_libcrypto(issue)) {
         is_written = write_pair(issue, &own, &authority, pem);
         crypto.X509_free(own.certificate);

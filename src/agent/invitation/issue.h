@@ -9,11 +9,22 @@
 
 #define BR_ISSUE_AUTHORITY_DAYS "1825"
 #define BR_ISSUE_DAYS "365"
+#define BR_ISSUE_DAYS_MAX 36500
 #define BR_ISSUE_AUTHORITY "bruit authority"
 #define BR_ISSUE_DNS_HELP "A further DNS name, so that the certificate also serves HTTPS under it; may be repeated."
 #define BR_ISSUE_IP_HELP "An IP address, so that the certificate also serves HTTPS at it; may be repeated."
 
+/* All but the first are the links of a group's chain (group.h). */
+enum br_issue_role {
+    BR_ISSUE_PLAIN,
+    BR_ISSUE_GROUP,            /* `subject` is the group. br_issue_make() also appends the CRL that ends the group */
+    BR_ISSUE_GROUP_INVITATION, /* br_issue_confine() gives its names */
+    BR_ISSUE_GROUP_HOST,       /* `subject` is empty */
+};
+
 struct br_issue {
+    enum br_issue_role role;
+    const struct br_blob *authority_pem; /* NULL, or the text of both files of the authority */
     char file[PATH_MAX], key_file[PATH_MAX];     /* br_issue_place() fills these */
     const char *authority_file, *authority_key_file; /* NULL: it makes an authority */
     const char *subject;                             /* the common name */
@@ -39,6 +50,9 @@ bool br_issue_add_plain_name(struct br_issue *issue, const char *domain);
 /* Adds the names of -dns and -ip. Returns false if one is none, or would admit another member of `domain`. */
 bool br_issue_add_further_names(struct br_issue *issue, const char *domain, struct br_values dns_names,
                                 struct br_values ips);
+
+/* Lets a group's invitation issue only DNS names below `domain`. Returns false if that is no DNS name. */
+bool br_issue_confine(struct br_issue *issue, const char *domain);
 
 /* Writes both files or neither, and never replaces one. The key has the mode 0600. Releases `names`. */
 bool br_issue_write(struct br_issue *issue);

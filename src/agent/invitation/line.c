@@ -85,6 +85,11 @@ bool br_invitation_is_seed(struct bruit_bytes seed)
            consists_of(br_bytes(seed.data + skipped, seed.size - skipped), ALPHANUMERIC ".-_:[]%");
 }
 
+bool br_invitation_is_group_name(struct bruit_bytes name)
+{
+    return name.size <= BR_GROUP_NAME_MAX && consists_of(name, "abcdefghijklmnopqrstuvwxyz0123456789-_");
+}
+
 static bool is_der(struct bruit_bytes item)
 {
     return item.size > 0;
@@ -120,6 +125,17 @@ static void write_body(const struct br_invitation *invitation, struct br_blob *o
     br_items_add(out, invitation->notes);
 }
 
+/* Returns whether the name is that of a group, whose hosts can put their own into the pattern. */
+static bool read_group(struct br_invitation *out)
+{
+    if (out->name.size < 2 || memcmp(out->name.data, "*.", 2) != 0 || out->pattern.size < 7 ||
+        memcmp(out->pattern.data, "{name}.", 7) != 0 ||
+        !br_invitation_is_group_name(br_bytes(out->name.data + 2, out->name.size - 2)))
+        return false;
+    memcpy(out->group, out->name.data + 2, out->name.size - 2);
+    return true;
+}
+
 static bool read_body(struct br_invitation *out, struct bruit_bytes body)
 {
     struct br_reader r;
@@ -131,7 +147,7 @@ static bool read_body(struct br_invitation *out, struct bruit_bytes body)
     out->authorities = br_read_bytes(&r, br_read_u32(&r));
     out->certificates = br_read_bytes(&r, br_read_u32(&r));
     out->notes = br_read_bytes(&r, br_read_u32(&r));
-    return !r.failed && br_reader_left(&r) == 0 && consists_of(out->name, ALPHANUMERIC ".-_") &&
+    return !r.failed && br_reader_left(&r) == 0 && (read_group(out) || consists_of(out->name, ALPHANUMERIC ".-_")) &&
            out->name.size <= BRUIT_NAME_MAX && consists_of(out->pattern, ALPHANUMERIC ".-_{}") &&
            br_tls_pattern_check(out->pattern) == NULL && is_der(out->key) &&
            is_list_of(out->seeds, br_invitation_is_seed, 1) && is_list_of(out->authorities, is_der, 1) &&
@@ -181,7 +197,7 @@ void br_invitation_format(const struct br_invitation *invitation, struct br_blob
     write_body(invitation, &body);
     br_items_add(&framed, br_blob_bytes(&body));
     add_u32(&framed, br_crc32(br_blob_bytes(&framed)));
-    br_blob_text(out, BR_INVITATION_START);
+    br_blob_text(out, invitation->group[0] != 0 ? BR_INVITATION_GROUP_START : BR_INVITATION_START);
     encode_base32(br_blob_bytes(&framed), out);
     out->failed |= body.failed || framed.failed;
     br_secret_release(&body);
@@ -258,7 +274,7 @@ int br_invitation_parse(struct br_invitation *out, struct bruit_bytes text, char
     else if (line.size == 0)
         error = br_why(why, BRUIT_ENOENT,
                        "this is no invitation: \"bruit invite NAME\" prints one, as " BR_INVITATION_START "...");
-    else if (line.data[VERSION_AT] != (uint8_t)MARKER[VERSION_AT])
+    else if (line.data[VERSION_AT] != '1' && line.data[VERSION_AT] != '2')
         error = br_why(why, BRUIT_EFORMAT, "the invitation is from a later release: upgrade bruit on this host");
     else
         error = decode_frame(out, br_bytes(line.data + MARKER_SIZE, line.size - MARKER_SIZE), why);
@@ -295,7 +311,7 @@ int br_invitation_read_file(struct br_invitation *out, const char *path, char wh
     if (fd < 0 && (strstr(path, BR_INVITATION_START) != NULL || strlen(path) > 200))
         return br_why(why, BRUIT_EINVAL,
                       "give the path of a file, and not the invitation: every local user can read a command line. "
-                      "This one is exposed, also in sudo's log: revoke its certificate, and invite the host again");
+                      "This one is exposed, also in sudo's log: revoke its certificate or group, and invite again");
     if (fd < 0)
         return br_why_errno(why, "open", path);
     int error = br_invitation_read(out, fd, why);

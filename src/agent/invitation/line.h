@@ -5,6 +5,8 @@
  *     body    size:u8 name  size:u8 pattern  size:u32 key  and four lists: seeds, authorities, certificates, notes
  *     list    size:u32  and so many bytes of items, each size:u32 item
  *
+ * A group's line begins with "bruit2-invite-", and its name is *.GROUP.
+ *
  * The line travels through terminals, editors and mail. So only its letters and digits count, in either case, and its
  * size says where it ends. The checksum finds damage, and proves nothing about the sender.
  */
@@ -15,6 +17,9 @@
 #include "text/why.h"
 
 #define BR_INVITATION_START "bruit1-invite-"
+#define BR_INVITATION_GROUP_START "bruit2-invite-"
+/* With 23 more characters, it is the common name of the group's CA. */
+#define BR_GROUP_NAME_MAX 40
 /* A full table of notes fits, also in UTF-16. */
 #define BR_INVITATION_TEXT_MAX ((size_t)16 << 20)
 
@@ -25,6 +30,8 @@ struct br_invitation {
     struct bruit_bytes authorities, certificates; /* lists of at least one in DER; the member's certificate first */
     struct bruit_bytes notes;                     /* a list */
     struct br_blob decoded;                       /* br_invitation_parse() points the other fields into it */
+    char group[BR_GROUP_NAME_MAX + 1];            /* empty in the invitation of one host */
+    char host[BRUIT_NAME_MAX + 1];                /* br_group_name_host() points `name` here */
 };
 
 void br_items_add(struct br_blob *list, struct bruit_bytes item);
@@ -34,6 +41,9 @@ size_t br_items_count(struct bruit_bytes list);
 
 /* A host, with or without a port, or srv://NAME. An invitation must not make its host run a command or read a file. */
 bool br_invitation_is_seed(struct bruit_bytes seed);
+
+/* One label, so that no group lies within another; in small letters, so that a group has one spelling. */
+bool br_invitation_is_group_name(struct bruit_bytes name);
 
 /* Appends the line, without a line break. */
 void br_invitation_format(const struct br_invitation *invitation, struct br_blob *out);

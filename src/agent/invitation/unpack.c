@@ -2,6 +2,7 @@
 #include "agent/invitation/unpack.h"
 
 #include "agent/disk/file.h"
+#include "agent/invitation/group.h"
 #include "agent/invitation/pem.h"
 #include "agent/syntax/json.h"
 #include "base/check.h"
@@ -158,6 +159,22 @@ static bool has_an_authority_of(const struct br_invitation *invitation, struct b
     return is_found;
 }
 
+static bool is_host_of_group(const struct br_invitation *invitation, const char *folder)
+{
+    char path[PATH_MAX], why[BR_WHY_MAX];
+    struct br_json_file file;
+    struct br_blob list = BR_BLOB_EMPTY;
+    bool is_found = false;
+    (void)snprintf(path, sizeof path, "%s/%s", folder, kinds[CERTIFICATE].name);
+    if (br_json_file_read(&file, path, why) == 0 &&
+        br_pem_read_list(br_blob_bytes(&file.text), BR_PEM_CERTIFICATE, &list) == 0)
+        for (struct bruit_bytes rest = br_blob_bytes(&list), one; br_items_take(&rest, &one);)
+            is_found |= br_group_is_authority(invitation, one);
+    br_json_file_release(&file);
+    br_blob_release(&list);
+    return is_found;
+}
+
 static int judge_earlier_member(const struct br_invitation *invitation, const char *folder, struct member_files *files,
                                 char *why)
 {
@@ -184,6 +201,8 @@ static int judge_earlier_member(const struct br_invitation *invitation, const ch
     br_json_file_release(&authorities);
     if (error != 0)
         return error;
+    if (invitation->group[0] != 0 && is_host_of_group(invitation, folder))
+        return BR_UNPACKED_BEFORE;
     return has_content(&files->paths[CERTIFICATE], br_blob_bytes(&files->texts[CERTIFICATE])) ? BR_UNPACKED_BEFORE
                                                                                               : BR_UNPACKED_OTHER;
 }
@@ -223,28 +242,43 @@ static int write_files(const struct br_unpacking *how, struct member_files *file
     return error;
 }
 
+static int write_member(const struct br_invitation *invitation, const struct br_unpacking *how,
+                        struct member_files *files, char *why)
+{
+    struct bruit_tls_provider trial;
+    BR_ASSERT(invitation->group[0] == 0); /* a group's key must never reach the disk */
+    int error = br_invitation_try(invitation, &trial, why);
+    if (error != 0)
+        return error;
+    bruit_tls_openssl_close(&trial);
+    format_certificates(invitation, files->texts);
+    br_blob_text(&files->texts[NOTES], "# The revocations that the invitation of this member had.\n");
+    br_pem_write_list(&files->texts[NOTES], BR_PEM_NOTE, invitation->notes);
+    format_token(&files->texts[TOKENS]);
+    format_settings(invitation, how, files);
+    return write_files(how, files, why);
+}
+
 static int fill_folder(const struct br_invitation *invitation, const struct br_unpacking *how, char *why)
 {
     char folder[PATH_MAX];
     struct member_files files = {.is_made = {false}};
-    struct bruit_tls_provider trial;
+    struct br_invitation own = {.decoded = BR_BLOB_EMPTY};
     int result;
     if (realpath(how->folder, folder) == NULL)
         return br_why_errno(why, "open", how->folder);
     for (int i = 0; i < FILE_COUNT; i++)
         br_blob_printf(&files.paths[i], "%s/%s", folder, kinds[i].name);
-    format_certificates(invitation, files.texts);
     /* An invitation that has expired must not stop an agent whose files were renewed, so it is tried only if new. */
     if (exists(&files.paths[SETTINGS])) {
+        format_certificates(invitation, files.texts);
         result = judge_earlier_member(invitation, folder, &files, why);
-    } else if ((result = br_invitation_try(invitation, &trial, why)) == 0) {
-        bruit_tls_openssl_close(&trial);
-        br_blob_text(&files.texts[NOTES], "# The revocations that the invitation of this member had.\n");
-        br_pem_write_list(&files.texts[NOTES], BR_PEM_NOTE, invitation->notes);
-        format_token(&files.texts[TOKENS]);
-        format_settings(invitation, how, &files);
-        result = write_files(how, &files, why);
+    } else if (invitation->group[0] == 0) {
+        result = write_member(invitation, how, &files, why);
+    } else if ((result = br_group_issue_host(invitation, &own, why)) == 0) {
+        result = write_member(&own, how, &files, why);
     }
+    br_invitation_release(&own);
     release_files(&files);
     return result;
 }
@@ -288,14 +322,17 @@ static void ignore_warning(void *context, const char *sentence)
     (void)sentence;
 }
 
-static int unpack_into_data_dir(const struct br_invitation *invitation, const struct br_options *options, char *why)
+static int unpack_into_data_dir(struct br_invitation *invitation, const struct br_options *options, char *why)
 {
-    char folder[PATH_MAX], settings[PATH_MAX + sizeof BR_MEMBER_SETTINGS];
+    char folder[PATH_MAX], settings[PATH_MAX + sizeof BR_MEMBER_SETTINGS], host[BRUIT_NAME_MAX + 1] = "";
     if (options->data_dir == NULL)
         return br_why(why, BRUIT_EINVAL, "it needs -data-dir, which keeps the files of the invitation");
     (void)snprintf(folder, sizeof folder, "%s/" BR_MEMBER_FOLDER, options->data_dir);
     (void)snprintf(settings, sizeof settings, "%s/" BR_MEMBER_SETTINGS, folder);
     bool is_new = br_file_is_absent(settings);
+    (void)gethostname(host, BRUIT_NAME_MAX); /* no certificate is issued for an empty name */
+    if (br_group_name_host(invitation, options->node != NULL ? options->node : host, options->node != NULL, why) != 0)
+        return BRUIT_EINVAL;
     if (is_new && options->node != NULL && !br_bytes_equal(br_bytes_string(options->node), invitation->name))
         return br_why(why, BRUIT_EINVAL, "the invitation is for %.*s, but this agent is named %.128s",
                       BR_PRINT_BYTES(invitation->name), options->node);

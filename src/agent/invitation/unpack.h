@@ -21,11 +21,11 @@ struct br_unpacking {
 
 enum br_unpacked {
     BR_UNPACKED_NOW = 0,
-    BR_UNPACKED_BEFORE = 1, /* the folder has the files of this invitation */
+    BR_UNPACKED_BEFORE = 1, /* the folder has the files of this invitation, or of another for its group */
     BR_UNPACKED_OTHER = 2,  /* it has another certificate for this name and authority, which stays */
 };
 
-/* Returns enum br_unpacked, or an error with a sentence in `why`. */
+/* Returns enum br_unpacked, or an error with a sentence in `why`. A group's needs br_group_name_host() first. */
 int br_invitation_unpack(const struct br_invitation *invitation, const struct br_unpacking *how, char why[BR_WHY_MAX]);
 
 /* Returns 0, or with a sentence in `why` an error if an invitation would cut an agent with these options off. */

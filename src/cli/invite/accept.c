@@ -18,7 +18,8 @@ struct options {
 static const struct br_flag flags[] = {
     {"config-dir", BR_FLAG_TEXT, offsetof(struct options, config_dir), "path", BR_HOST_FOLDER, BR_HOST_FOLDER_HELP},
     {"node", BR_FLAG_TEXT, offsetof(struct options, node), "name", NULL,
-     "The name that the invitation must have. Default: that of the settings, or the host name."},
+     "The name that the invitation must have. With a group's, the member is NAME.GROUP. "
+     "Default: that of the settings, or the host name."},
 };
 
 /* Appends one burst of input. Returns false at the end of the input. */
@@ -89,6 +90,8 @@ static int run_accept(struct br_cli *cli)
     int result = br_host_open(&host, options->config_dir, options->node, why);
     if (result == 0)
         result = read_invitation(cli, &invitation, why);
+    if (result == 0)
+        result = br_group_name_host(&invitation, host.name, host.options.node != NULL, why);
     if (result == 0) {
         br_host_choose_interface(&host, invitation.seeds);
         result = br_host_settle(&host, &invitation, why);
@@ -116,7 +119,8 @@ const struct br_command br_command_accept = {
     .usage = "Usage: bruit accept [options] [file]\n\n"
              "  Reads the line of \"bruit invite\" from the terminal, a pipe or the file, and\n"
              "  writes the certificate, token and settings of this host. It never replaces a\n"
-             "  file, and may be repeated with the same invitation.\n",
+             "  file, and may be repeated with the same invitation. With a group's invitation,\n"
+             "  it makes the host's own key, and stores no secret of the group.\n",
     .example = "bruit accept -node=web-2 -config-dir=web-2 invitation.txt",
     .traits = BR_COMMAND_FORMAT | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),

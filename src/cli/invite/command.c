@@ -7,6 +7,7 @@
 #include "codec/tls/note.h"
 #include "codec/tls/pattern.h"
 
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -15,9 +16,9 @@
 #define LIBRARY_NOTES "revocations"
 
 struct options {
-    const char *ca_file, *ca_key_file, *domain, *out;
+    const char *ca_file, *ca_key_file, *domain, *group, *out;
     struct br_values seeds, ips, dns_names;
-    int64_t days;
+    uint64_t days; /* 0 if not given */
 };
 
 #define FLAG(name, kind, member, argument, initial, help) \
@@ -27,10 +28,13 @@ static const struct br_flag flags[] = {
     FLAG("ca-file", TEXT, ca_file, "path", "ca.pem", "The certificate of the CA. Default: here, or in ./bruit-ca."),
     FLAG("ca-key-file", TEXT, ca_key_file, "path", "ca-key.pem",
          "Its key. The seeds and the revocations are read from the same directory."),
-    FLAG("days", INT, days, "days", BR_INVITE_DAYS, "How long the certificate is valid, at most as long as the CA."),
+    FLAG("days", POSITIVE, days, "days", NULL,
+         "How long the certificate is valid, at most as long as the CA. Default: " BR_INVITE_DAYS
+         ", and for a group as long as the CA."),
     FLAG("dns", LIST, dns_names, "name", NULL, BR_ISSUE_DNS_HELP),
     FLAG("domain", TEXT, domain, "domain", NULL,
          "The certificate has the DNS name NAME.DOMAIN. Default: that of \"bruit init\", or " BR_INVITE_DOMAIN "."),
+    FLAG("group", TEXT, group, "name", NULL, "Invite any number of hosts, each of which becomes the member HOST.NAME."),
     FLAG("ip", LIST, ips, "address", NULL, BR_ISSUE_IP_HELP),
     FLAG("out", TEXT, out, "path", NULL,
          "Write the files into this directory, for a member in a program, and print no invitation."),
@@ -121,14 +125,20 @@ static bool is_lifted(struct bruit_bytes notes, const uint8_t *id)
     return false;
 }
 
+static bool bans_invited(const struct br_tls_note *note, const struct br_invitation *invitation)
+{
+    if (invitation->group[0] != 0)
+        return note->proof.is_crl && br_group_is_authority(invitation, note->proof.chain);
+    return note->order.lift == 0 && br_tls_names_equal(note->order.name, invitation->name) &&
+           br_tls_patterns_meet(note->order.pattern, invitation->pattern);
+}
+
 static bool is_name_banned(const struct br_invitation *invitation, const struct bruit_tls_provider *provider)
 {
     uint8_t id[BRUIT_TLS_MARK_SIZE];
     struct br_tls_note note;
     for (struct bruit_bytes rest = invitation->notes, item; br_items_take(&rest, &item);) {
-        if (br_tls_note_decode(&note, item) != 0 || note.order.lift != 0 ||
-            !br_tls_names_equal(note.order.name, invitation->name) ||
-            !br_tls_patterns_meet(note.order.pattern, invitation->pattern))
+        if (br_tls_note_decode(&note, item) != 0 || !bans_invited(&note, invitation))
             continue;
         provider->sha256(provider->context, note.text, id);
         if (!is_lifted(invitation->notes, id))
@@ -137,13 +147,27 @@ static bool is_name_banned(const struct br_invitation *invitation, const struct 
     return false;
 }
 
+/* A group's invitation is tried as its hosts will use it, so that a fault shows here and not at their boot. */
+static int try_invitation(struct br_invitation invitation, struct bruit_tls_provider *provider, char *why)
+{
+    struct br_invitation own;
+    if (invitation.group[0] == 0)
+        return br_invitation_try(&invitation, provider, why);
+    (void)br_group_name_host(&invitation, "host", false, why); /* it refuses only settings */
+    int error = br_group_issue_host(&invitation, &own, why);
+    if (error == 0 && (error = br_invitation_try(&own, provider, why)) != 0)
+        (void)br_why(why, error, "%s. A group needs a CA that allows two intermediates below it (pathlen)", why);
+    br_invitation_release(&own);
+    return error;
+}
+
 static int gather_notes(struct br_cli *cli, struct br_draft *draft, bool *is_banned, char *why)
 {
     char path[PATH_MAX];
     struct bruit_tls_provider provider;
     (void)br_authority_beside(draft->ca_key_file, BR_AUTHORITY_NOTES, path);
     int error = br_authority_read_notes(path, &draft->notes, why);
-    if (error != 0 || (error = br_invitation_try(&draft->invitation, &provider, why)) != 0)
+    if (error != 0 || (error = try_invitation(draft->invitation, &provider, why)) != 0)
         return error;
     ask_agent_for_notes(cli, draft, path);
     sift_notes(draft, &provider);
@@ -196,10 +220,25 @@ static int print_line(struct br_cli *cli, const struct br_invitation *invitation
     br_json_string(&cli->json, "invitation", br_blob_string(&line));
     int error = line.failed ? br_why(why, BRUIT_ENOMEM, "out of memory") : 0;
     br_secret_release(&line);
-    if (isatty(STDOUT_FILENO) && !cli->is_json)
+    if (isatty(STDOUT_FILENO) && !cli->is_json && invitation->group[0] == 0)
         br_cli_warn(cli, "run \"sudo bruit accept\" on %.*s, and paste this line. It is as secret as a private key.",
                     BR_PRINT_BYTES(invitation->name));
     return error;
+}
+
+static int print_group(struct br_cli *cli, const struct br_draft *draft, bool is_banned, char *why)
+{
+    if (is_banned)
+        return br_why(why, BRUIT_EINVAL, "the group %s is revoked, with all its invitations: choose a new name",
+                      draft->name);
+    br_cli_warn(cli,
+                "keep this line secret: it admits any host as HOST.%s. Its hosts end with it: when it expires in "
+                "%" PRId64 " days, or at \"bruit revoke -group=%s\".",
+                draft->name, draft->days, draft->name);
+    br_json_string(&cli->json, "group", draft->name);
+    br_json_uint(&cli->json, "days", (uint64_t)draft->days);
+    br_json_uint(&cli->json, "revocations", br_items_count(draft->invitation.notes));
+    return print_line(cli, &draft->invitation, why);
 }
 
 static int invite(struct br_cli *cli, struct br_draft *draft, char *why)
@@ -209,6 +248,8 @@ static int invite(struct br_cli *cli, struct br_draft *draft, char *why)
     int error = br_draft_issue(draft, why);
     if (error != 0 || (error = gather_notes(cli, draft, &is_banned, why)) != 0)
         return error;
+    if (draft->is_group)
+        return print_group(cli, draft, is_banned, why);
     if (br_draft_record(draft, why) != 0) /* a CA on a read-only mount can still invite */
         br_cli_warn(cli, "no copy of the certificate is kept for \"bruit revoke -cert\": %s", why);
     error = options->out != NULL ? write_folder(cli, &draft->invitation, options->out, why)
@@ -236,12 +277,19 @@ static int run_invite(struct br_cli *cli)
     char why[BR_WHY_MAX];
     const struct options *options = cli->options;
     struct br_json_file cluster = {.root = NULL};
-    struct br_draft draft = {.name = cli->words[0],
+    bool is_group = options->group != NULL;
+    if (!is_group && cli->word_count == 0)
+        return br_cli_usage_error(cli, "The name of the new host must be specified, as in \"bruit invite web2\".");
+    if (is_group && (cli->word_count > 0 || options->out != NULL || options->ips.count + options->dns_names.count > 0))
+        return br_cli_usage_error(cli, "A name, -dns, -ip and -out are for one host, and do not go with -group.");
+    int64_t default_days = is_group ? BR_ISSUE_DAYS_MAX : strtol(BR_INVITE_DAYS, NULL, 10);
+    struct br_draft draft = {.name = is_group ? options->group : cli->words[0],
+                             .is_group = is_group,
                              .ca_file = br_authority_find(options->ca_file),
                              .ca_key_file = br_authority_find(options->ca_key_file),
                              .ips = options->ips,
                              .dns_names = options->dns_names,
-                             .days = options->days};
+                             .days = options->days != 0 ? (int64_t)options->days : default_days};
     int error = read_cluster(&draft, options, &cluster, why);
     if (error == 0)
         error = invite(cli, &draft, why);
@@ -252,8 +300,9 @@ static int run_invite(struct br_cli *cli)
 
 const struct br_command br_command_invite = {
     .name = "invite",
-    .synopsis = "Prints the invitation for one new host",
-    .usage = "Usage: bruit invite [options] name\n\n"
+    .synopsis = "Prints the invitation for one new host, or for a group",
+    .usage = "Usage: bruit invite [options] name\n"
+             "       bruit invite [options] -group=name\n\n"
              "  Prints one line for \"bruit accept\" on the host of that name. It has the\n"
              "  member's private key, so keep it secret. It also has the seeds, and the\n"
              "  revocations that the CA's directory and the agent know. Run it where\n"
@@ -261,10 +310,7 @@ const struct br_command br_command_invite = {
     .example = "bruit invite web-2 > invitation.txt",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
-    .arity = {.min = 1,
-              .max = 1,
-              .too_few = "The name of the new host must be specified, as in \"bruit invite web2\".",
-              .too_many = "Too many command line arguments. An invitation is for one host."},
+    .arity = {.max = 1, .too_many = "Too many command line arguments. An invitation is for one host, or use -group."},
     .failure = "Error asking the agent",
     .run = run_invite,
 };

@@ -20,6 +20,8 @@ static bool add_names(const struct br_draft *draft, struct br_issue *issue)
 {
     char full[BR_WHY_MAX];
     (void)snprintf(full, sizeof full, "%s.%s", draft->name, draft->domain); /* a cut one is too long */
+    if (draft->is_group)
+        return br_issue_confine(issue, full);
     return br_issue_add_name(issue, "DNS", full) && br_issue_add_plain_name(issue, draft->domain) &&
            br_issue_add_further_names(issue, draft->domain, draft->dns_names, draft->ips);
 }
@@ -41,24 +43,35 @@ int br_draft_issue(struct br_draft *draft, char why[BR_WHY_MAX])
                              .authority_key_file = draft->ca_key_file,
                              .subject = draft->name,
                              .days = draft->days};
-    struct br_blob pem = BR_BLOB_EMPTY;
+    struct br_blob pem = BR_BLOB_EMPTY, group = BR_BLOB_EMPTY;
     if (draft->name[0] == '*' || draft->name[0] == '-' || strlen(draft->name) > BRUIT_NAME_MAX)
         return br_why(why, BRUIT_EINVAL, "an invitation is for one member: give its name, of at most %d characters",
                       BRUIT_NAME_MAX);
-    int error = add_names(draft, &issue) && br_issue_make(&issue, &pem) ? read_authorities(draft, why)
+    int error = 0;
+    if (draft->is_group) {
+        error = br_group_make_authority(draft->name, draft->ca_file, draft->ca_key_file, &group, why);
+        issue.role = BR_ISSUE_GROUP_INVITATION;
+        issue.authority_pem = &group;
+    }
+    if (error == 0)
+        error = add_names(draft, &issue) && br_issue_make(&issue, &pem) ? read_authorities(draft, why)
                                                                         : br_why(why, BRUIT_EKEY, "%s", issue.why);
+    draft->days = issue.days;
+    br_blob_printf(&draft->invited, "%s%s", draft->is_group ? "*." : "", draft->name);
     struct bruit_bytes text = br_blob_bytes(&pem);
     br_blob_printf(&draft->pattern, "{name}.%s", draft->domain);
-    if (error == 0 && (draft->pattern.failed || draft->seeds.failed ||
+    if (error == 0 && (draft->invited.failed || draft->pattern.failed || draft->seeds.failed ||
                        br_pem_read_list(text, BR_PEM_CERTIFICATE, &draft->certificates) != 0 ||
                        br_pem_take(&text, BR_PEM_KEY, &draft->key) != 0))
         error = br_why(why, BRUIT_ENOMEM, "out of memory");
-    draft->invitation = (struct br_invitation){.name = br_bytes_string(draft->name),
+    draft->invitation = (struct br_invitation){.name = br_blob_bytes(&draft->invited),
                                                .pattern = br_blob_bytes(&draft->pattern),
                                                .key = br_blob_bytes(&draft->key),
                                                .seeds = br_blob_bytes(&draft->seeds),
                                                .authorities = br_blob_bytes(&draft->authorities),
                                                .certificates = br_blob_bytes(&draft->certificates)};
+    (void)snprintf(draft->invitation.group, sizeof draft->invitation.group, "%s", draft->is_group ? draft->name : "");
+    br_secret_release(&group);
     br_blob_release(&issue.names);
     br_secret_release(&pem);
     return error;
@@ -79,6 +92,7 @@ void br_draft_release(struct br_draft *draft)
 {
     br_blob_release(&draft->seeds);
     br_blob_release(&draft->notes);
+    br_blob_release(&draft->invited);
     br_blob_release(&draft->pattern);
     br_blob_release(&draft->authorities);
     br_blob_release(&draft->certificates);

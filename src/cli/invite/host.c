@@ -35,10 +35,19 @@ static bool has_file(const char *folder, const char *name)
     return access(path, F_OK) == 0;
 }
 
+/* People write web2 for the host web2.example.com, and the reverse. */
+static bool is_short_for(struct bruit_bytes label, struct bruit_bytes name)
+{
+    return label.size <= name.size && br_tls_names_equal(label, br_bytes(name.data, label.size)) &&
+           (label.size == name.size || name.data[label.size] == '.');
+}
+
 static int choose_name(struct br_host *host, const char *node, char *why)
 {
-    const char *configured = host->options.node, *given = node != NULL ? node : configured;
-    if (node != NULL && configured != NULL && strcmp(node, configured) != 0)
+    const char *configured = host->options.node, *given = configured != NULL ? configured : node;
+    /* An earlier accept with the same -node may have appended the group. */
+    if (node != NULL && configured != NULL && strcmp(node, configured) != 0 &&
+        !(host->is_member && is_short_for(br_bytes_string(node), br_bytes_string(configured))))
         return br_options_cite(&host->options, configured,
                                br_why(why, BRUIT_EINVAL, "the settings name this member %.128s", configured), why);
     host->is_named = given != NULL;
@@ -106,13 +115,6 @@ int br_host_find_address(const struct br_host *host, char out[BRUIT_ADDR_TEXT_MA
     return 0;
 }
 
-/* People write web2 for the host web2.example.com, and the reverse. */
-static bool is_short_for(struct bruit_bytes label, struct bruit_bytes name)
-{
-    return label.size <= name.size && br_tls_names_equal(label, br_bytes(name.data, label.size)) &&
-           (label.size == name.size || name.data[label.size] == '.');
-}
-
 static int check_name(const struct br_host *host, struct bruit_bytes invited, char *why)
 {
     struct bruit_bytes own = br_bytes_string(host->name);
@@ -137,7 +139,7 @@ int br_host_settle(const struct br_host *host, const struct br_invitation *invit
                                      .has_owner = user != NULL,
                                      .user = user != NULL ? user->pw_uid : 0,
                                      .group = user != NULL ? user->pw_gid : 0};
-    int error = host->is_member ? 0 : check_name(host, invitation->name, why);
+    int error = host->is_member || invitation->group[0] != 0 ? 0 : check_name(host, invitation->name, why);
     return error != 0 ? error : br_invitation_unpack(invitation, &how, why);
 }
 

@@ -10,6 +10,7 @@
 #ifndef BR_CLI_INVITE_JOB_H
 #define BR_CLI_INVITE_JOB_H
 
+#include "agent/invitation/group.h"
 #include "agent/invitation/unpack.h"
 #include "cli/authority.h"
 #include "cli/command.h"
@@ -22,11 +23,12 @@ struct br_draft {
     /* The caller sets these, and adds to the lists `seeds` and `notes`. */
     const char *name, *domain, *ca_file, *ca_key_file;
     struct br_values ips, dns_names;
-    int64_t days;
+    bool is_group; /* `name` is that of a group */
+    int64_t days;  /* afterwards fewer, if the CA expires earlier */
     struct br_blob seeds, notes;
 
     struct br_invitation invitation; /* points into the draft */
-    struct br_blob pattern, authorities, certificates, key;
+    struct br_blob invited, pattern, authorities, certificates, key;
     char record[PATH_MAX]; /* the copy of the certificate in the CA's folder, or empty */
 };
 

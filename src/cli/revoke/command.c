@@ -21,6 +21,8 @@ static const struct br_flag flags[] = {
     {"crl", BR_FLAG_TEXT, offsetof(struct options, crl_file), "path", NULL,
      "Revoke all certificates of this CRL instead of a name. It needs no key. An issuer's newest CRL replaces "
      "its older ones."},
+    {"group", BR_FLAG_TEXT, offsetof(struct options, group), "name", NULL,
+     "Revoke all invitations of this group, and all their hosts. It needs the key of the CA that has invited them."},
     {"list", BR_FLAG_SWITCH, offsetof(struct options, list), NULL, NULL, "List the revocations."},
     {"out", BR_FLAG_FILE, offsetof(struct options, out_file), "path", NULL,
      "Also write the revocation record into this new file, from which a library member can take it."},
@@ -200,7 +202,10 @@ static int change_notes(struct br_revoke *job)
 /* Returns NULL, or what is wrong with the command line. */
 static const char *judge_words(const struct br_cli *cli, const struct options *options)
 {
-    bool takes_name = !options->list && options->crl_file == NULL;
+    bool takes_name = !options->list && options->crl_file == NULL && options->group == NULL;
+    if (options->group != NULL &&
+        (cli->word_count > 0 || options->list || options->undo || options->readmit || options->crl_file != NULL))
+        return "-group takes no name, -list, -undo, -readmit or -crl. To free a group, -undo its ID of -list.";
     if (options->list + options->undo + options->readmit + (options->crl_file != NULL) > 1)
         return "Give only one of -list, -undo, -readmit and -crl.";
     if (options->shared && (!takes_name || options->undo))
@@ -246,7 +251,7 @@ const struct br_command br_command_revoke = {
     .name = "revoke",
     .synopsis = "Shuts a member out of a cluster with certificates",
     .usage = "Usage: bruit revoke [options] name\n"
-             "       bruit revoke -crl=path | -list\n\n"
+             "       bruit revoke -group=name | -crl=path | -list\n\n"
              "  Bans the name and the public key of a member on all others. The CA or\n"
              "  an administrator signs that. It lists the members that have not confirmed,\n"
              "  and may be repeated. Exit code 0: all live members have confirmed; 2: this\n"

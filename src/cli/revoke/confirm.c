@@ -1,6 +1,7 @@
 /* bruit revoke: asks all members whether they have the note, and tells what is left to do; see job.h. */
 #include "cli/revoke/job.h"
 
+#include "agent/invitation/issue.h"
 #include "codec/tls/pattern.h"
 
 /* A member cannot read the question before it has the new key, so the first one waits, and is repeated soon. */
@@ -129,6 +130,18 @@ static bool was_silent_before(const struct outcome *outcome, const struct br_mem
     return job->crl.size == 0 && br_revoke_was_silent(job, &job->before, member->name);
 }
 
+static bool has_name_of_group(const struct outcome *outcome, const struct br_member *member)
+{
+    char name[BRUIT_NAME_MAX + 1];
+    (void)snprintf(name, sizeof name, "%.*s", BR_PRINT_BYTES(member->name));
+    return br_issue_is_in_domain(name, outcome->job->options->group);
+}
+
+static bool outlives_group(const struct outcome *outcome, const struct br_member *member)
+{
+    return has_name_of_group(outcome, member) && has_confirmed(outcome, member);
+}
+
 static size_t count_members(const struct outcome *outcome, member_test *test)
 {
     size_t count = 0;
@@ -190,7 +203,9 @@ static void tell_note(const struct br_revoke *job)
 {
     struct br_cli *cli = job->cli;
     br_json_string(&cli->json, "id", BR_MARK_TEXT(job->id));
-    if (job->crl.size > 0)
+    if (job->options->group != NULL)
+        br_blob_printf(&cli->text, "Revoked the group %s, with all its invitations and hosts", job->options->group);
+    else if (job->crl.size > 0)
         br_blob_text(&cli->text, "The CRL is in force");
     else if (job->options->undo && strspn(job->name, "0123456789abcdefABCDEF") == BR_MARK_SHOWN)
         br_blob_printf(&cli->text, "The note %s is undone", job->name);
@@ -315,6 +330,17 @@ static bool is_empty_crl(const struct br_revoke *job)
     return false;
 }
 
+/* Any name and any CA give a valid CRL. Returns whether the command may have missed the group that was meant. */
+static bool tell_about_group(const struct outcome *outcome)
+{
+    bool is_unknown = count_members(outcome, has_name_of_group) == 0;
+    if (is_unknown)
+        br_cli_line(outcome->job->cli, "No member has a name in this group. Check the spelling.");
+    return list_members(outcome, outlives_group, "still_in", "Still in the cluster: ",
+                        "\n  They were invited singly, or by another CA. Revoke their names, or repeat this\n"
+                        "  with that CA as -signer.") > 0 || is_unknown;
+}
+
 /* Returns whether the host may still get in. */
 static bool tell_about_ban(const struct outcome *outcome)
 {
@@ -335,7 +361,10 @@ static bool tell_about_ban(const struct outcome *outcome)
         br_cli_line(cli, "Its certificate is also an administrator's: " BR_ADMIN_STAYS ".");
     (void)list_members(outcome, lacks_store, "without_data_dir", "Without a data directory: ",
                        "\n  They forget this at a restart, until another member tells them again.");
-    const char *host = outcome->job->crl.size > 0 ? "any host on the CRL" : "the host";
+    bool is_group = outcome->job->options->group != NULL;
+    is_open |= is_group && tell_about_group(outcome);
+    const char *host = is_group ? "any host of the group"
+                       : outcome->job->crl.size > 0 ? "any host on the CRL" : "the host";
     if (is_empty_crl(outcome->job))
         br_cli_line(cli, "This CRL lists no certificate, so it revokes nobody.");
     else
@@ -370,7 +399,7 @@ static bool tell_if_alone(const struct outcome *outcome)
 static bool may_replace_crl(const struct br_revoke *job)
 {
     struct br_replies notes = br_reply_list(job->state, "Notes");
-    for (size_t i = 0; i < notes.count && job->crl.size > 0; i++)
+    for (size_t i = 0; i < notes.count && job->options->crl_file != NULL; i++)
         if (br_reply_is(notes.items[i], "Kind", "crl") && br_reply_is(notes.items[i], "State", "revoked") &&
             memcmp(br_reply_text(notes.items[i], "ID").data, job->id, sizeof job->id) != 0)
             return true;
@@ -425,7 +454,9 @@ static int tell_outcome(const struct outcome *outcome)
         br_cli_line(cli, "All certificates of the CRL are free, also those that earlier CRLs had.\n"
                          "  To ban some again, give a newer CRL, or revoke them by name with -cert.");
     if (br_reply_text(outcome->job->state, "Authorities").size > BRUIT_TLS_MARK_SIZE)
-        br_cli_line(cli, "This lasts while the signer's authority is trusted: sign with the one that stays.");
+        br_cli_line(cli, outcome->job->options->group != NULL
+                             ? "This ends only the invitations of this CA: repeat it with any other that has invited."
+                             : "This lasts while the signer's authority is trusted: sign with the one that stays.");
     br_json_bool(&cli->json, "complete", !is_incomplete);
     return is_incomplete ? BR_EXIT_INCOMPLETE : 0;
 }

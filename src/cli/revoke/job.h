@@ -30,7 +30,7 @@
 #define BR_ADMIN_STAYS "it may sign revocations until it expires, and only a new CA or a CRL ends that sooner"
 
 struct options {
-    const char *signer_file, *signer_key_file, *cert_file, *crl_file, *out_file;
+    const char *signer_file, *signer_key_file, *cert_file, *crl_file, *group, *out_file;
     bool list, undo, readmit, shared;
     bruit_time timeout;
 };
@@ -38,7 +38,7 @@ struct options {
 struct br_revoke {
     struct br_cli *cli;
     const struct options *options;
-    const char *name; /* of the member; empty for a CRL */
+    const char *name; /* of the member; empty for a CRL or a group */
     char spelling[BRUIT_NAME_MAX + 1]; /* `name` points here if the member has other capitals than were typed */
     struct br_signer *signer;
     struct bruit_bytes crl;

@@ -2,6 +2,7 @@
 #include "cli/revoke/job.h"
 
 #include "agent/disk/file.h"
+#include "agent/invitation/group.h"
 #include "agent/syntax/json.h"
 #include "cipher/crl.h"
 #include "cli/authority.h"
@@ -34,6 +35,17 @@ static const char *read_signer_files(struct br_revoke *job, const char *second_p
     return wrong;
 }
 
+/* A group is revoked by a CRL of its own CA, so no other group's CRL is replaced. Returns NULL, or a sentence. */
+static const char *make_group_crl(struct br_revoke *job, const char *key_path, char why[BR_WHY_MAX])
+{
+    struct br_blob pem = BR_BLOB_EMPTY;
+    const char *wrong = why;
+    if (br_group_make_authority(job->options->group, job->options->signer_file, key_path, &pem, why) == 0)
+        wrong = br_signer_take_crl(job->signer, br_blob_bytes(&pem), br_blob_bytes(&pem), &job->crl);
+    br_secret_release(&pem);
+    return wrong;
+}
+
 bool br_revoke_open_signer(struct br_revoke *job)
 {
     const struct options *options = job->options;
@@ -44,6 +56,11 @@ bool br_revoke_open_signer(struct br_revoke *job)
         return !br_cli_error(job->cli, "Error: %s", wrong);
     (void)snprintf(key_path, sizeof key_path, "%.*s-key.pem",
                    (int)(dot != NULL && strcmp(dot, ".pem") == 0 ? (size_t)(dot - path) : strlen(path)), path);
+    if (options->group != NULL) {
+        wrong = make_group_crl(job, options->signer_key_file != NULL ? options->signer_key_file : key_path, why);
+        return wrong == NULL || !br_cli_error(job->cli, "Error: %s. Only the CA revokes a group: run this beside "
+                                                        BR_AUTHORITY_FOLDER ", or give -signer", wrong);
+    }
     wrong = read_signer_files(job,
                               options->crl_file != NULL          ? options->crl_file
                               : options->signer_key_file != NULL ? options->signer_key_file
@@ -110,9 +127,11 @@ static bool take_receipt(struct br_revoke *job, struct br_reply reply)
     if (job->crl.size == 0 && br_reply_is(reply, "State", "absent"))
         return !br_cli_error(job->cli, "Error: another command has just revoked %s too. Repeat this one", job->name);
     if (id.size != sizeof job->id || !br_reply_is(reply, "State", job->options->readmit ? "readmitted" : "revoked"))
-        return !br_cli_error(job->cli, "Error: nothing has changed, because %s. Let its issuer make a new one",
+        return !br_cli_error(job->cli, "Error: nothing has changed, because %s. %s",
                              br_reply_is(reply, "State", "undone") ? "this CRL was undone"
-                                                                   : "a newer CRL has replaced this one");
+                                                                   : "a newer CRL has replaced this one",
+                             job->options->group != NULL ? "Check the clock, and repeat this in a second"
+                                                         : "Let its issuer make a new one");
     memcpy(job->id, id.data, sizeof job->id);
     return true;
 }
@@ -123,11 +142,12 @@ static void keep_note_for_invitations(const struct br_revoke *job, struct bruit_
     const struct options *options = job->options;
     char path[PATH_MAX], why[BR_WHY_MAX], date[BR_DATE_SIZE];
     struct br_blob comment = BR_BLOB_EMPTY;
-    bool has_key_path = options->signer_key_file != NULL && job->crl.size == 0;
+    bool has_key_path = options->signer_key_file != NULL && options->crl_file == NULL;
     (void)br_authority_beside(has_key_path ? options->signer_key_file : options->signer_file, BR_AUTHORITY_NOTES, path);
     br_blob_printf(&comment, "%s revoke %s", br_revoke_date((uint64_t)time(NULL), date),
-                   job->crl.size > 0 ? "-crl" : options->undo ? "-undo " : options->readmit ? "-readmit " : "");
-    br_quote_plain(&comment, br_bytes_string(job->name));
+                   options->group != NULL ? "-group="
+                   : job->crl.size > 0 ? "-crl" : options->undo ? "-undo " : options->readmit ? "-readmit " : "");
+    br_quote_plain(&comment, br_bytes_string(options->group != NULL ? options->group : job->name));
     if (br_authority_keep_note(path, note, br_blob_string(&comment), why) != 0)
         br_cli_warn(job->cli, "the revocation record is in force, but is not kept for \"bruit invite\": %s", why);
     br_blob_release(&comment);
