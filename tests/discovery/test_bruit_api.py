@@ -118,7 +118,7 @@ def test_owners_aggregates_and_keys(lab):
 
 @discovery({"swim": {"flags": []}, "unwatched": {"flags": ["-watch=off"]},
             "heartbeat": {"flags": ["-detector=heartbeat"], "release": "0.4+"}})
-def test_members_show_their_release(lab, flags, release="0.5+"):
+def test_members_show_their_release(lab, flags, release="0.6+"):
     alpha, _ = cluster(lab, 2, flags=flags)
     becomes(lambda: alpha.read("bruit/releases"), {"alpha": release, "beta": release})
 
