@@ -14,7 +14,8 @@ int br_group_make_authority(const char *group, const char *ca_file, const char *
                              .days = BR_ISSUE_DAYS_MAX};
     if (!br_invitation_is_group_name(br_bytes_string(group)))
         return br_why(why, BRUIT_EINVAL,
-                      "a group's name has 1 to %d small letters, digits, - and _, as in -group=worker", BR_GROUP_NAME_MAX);
+                      "a group's name has 1 to %d small letters, digits, - and _, as in -group=worker",
+                      BR_GROUP_NAME_MAX);
     return br_issue_make(&issue, pem) ? 0 : br_why(why, BRUIT_EKEY, "%s", issue.why);
 }
 
