@@ -25,6 +25,7 @@ TRIAL_SECTIONS = {
                sections_of("security.md", "After a host is stolen or broken into"),
     "production": sections_of("production.md", "Start the cluster", "Give a team a token", "Back up", "Alerts",
                               "Change the tokens", "After a host is stolen"),
+    "groups": sections_of("groups.md", "Invite a group of hosts", "With cloud-init", "With Ansible", "Replace a group"),
     "wrapper": sections_of("processes.md", "Under systemd"),
     "backups": sections_of("production.md", "Back up"),
     "chart": sections_of("kubernetes.md", "As a dependency"),
@@ -34,7 +35,8 @@ TRIAL_SECTIONS = {
     "kubernetes": sections_of("kubernetes.md", "Install", "Use it", "Upgrade", "Change a secret", "Tokens",
                               "The gossip key") |
                   sections_of("spec/mixed-releases.md", "From the manifests of release 0.3"),
-    "certificates": sections_of("spec/installation.md", "Switch certificates on", "Renew and revoke"),
+    "certificates": sections_of("spec/installation.md", "Switch certificates on", "Renew and revoke",
+                                "Invite the nodes as a group"),
 }
 sections_read: set[tuple[str, str]] = set()
 

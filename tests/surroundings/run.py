@@ -17,6 +17,7 @@ import trial_backups  # noqa: E402
 import trial_certificates  # noqa: E402
 import trial_chart  # noqa: E402
 import trial_compose  # noqa: E402
+import trial_groups  # noqa: E402
 import trial_kubernetes  # noqa: E402
 import trial_production  # noqa: E402
 import trial_systemd  # noqa: E402
@@ -31,7 +32,7 @@ from support import RELEASES, program_of  # noqa: E402
 TRIALS = {"systemd": trial_systemd.run, "tarball": trial_systemd.run_tarball, "compose": trial_compose.run,
           "kubernetes": trial_kubernetes.run, "certificates": trial_certificates.run,
           "production": trial_production.run, "backups": trial_backups.run, "chart": trial_chart.run,
-          "wrapper": trial_wrapper.run}
+          "wrapper": trial_wrapper.run, "groups": trial_groups.run}
 FOLDER = ROOT / "build/surroundings"
 CANNOT_RUN = 77
 
