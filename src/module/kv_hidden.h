@@ -42,4 +42,7 @@ bool br_kv_has_caught_up(const struct bruit_engine *engine);
 /* Of many members that came at once, the store has compared with a sample. It is catching up until this has run. */
 void br_kv_compare_with_rest(struct bruit_engine *engine, bruit_time now);
 
+/* The zones of the live members with a store, ours included, up to BRUIT_KV_ACK_MAX. Cost: parses all their tags. */
+uint32_t br_kv_count_zones(const struct bruit_engine *engine);
+
 #endif

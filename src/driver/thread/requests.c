@@ -167,13 +167,16 @@ static int check_written(void *context, struct bruit_engine *engine, const struc
 }
 
 static int write_key(struct bruit_thread *thread, struct bruit_bytes key, const struct bruit_bytes *value,
-                     uint32_t ack, bruit_time timeout)
+                     uint32_t ack, uint32_t ack_zones, bruit_time timeout)
 {
     struct write write = {
         .key = key,
         .value = value,
-        .how = {.struct_size = sizeof write.how, .ack = ack, .ack_timeout = module_timeout(timeout)},
-        .is_awaited = ack > 1 || (thread->disk != NULL && !br_thread_is_current(thread)),
+        .how = {.struct_size = sizeof write.how,
+                .ack = ack,
+                .ack_zones = ack_zones,
+                .ack_timeout = module_timeout(timeout)},
+        .is_awaited = ack > 1 || ack_zones > 0 || (thread->disk != NULL && !br_thread_is_current(thread)),
         .why = br_thread_why()};
     struct br_thread_call call = {.start = start_write,
                                   .on_event = check_written,
@@ -186,12 +189,24 @@ static int write_key(struct bruit_thread *thread, struct bruit_bytes key, const 
 int bruit_thread_put(struct bruit_thread *thread, struct bruit_bytes key, struct bruit_bytes value,
                      uint32_t ack, bruit_time timeout)
 {
-    return write_key(thread, key, &value, ack, timeout);
+    return write_key(thread, key, &value, ack, 0, timeout);
 }
 
 int bruit_thread_delete(struct bruit_thread *thread, struct bruit_bytes key, uint32_t ack, bruit_time timeout)
 {
-    return write_key(thread, key, NULL, ack, timeout);
+    return write_key(thread, key, NULL, ack, 0, timeout);
+}
+
+int bruit_thread_put_zones(struct bruit_thread *thread, struct bruit_bytes key, struct bruit_bytes value,
+                           uint32_t ack, uint32_t ack_zones, bruit_time timeout)
+{
+    return write_key(thread, key, &value, ack, ack_zones, timeout);
+}
+
+int bruit_thread_delete_zones(struct bruit_thread *thread, struct bruit_bytes key, uint32_t ack, uint32_t ack_zones,
+                              bruit_time timeout)
+{
+    return write_key(thread, key, NULL, ack, ack_zones, timeout);
 }
 
 struct read {

@@ -340,7 +340,8 @@ static bool knows_owner(struct br_kv *kv, struct bruit_bytes owner)
 static int check_how(struct br_kv *kv, const struct bruit_kv_write *how)
 {
     if (how->struct_size != sizeof *how || how->seen.size % DOT_SIZE != 0 ||
-        how->seen.size > (size_t)DOT_SIZE * BR_KV_SIBLINGS_MAX || how->ack > BRUIT_KV_ACK_MAX)
+        how->seen.size > (size_t)DOT_SIZE * BR_KV_SIBLINGS_MAX || how->ack > BRUIT_KV_ACK_MAX ||
+        how->ack_zones > BRUIT_KV_ACK_MAX)
         return BRUIT_EINVAL;
     if ((unsigned)how->mode > BRUIT_KV_SEEN || (unsigned)how->lifetime > BRUIT_KV_OWNED)
         return BRUIT_EINVAL;
@@ -487,7 +488,7 @@ static int write_local(struct bruit_engine *engine, struct bruit_bytes key, stru
         return status;
     uint32_t number = 0;
     if (request != NULL) {
-        number = br_kv_request_new(kv, how->ack, how->ack_timeout);
+        number = br_kv_request_new(kv, how->ack, how->ack_zones, how->ack_timeout);
         if (number == 0)
             return BRUIT_EFULL;
         *request = number;

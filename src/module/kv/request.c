@@ -9,6 +9,8 @@
  * A copy in memory does not survive a power cut. So members without a disk, the writer among them, count only as far
  * as fewer than k live members have one. Each round counts anew, because members come and go while a write waits.
  *
+ * A write may also want holders in several zones. The same rounds then spread over the zones that lack one.
+ *
  *     state       event                                       next state
  *     STORING     the write is durable, and needs holders     ASKING
  *     STORING     any other result, or the timeout            REPORTING
@@ -47,6 +49,7 @@ struct br_kv_request {
     enum request_state state;
     uint32_t wanted;
     uint32_t held;
+    uint32_t zones_wanted, zones_held;
     uint32_t memory_places; /* how many members without a disk may count in `held` */
     uint32_t in_memory;     /* how many do */
     uint32_t round;
@@ -94,8 +97,9 @@ static struct br_kv_request *find_free(struct br_kv *kv, uint32_t *number)
     return &kv->requests.slots[slot];
 }
 
-uint32_t br_kv_request_new(struct br_kv *kv, uint32_t wanted, bruit_time timeout)
+uint32_t br_kv_request_new(struct br_kv *kv, uint32_t wanted, uint32_t zones_wanted, bruit_time timeout)
 {
+    BR_ASSERT(zones_wanted <= BRUIT_KV_ACK_MAX);
     BR_ASSERT(wanted <= BRUIT_KV_ACK_MAX);
     uint32_t number = 0;
     if (kv->requests.count >= BRUIT_KV_REQUESTS_MAX)
@@ -106,6 +110,7 @@ uint32_t br_kv_request_new(struct br_kv *kv, uint32_t wanted, bruit_time timeout
     *r = (struct br_kv_request){
         .number = number,
         .wanted = wanted == 0 ? 1 : wanted,
+        .zones_wanted = zones_wanted,
         .deadline = br_time_add(br_kv_now(kv), timeout != 0 ? timeout : kv->options.ack_timeout),
         .disk_deadline =
             timeout == 0 ? BRUIT_NEVER : br_time_add(br_kv_now(kv), br_time_max(timeout, DISK_TIMEOUT_MIN)),
@@ -151,6 +156,10 @@ static void report_result(struct br_kv *kv, struct br_kv_request *r, int error)
     done.request = r->number;
     done.wanted = r->wanted;
     done.held = r->held == 0 && r->item != NULL ? 1 : r->held; /* our copy is reported even without a disk */
+    if (r->held >= r->wanted && r->held < r->zones_held) /* `held` leaves out spare copies in memory */
+        done.held = r->zones_held;
+    done.zones_wanted = r->zones_wanted;
+    done.zones_held = r->zones_held;
     done.error = r->error;
     done.full_member = br_kv_health_full_peer(kv);
     struct bruit_event event = {.type = BRUIT_EVENT_KV_DONE,
@@ -185,7 +194,7 @@ static void recount_holders(const struct br_kv *kv, struct br_kv_request *r)
 {
     uint32_t kept = 0;
     r->held = r->in_memory = 0;
-    r->memory_places = r->wanted - br_kv_disks_count(kv, r->wanted);
+    r->memory_places = r->wanted == 1 ? 1 : r->wanted - br_kv_disks_count(kv, r->wanted);
     count_holder(kv, r, bruit_member_self(bruit_host_engine(kv->host)));
     for (uint32_t i = 0; i < r->asked_count; i++) {
         if (!bruit_host_is_peer(kv->host, r->asked[i].node))
@@ -195,6 +204,31 @@ static void recount_holders(const struct br_kv *kv, struct br_kv_request *r)
         r->asked[kept++] = r->asked[i];
     }
     r->asked_count = kept;
+}
+
+/* Finds the zones that hold the write, by the tags and disks that the live members have now. */
+static void recount_zones(const struct br_kv *kv, struct br_kv_request *r, struct br_kv_zone_set *held)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    held->count = 0;
+    if (r->zones_wanted > 0 && br_kv_counts_for_zone(kv, bruit_member_self(engine)))
+        br_kv_zone_set_add(held, bruit_member_zone(engine, bruit_member_self(engine)));
+    for (uint32_t i = 0; i < r->asked_count && held->count < r->zones_wanted; i++) {
+        bruit_node node = r->asked[i].node;
+        if (r->asked[i].answer == HOLDS && bruit_host_is_peer(kv->host, node) && br_kv_counts_for_zone(kv, node))
+            br_kv_zone_set_add(held, bruit_member_zone(engine, node));
+    }
+    r->zones_held = held->count;
+}
+
+static bool has_enough_holders(const struct br_kv_request *r)
+{
+    return r->held >= r->wanted && r->zones_held >= r->zones_wanted;
+}
+
+static struct br_kv_responders *responders_for(struct br_kv *kv, const struct br_kv_request *r)
+{
+    return &kv->requests.responders[r->zones_wanted > 0];
 }
 
 static bool was_asked(const struct br_kv_request *r, bruit_node node)
@@ -231,11 +265,11 @@ static bruit_time request_deadline(const struct br_kv_request *r)
     return r->state == REPORTING ? r->retry_at : br_time_min(r->deadline, r->retry_at);
 }
 
-static void set_responder(struct br_kv *kv, bruit_node node, bool responds)
+static void set_responder(struct br_kv *kv, const struct br_kv_request *r, bruit_node node, bool responds)
 {
     bruit_node *place = NULL;
     for (uint32_t i = BR_KV_RESPONDERS_MAX; i-- > 0;) {
-        bruit_node *entry = &kv->requests.responders[i];
+        bruit_node *entry = &responders_for(kv, r)->nodes[i];
         if (*entry == node || (*entry != 0 && !bruit_host_is_peer(kv->host, *entry)))
             *entry = 0;
         if (*entry == 0)
@@ -249,7 +283,7 @@ static void set_responder(struct br_kv *kv, bruit_node node, bool responds)
 static void choose_holders(struct br_kv *kv, struct br_kv_request *r, uint32_t count)
 {
     for (uint32_t i = 0; i < BR_KV_RESPONDERS_MAX && count > 0 && r->asked_count < r->asked_capacity; i++) {
-        bruit_node node = kv->requests.responders[i];
+        bruit_node node = responders_for(kv, r)->nodes[i];
         if (node == 0 || !bruit_host_is_peer(kv->host, node) || was_asked(r, node) ||
             !would_count(kv, r, node))
             continue;
@@ -257,6 +291,55 @@ static void choose_holders(struct br_kv *kv, struct br_kv_request *r, uint32_t c
         count--;
     }
     choose_random(kv, r, count);
+}
+
+/*
+ * How well a peer suits as the next one to ask for a zone; 0: not at all. The zones in which we have asked the fewest
+ * come first, or a large zone that is cut off would use up the rounds. Then come disks, and then responders.
+ */
+static uint32_t rate_for_zone(struct br_kv *kv, const struct br_kv_request *r, bruit_node node,
+                              const struct br_kv_zone_set *held, const struct bruit_bytes *asked_zones)
+{
+    struct bruit_bytes zone = bruit_member_zone(bruit_host_engine(kv->host), node);
+    if (zone.size == 0 || br_kv_zone_set_has(held, zone))
+        return 0;
+    enum br_kv_safety safety = br_kv_safety_of(kv, node);
+    uint32_t asked_there = 0, place = 0;
+    for (uint32_t i = 0; i < r->asked_count; i++) {
+        if (!br_bytes_equal(asked_zones[i], zone))
+            continue;
+        if (r->asked[i].node == node || br_kv_safety_of(kv, r->asked[i].node) > safety)
+            return 0;
+        asked_there++;
+    }
+    while (place < BR_KV_RESPONDERS_MAX && responders_for(kv, r)->nodes[place] != node)
+        place++;
+    return (ASKED_MAX - asked_there) << 16 | (uint32_t)safety << 8 | (BR_KV_RESPONDERS_MAX - place);
+}
+
+/* Adds up to `count` peers of zones that lack the write. Among peers that suit equally well, each is as likely. */
+static void choose_zone_holders(struct br_kv *kv, struct br_kv_request *r, const struct br_kv_zone_set *held,
+                                uint32_t count)
+{
+    struct bruit_bytes asked_zones[ASKED_MAX];
+    for (uint32_t known = 0; count > 0 && r->asked_count < r->asked_capacity; count--) {
+        for (; known < r->asked_count; known++)
+            asked_zones[known] = bruit_member_zone(bruit_host_engine(kv->host), r->asked[known].node);
+        bruit_node best = 0;
+        uint32_t best_rating = 1, equals = 0;
+        for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
+            uint32_t rating = rate_for_zone(kv, r, node, held, asked_zones);
+            if (rating < best_rating)
+                continue;
+            equals = rating == best_rating ? equals + 1 : 1;
+            best_rating = rating;
+            if (bruit_host_random_below(kv->host, equals) == 0)
+                best = node;
+        }
+        if (best == 0)
+            return;
+        r->asked[r->asked_count++] = (struct br_kv_holder){.node = best, .asked_at = BRUIT_NEVER};
+    }
 }
 
 /* How many peers this round asks for each missing holder. A large write needs a stream for each, and those are few. */
@@ -277,22 +360,28 @@ static bruit_time transfer_time(const struct br_kv_request *r)
 static void ask_holders(struct br_kv *kv, struct br_kv_request *r)
 {
     BR_ASSERT(r->state == ASKING);
+    struct br_kv_zone_set zones;
     recount_holders(kv, r);
-    if (r->held >= r->wanted) {
+    recount_zones(kv, r, &zones);
+    if (has_enough_holders(r)) {
         report_result(kv, r, 0);
         return;
     }
     bruit_time now = br_kv_now(kv);
-    bruit_time duration = br_time_min((ROUND_MIN + 3 * kv->requests.answer_time) << r->round, ASK_AGAIN);
+    bruit_time duration = br_time_min((ROUND_MIN + 3 * responders_for(kv, r)->answer_time) << r->round, ASK_AGAIN);
     r->retry_at = br_time_add(now, duration);
-    choose_holders(kv, r, (r->wanted - r->held) * round_width(kv, r));
+    bool is_first_choice = r->asked_count == 0;
+    choose_zone_holders(kv, r, &zones, (r->zones_wanted - r->zones_held) * round_width(kv, r));
+    uint32_t expected = r->held + (is_first_choice ? r->asked_count : 0); /* a zone's holder is a member too */
+    if (expected < r->wanted)
+        choose_holders(kv, r, (r->wanted - expected) * round_width(kv, r));
     for (uint32_t i = 0; i < r->asked_count; i++) {
         struct br_kv_holder *holder = &r->asked[i];
         bool is_late = holder->asked_at != BRUIT_NEVER;
         if (holder->answer != SILENT)
             continue;
         if (is_late)
-            set_responder(kv, holder->node, false);
+            set_responder(kv, r, holder->node, false);
         if (is_late && now < holder->again_at) {
             r->retry_at = br_time_min(r->retry_at, holder->again_at);
             continue;
@@ -314,7 +403,7 @@ void br_kv_request_durable(struct br_kv *kv, uint32_t number, struct br_kv_dot d
         return;
     r->dot = dot;
     r->held = error == 0;
-    if (error != 0 || r->wanted <= 1 || item == NULL) {
+    if (error != 0 || (r->wanted <= 1 && r->zones_wanted == 0) || item == NULL) {
         report_result(kv, r, error);
         return;
     }
@@ -336,13 +425,16 @@ void br_kv_request_acked(struct br_kv *kv, uint64_t ack, struct br_kv_dot dot, b
         if (asked->node != node || asked->answer == HOLDS)
             continue;
         asked->answer = status == 0 ? HOLDS : REFUSES;
-        if (status == 0)
+        if (status == 0) {
+            struct br_kv_zone_set zones;
             count_holder(kv, r, node);
-        set_responder(kv, node, status == 0);
+            recount_zones(kv, r, &zones);
+        }
+        set_responder(kv, r, node, status == 0);
         bruit_time took = br_time_min(br_time_since(asked->asked_at, br_kv_now(kv)), ASK_AGAIN);
-        kv->requests.answer_time = (3 * kv->requests.answer_time + took) / 4;
+        responders_for(kv, r)->answer_time = (3 * responders_for(kv, r)->answer_time + took) / 4;
     }
-    if (r->held < r->wanted)
+    if (!has_enough_holders(r))
         return;
     br_kv_flush_on_ack(kv, dot);
     report_result(kv, r, 0);
@@ -387,7 +479,7 @@ void br_kv_requests_verify(const struct br_kv *kv)
         BR_ASSERT(find_request(kv, r->number) == r);
         BR_ASSERT(requests->due_at <= request_deadline(r));
         BR_ASSERT((r->state == STORING) == (r->retry_at == BRUIT_NEVER));
-        BR_ASSERT(r->state != ASKING || r->held < r->wanted);
+        BR_ASSERT(r->state != ASKING || !has_enough_holders(r));
         for (uint32_t j = 0; j < r->asked_count; j++) {
             BR_ASSERT(r->asked[j].asked_at != BRUIT_NEVER); /* so only peers were chosen */
             for (uint32_t k = 0; k < j; k++)
@@ -395,7 +487,8 @@ void br_kv_requests_verify(const struct br_kv *kv)
         }
     }
     BR_ASSERT(count == requests->count);
-    for (uint32_t i = 0; i < BR_KV_RESPONDERS_MAX; i++)
-        for (uint32_t j = 0; j < i && requests->responders[i] != 0; j++)
-            BR_ASSERT(requests->responders[j] != requests->responders[i]);
+    for (const struct br_kv_responders *list = requests->responders; list < requests->responders + 2; list++)
+        for (uint32_t i = 0; i < BR_KV_RESPONDERS_MAX; i++)
+            for (uint32_t j = 0; j < i && list->nodes[i] != 0; j++)
+                BR_ASSERT(list->nodes[j] != list->nodes[i]);
 }

@@ -9,14 +9,19 @@ struct br_kv;
 
 #define BR_KV_RESPONDERS_MAX 16
 
+struct br_kv_responders {
+    bruit_node nodes[BR_KV_RESPONDERS_MAX]; /* peers that confirmed their last write; 0: a free place */
+    bruit_time answer_time;                 /* smoothed time until a confirmation */
+};
+
 struct br_kv_requests {
     struct br_kv_request *slots; /* owned; at most BRUIT_KV_REQUESTS_MAX */
     uint32_t capacity;
     uint32_t count;
     uint32_t last;                               /* counts requests, to make their numbers unique */
     bruit_time due_at;                           /* no request has a timer before this */
-    bruit_node responders[BR_KV_RESPONDERS_MAX]; /* peers that confirmed their last write; 0: a free place */
-    bruit_time answer_time;                      /* smoothed time until a confirmation */
+    /* Writes with `ack_zones` use the second. With one for both, plain writes would wait for far members. */
+    struct br_kv_responders responders[2];
 };
 
 void br_kv_requests_fini(struct br_kv *kv);
@@ -27,7 +32,7 @@ void br_kv_requests_verify(const struct br_kv *kv);
  * Returns the number of a new request, or 0 at the limit or without memory. `timeout` 0: options.ack_timeout for the
  * peers, and none for our disk. The functions below ignore unknown numbers.
  */
-uint32_t br_kv_request_new(struct br_kv *kv, uint32_t wanted, bruit_time timeout);
+uint32_t br_kv_request_new(struct br_kv *kv, uint32_t wanted, uint32_t zones_wanted, bruit_time timeout);
 /* Ends a request without an event. */
 void br_kv_request_drop(struct br_kv *kv, uint32_t number);
 /* The result of our disk. The request holds `item` while it asks others. */

@@ -50,7 +50,7 @@ static void start_program(struct program *program, const char *name, const char 
     struct bruit_config config;
     struct bruit_thread_options options = {.name = name,
                                            .bind = bind,
-                                           .tags = (const char *[]){"role=a=b", NULL},
+                                           .tags = (const char *[]){"role=a=b", "zone=eu", NULL},
                                            .config = &config,
                                            .on_event = on_event,
                                            .context = program};
@@ -167,6 +167,9 @@ static void test_calls_end_at_their_timeout(void **state)
     assert_int_equal(bruit_thread_put(a.member, KEY, KEY, 2, SHORT), BRUIT_ETIMEOUT);
     assert_int_equal(bruit_thread_get(a.member, KEY, value, 2), 3);
     assert_string_equal(value, "ke..");
+    assert_int_equal(bruit_thread_put_zones(a.member, KEY, KEY, 1, 1, PATIENCE), 0);
+    assert_int_equal(bruit_thread_put_zones(a.member, KEY, KEY, 1, 2, SHORT), BRUIT_ETIMEOUT);
+    assert_int_equal(bruit_thread_delete_zones(a.member, KEY, 1, 2, SHORT), BRUIT_ETIMEOUT);
     bruit_thread_free(a.member);
 }
 
