@@ -41,7 +41,7 @@ void br_host_void_stores(struct bruit_host *host, uint8_t first_byte)
     struct bruit_engine *engine = host->engine;
     for (uint32_t i = engine->store_fetched; i < br_ring_count(&engine->store); i++) {
         struct br_store_write *write = br_ring_at(&engine->store, i);
-        if (&engine->hosts[write->host] != host)
+        if (write->host != (uint32_t)(host - engine->hosts))
             continue;
         br_buf_drop(&engine->core.alloc, write->value);
         engine->store_size -= write->size;
@@ -71,7 +71,9 @@ bool bruit_next_store_op(struct bruit_engine *engine, struct bruit_store_op *out
     const struct br_store_write *write = br_ring_at(&engine->store, engine->store_fetched);
     if (write == NULL)
         return false;
-    const char *name = write->host == BR_STORE_OF_TLS ? "tls" : engine->hosts[write->host].module->name;
+    const char *name = write->host == BR_STORE_OF_TLS      ? "tls"
+                       : write->host == BR_STORE_OF_TOKENS ? "tokens"
+                                                           : engine->hosts[write->host].module->name;
     engine->store_fetched++;
     engine->store_size -= write->key->size + write->size;
     *out = (struct bruit_store_op){

@@ -9,13 +9,16 @@
 
 struct br_tls;
 
+/* Signed tokens have a space of their own in the store, which older releases leave unread. */
+#define BR_STORE_OF_TOKENS (BR_STORE_OF_TLS + 1)
+
 void br_tls_free(struct br_tls *tls);
 bruit_time br_tls_deadline(const struct br_tls *tls);
 void br_tls_tick(struct br_tls *tls);
 /* At each look of a stop. Returns how many notes the program has given us that no peer is known to have. */
 uint32_t br_tls_hand_over(struct br_tls *tls);
 bool br_tls_are_notes_on_disk(const struct br_tls *tls);
-bool br_tls_has_notes(const struct br_tls *tls); /* in force */
+bool br_tls_has_notes(const struct br_tls *tls); /* in force; signed tokens count too */
 /* The member at this address has answered our join or sync. `peer_has_notes`: it has said so. */
 void br_tls_synced(struct br_tls *tls, const struct bruit_addr *peer, bool is_join, bool peer_has_notes);
 /* The store has reported on writes, ours or those of a module. */

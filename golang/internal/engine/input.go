@@ -58,6 +58,7 @@ package engine
 // #include "engine/tls/report.c"
 // #include "engine/tls/reuse.c"
 // #include "engine/tls/settings.c"
+// #include "engine/tls/tokens.c"
 // #include "engine/tls/tunnel.c"
 // #include "engine/transport.c"
 // #include "engine/verify/parts.c"

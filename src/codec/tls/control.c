@@ -46,7 +46,12 @@ int br_tls_hello_decode(struct br_tls_hello *out, struct bruit_bytes body)
     out->pattern = br_read_counted(&r, 1);
     out->mode = br_read_u8(&r);
     out->sample = br_read_counted(&r, 1);
-    return r.failed || out->name.size == 0 || out->ledger.size == 0 ? BRUIT_EFORMAT : 0;
+    if (r.failed || out->name.size == 0 || out->ledger.size == 0)
+        return BRUIT_EFORMAT;
+    out->token_sums = br_read_counted(&r, BR_TOKEN_SUM_SIZE);
+    if (r.failed || out->token_sums.size > (size_t)BR_TOKEN_BUCKETS * BR_TOKEN_SUM_SIZE)
+        out->token_sums = br_bytes(NULL, 0);
+    return 0;
 }
 
 void br_tls_hello_encode(struct br_writer *w, const struct br_tls_hello *hello)
@@ -57,6 +62,8 @@ void br_tls_hello_encode(struct br_writer *w, const struct br_tls_hello *hello)
     br_write_counted(w, hello->pattern, 1);
     br_write_u8(w, hello->mode);
     br_write_counted(w, hello->sample, 1);
+    if (hello->token_sums.size > 0)
+        br_write_counted(w, hello->token_sums, BR_TOKEN_SUM_SIZE);
 }
 
 int br_tls_update_decode(struct br_tls_update *out, struct bruit_bytes body)

@@ -2,7 +2,7 @@
  * The frames inside a TLS connection between members (docs/spec/wire/tls.md).
  *
  *     frame    type:u8  size:u24  body[size]
- *     hello    size:u8 name  size:u8 label  ledger  size:u8 pattern  mode:u8
+ *     hello    size:u8 name  size:u8 label  ledger  size:u8 pattern  mode:u8  size:u8 sample  [count:u8 sums[8]...]
  *     update   count:u8 keys...  (size:u32 note)...
  *     key      generation:u32  id:u32  age_ms:u64  flags:u8  secret[32]  ledger
  *     ledger   count:u8  (authority[32] digest[32])...
@@ -22,6 +22,7 @@ enum br_control_type {
     BR_CONTROL_HELLO,   /* the first frame of each side */
     BR_CONTROL_UPDATE,  /* the second one; again on a link whenever notes or keys change */
     BR_CONTROL_REFUSAL, /* u8: enum br_tls_refusal. The last frame */
+    BR_CONTROL_TOKEN,   /* the record of a signed token; before an update */
 };
 
 enum br_tls_refusal {
@@ -45,7 +46,10 @@ enum br_tls_refusal {
 /* 35 years. No arithmetic on ages overflows below it. */
 #define BR_KEY_AGE_MAX_MS (UINT64_C(1) << 40)
 #define BR_UPDATE_KEYS_MAX 2
-/* Of any frame but an update and data. Half of it is room for later releases. */
+/* A hello has a sum for each part of the signed tokens, so that one difference does not make a peer send them all. */
+#define BR_TOKEN_BUCKETS 32
+#define BR_TOKEN_SUM_SIZE 8
+/* Of any frame but an update, a token and data. Half of it is room for later releases. */
 #define BR_CONTROL_SIZE_MAX 4096
 #define BR_UPDATE_SIZE_MAX \
     (1 + BR_UPDATE_KEYS_MAX * BR_KEY_SIZE_MAX + 4 * (size_t)BRUIT_TLS_NOTES_MAX + BRUIT_TLS_NOTES_SIZE_MAX)
@@ -57,6 +61,7 @@ struct br_tls_hello {
     struct bruit_bytes pattern;
     uint8_t mode; /* enum bruit_tls_mode */
     struct bruit_bytes sample; /* at `accept`: a frame as the sender writes it without TLS */
+    struct bruit_bytes token_sums; /* empty: the sender knows no signed tokens. Missing sums are zero */
 };
 
 struct br_tls_key {

@@ -6,17 +6,19 @@
 /* Nothing else that an authority or a member signs begins like this: DER begins with 0x30, and TLS with spaces. */
 #define NOTE_MAGIC "bruit note 1\n"
 
-static void write_note_head(struct br_writer *w, bool is_crl, const uint8_t *authority, size_t body_size)
+enum note_kind { NOTE_ORDER, NOTE_CRL, NOTE_TOKEN, NOTE_INVALID };
+
+static void write_note_head(struct br_writer *w, uint8_t kind, const uint8_t *authority, size_t body_size)
 {
     br_write_bytes(w, br_bytes_string(NOTE_MAGIC));
-    br_write_u8(w, is_crl);
+    br_write_u8(w, kind);
     br_write_bytes(w, br_bytes(authority, BRUIT_TLS_MARK_SIZE));
     br_write_u32(w, (uint32_t)body_size);
 }
 
 void br_tls_note_write_order(struct br_writer *w, const uint8_t *authority, const struct br_order *order)
 {
-    write_note_head(w, false, authority,
+    write_note_head(w, NOTE_ORDER, authority,
                     order->nonce.size + order->pattern.size + order->name.size + order->marks.size +
                         order->lifted.size + 5 + (order->lift == BR_LIFT_NAME ? 8 : 0));
     br_write_bytes(w, order->nonce);
@@ -45,7 +47,7 @@ static bool read_order(struct br_order *out, struct bruit_bytes body)
 
 void br_tls_note_write_crl(struct br_writer *w, const uint8_t *authority, const uint8_t *issuer, struct bruit_bytes crl)
 {
-    write_note_head(w, true, authority, BRUIT_TLS_MARK_SIZE + crl.size);
+    write_note_head(w, NOTE_CRL, authority, BRUIT_TLS_MARK_SIZE + crl.size);
     br_write_bytes(w, br_bytes(issuer, BRUIT_TLS_MARK_SIZE));
     br_write_bytes(w, crl);
 }
@@ -69,24 +71,55 @@ void br_tls_note_finish(struct br_writer *w, struct bruit_bytes signature, struc
     br_write_bytes(w, chain);
 }
 
-int br_tls_note_decode(struct br_tls_note *out, struct bruit_bytes bytes)
+/* Returns the kind, which may be one that we do not know. */
+static uint8_t read_signed_note(struct bruit_tls_proof *proof, struct bruit_bytes *body, struct bruit_bytes bytes)
 {
     struct br_reader r;
-    *out = (struct br_tls_note){0};
     br_reader_init(&r, bytes);
     struct bruit_bytes magic = br_read_bytes(&r, sizeof NOTE_MAGIC - 1);
-    uint8_t is_crl = br_read_u8(&r);
-    out->proof.authority = br_read_bytes(&r, BRUIT_TLS_MARK_SIZE).data;
-    struct bruit_bytes body = br_read_bytes(&r, br_read_u32(&r));
-    out->text = br_bytes(bytes.data, bytes.size - br_reader_left(&r));
-    out->proof.signature = br_read_bytes(&r, br_read_u16(&r));
-    out->proof.chain = br_reader_rest(&r);
-    out->proof.is_crl = is_crl == 1;
-    out->proof.text = out->text;
-    if (r.failed || !br_bytes_equal(magic, br_bytes_string(NOTE_MAGIC)) || is_crl > 1 ||
-        bytes.size > (is_crl ? BRUIT_TLS_NOTE_SIZE_MAX : BR_ORDER_NOTE_SIZE_MAX))
+    uint8_t kind = br_read_u8(&r);
+    proof->authority = br_read_bytes(&r, BRUIT_TLS_MARK_SIZE).data;
+    *body = br_read_bytes(&r, br_read_u32(&r));
+    proof->text = br_bytes(bytes.data, bytes.size - br_reader_left(&r));
+    proof->signature = br_read_bytes(&r, br_read_u16(&r));
+    proof->chain = br_reader_rest(&r);
+    proof->is_crl = kind == NOTE_CRL;
+    if (r.failed || !br_bytes_equal(magic, br_bytes_string(NOTE_MAGIC)) ||
+        bytes.size > (proof->is_crl ? BRUIT_TLS_NOTE_SIZE_MAX : BR_ORDER_NOTE_SIZE_MAX))
+        return NOTE_INVALID;
+    return kind;
+}
+
+int br_tls_note_decode(struct br_tls_note *out, struct bruit_bytes bytes)
+{
+    struct bruit_bytes body;
+    *out = (struct br_tls_note){0};
+    uint8_t kind = read_signed_note(&out->proof, &body, bytes);
+    out->text = out->proof.text;
+    if (kind > NOTE_CRL)
         return BRUIT_EFORMAT;
-    return (is_crl ? read_crl_body(out, body) : read_order(&out->order, body)) ? 0 : BRUIT_EFORMAT;
+    return (kind == NOTE_CRL ? read_crl_body(out, body) : read_order(&out->order, body)) ? 0 : BRUIT_EFORMAT;
+}
+
+void br_token_record_write(struct br_writer *w, const uint8_t *authority, const struct br_token_record *record)
+{
+    write_note_head(w, NOTE_TOKEN, authority, BRUIT_TLS_MARK_SIZE + 1 + record->name.size + record->rights.size);
+    br_write_bytes(w, br_bytes(record->hash, BRUIT_TLS_MARK_SIZE));
+    br_write_counted(w, record->name, 1);
+    br_write_bytes(w, record->rights);
+}
+
+int br_token_record_decode(struct br_token_record *out, struct bruit_bytes bytes)
+{
+    struct bruit_bytes body;
+    struct br_reader r;
+    uint8_t kind = read_signed_note(&out->proof, &body, bytes);
+    br_reader_init(&r, body);
+    out->bytes = bytes;
+    out->hash = br_read_bytes(&r, BRUIT_TLS_MARK_SIZE).data;
+    out->name = br_read_counted(&r, 1);
+    out->rights = br_reader_rest(&r);
+    return kind == NOTE_TOKEN && !r.failed ? 0 : BRUIT_EFORMAT;
 }
 
 bool br_tls_note_repeats(const struct br_tls_note *one, const struct br_tls_note *other)

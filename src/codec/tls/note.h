@@ -67,4 +67,33 @@ bool br_tls_note_repeats(const struct br_tls_note *one, const struct br_tls_note
 /* Is `mark` among `marks`? */
 bool br_marks_have(struct bruit_bytes marks, const uint8_t *mark);
 
+/*
+ * The record of a signed token has the form of a note whose `is_crl` is 2, which br_tls_note_decode() refuses:
+ *
+ *     body    hash[32]  size:u8 name  rights
+ */
+struct br_token_record {
+    struct bruit_bytes bytes; /* all of it: at most BR_ORDER_NOTE_SIZE_MAX */
+    struct bruit_tls_proof proof;
+    const uint8_t *hash; /* the SHA-256 of the secret */
+    struct bruit_bytes name;
+    struct bruit_bytes rights; /* such as "write key:a/ read key:b/"; empty in a removal */
+};
+
+/* A CA signs so many tokens, with the removed ones. The rest of the table is for a second CA, and for removals. */
+#define BR_TOKENS_MAX 16384
+#define BR_TOKEN_RECORDS_MAX 65536
+/* Of the records in one request to an agent, whose loop waits while it verifies them. */
+#define BR_TOKEN_BATCH_SIZE_MAX 65536
+
+/* Returns 0, or BRUIT_EFORMAT. `out` points into `bytes`. */
+int br_token_record_decode(struct br_token_record *out, struct bruit_bytes bytes);
+/* Writes the text with the hash, name and rights of `record`. br_tls_note_finish() completes it. */
+void br_token_record_write(struct br_writer *w, const uint8_t *authority, const struct br_token_record *record);
+
+static inline bool br_token_record_removes(const struct br_token_record *record)
+{
+    return record->rights.size == 0;
+}
+
 #endif

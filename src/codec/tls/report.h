@@ -3,7 +3,8 @@
  *
  *     question   mark[32]  name          the mark is the ID of a note, a key, or 24 zeros and the ID of a trial
  *     report     mode:u8  flags:u8  seconds_left:u32  key[32]  in_chain:u16  count:u8 authorities[8]...
- *                count:u8 (key[32] flags:u8)...  size:u8 pattern  [count:u8 expiries:u32...  [notice:u32]]
+ *                count:u8 (key[32] flags:u8)...  size:u8 pattern
+ *                [count:u8 expiries:u32...  [notice:u32  [tokens:u64]]]
  *
  * A report travels in a datagram, so any member can forge it. So nothing rests on it that a member could not do anyway.
  */
@@ -55,6 +56,7 @@ struct br_tls_report {
     struct bruit_bytes pattern; /* only if the question names nobody, because there is no room for both */
     struct bruit_bytes expiries; /* for each of `authorities`, the seconds left of its copy; or empty */
     uint32_t notice_seconds;     /* it should renew once `seconds_left` is below this. 0 without `expiries` */
+    uint64_t token_sum;          /* of its signed tokens under the CA that the question names; 0 if it takes none */
 };
 
 void br_tls_report_encode(struct br_writer *w, const struct br_tls_report *report);

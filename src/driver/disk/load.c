@@ -41,7 +41,7 @@ static int load_record(void *context, struct bruit_bytes space, struct bruit_byt
         return 0;
     }
     /* A revocation that cannot be read does prevent it: the member would let the revoked one in. */
-    bool is_note = br_bytes_equal(space, br_bytes_text("tls"));
+    bool is_note = br_bytes_equal(space, br_bytes_text("tls")) || br_bytes_equal(space, br_bytes_text("tokens"));
     if (!is_note && !br_bytes_equal(space, br_bytes_text("kv"))) {
         load->counts->unknown++;
         return 0;

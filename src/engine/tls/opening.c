@@ -56,12 +56,13 @@ static bool refuses_plain_sample(const struct br_tls *tls, struct bruit_bytes sa
 static void send_tls_hello(struct br_tunnel *tunnel)
 {
     const struct br_tls *tls = tunnel->tls;
-    uint8_t buffer[BR_CONTROL_SIZE_MAX / 2];
+    uint8_t buffer[BR_CONTROL_SIZE_MAX];
     struct br_frame sample = write_plain_sample(tls);
     struct br_writer w;
     br_writer_init(&w, buffer, sizeof buffer);
     br_tls_hello_encode(&w, &(struct br_tls_hello){tls->core->config.name, tls->core->config.label, tls->ledger,
-                                                   tls->pattern, (uint8_t)tls->mode, sample.bytes});
+                                                   tls->pattern, (uint8_t)tls->mode, sample.bytes,
+                                                   br_token_table_sums(tls)});
     br_frame_free(&sample, &tls->core->alloc);
     BR_ASSERT(!w.failed);
     br_tunnel_write(tunnel, BR_CONTROL_HELLO, br_writer_bytes(&w));
@@ -142,6 +143,7 @@ void br_opening_send_update(struct br_tunnel *tunnel)
     BR_ASSERT(!w.failed);
     tunnel->told_arrivals = tls->arrivals;
     tunnel->told_version = tls->version;
+    br_token_table_tell(tunnel);
     br_tunnel_write(tunnel, BR_CONTROL_UPDATE, br_writer_bytes(&w));
     br_wipe(buffer, size);
     br_alloc_free(&tls->core->alloc, buffer, size);
@@ -171,7 +173,8 @@ static enum br_tls_refusal judge_tls_hello(struct br_tunnel *tunnel, struct brui
     if (tunnel->name == NULL)
         tunnel->name = br_buf_new(&tls->core->alloc, hello.name);
     tunnel->ledger = br_buf_new(&tls->core->alloc, hello.ledger);
-    if (tunnel->name == NULL || tunnel->ledger == NULL)
+    tunnel->token_sums = br_buf_new(&tls->core->alloc, hello.token_sums);
+    if (tunnel->name == NULL || tunnel->ledger == NULL || tunnel->token_sums == NULL)
         return BR_REFUSAL_OTHER;
     tunnel->stage = BR_TUNNEL_UPDATE;
     tunnel->admits_more = admits_more_than_we(tls, &hello);
@@ -252,5 +255,7 @@ void br_opening_take(struct br_tunnel *tunnel, uint8_t type, struct bruit_bytes 
         take_tls_hello(tunnel, body);
     } else if (type == BR_CONTROL_UPDATE) {
         take_update(tunnel, body);
+    } else if (type == BR_CONTROL_TOKEN) { /* after a failure the sums differ, so the record comes again */
+        (void)br_token_table_take(tunnel->tls, body);
     }
 }

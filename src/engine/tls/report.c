@@ -330,6 +330,7 @@ bool br_tls_answer(struct bruit_host *host, const struct bruit_question *questio
         if (name.size == 0) {
             report.flags |= answer_trial(tls, mark.data);
             report.pattern = tls->pattern;
+            report.token_sum = br_token_table_sum_of(tls, mark.data);
             report.expiries = list_expiries(tls->provider, expiries);
             report.notice_seconds = seconds_in_report(tls->expiry_notice);
         } else {

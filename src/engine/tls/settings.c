@@ -50,6 +50,7 @@ void br_tls_free(struct br_tls *tls)
     br_tunnels_fini(tls);
     br_keys_clear(tls);
     br_notes_fini(tls);
+    br_token_table_fini(tls);
     br_report_fini(tls);
     br_replay_fini(&tls->replay);
     br_alloc_free(&tls->core->alloc, tls, sizeof *tls);
@@ -203,6 +204,7 @@ int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_opti
         tls->expiry_notice = options->expiry_notice;
         br_notes_review(tls);
         br_notes_settle(tls, arrivals);
+        br_token_table_review(tls);
         /* Another certificate of the same authority may admit fewer too. Who is refused must also lose the key. */
         is_narrowing |= is_outdating && refuse_strangers(tls);
         if (is_narrowing)
@@ -234,6 +236,8 @@ static void put_stored_notes_in_force(struct br_tls *tls)
 int bruit_tls_load(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value)
 {
     struct br_tls *tls = tls_of(engine);
+    if (tls != NULL && key.size == sizeof(struct br_token_key))
+        return br_token_table_load(tls, key, value);
     int status = tls == NULL ? BRUIT_ENOMEM : br_notes_load(tls, key, value);
     if (status == 0 && tls->mode != BRUIT_TLS_OFF)
         put_stored_notes_in_force(tls);
@@ -344,7 +348,7 @@ bool br_tls_has_notes(const struct br_tls *tls)
     for (uint32_t i = 0; i < tls->note_count; i++)
         if (tls->notes[i].arrival != 0)
             return true;
-    return false;
+    return tls->tokens.count > 0;
 }
 
 /*
@@ -353,7 +357,7 @@ bool br_tls_has_notes(const struct br_tls *tls)
  */
 void br_tls_synced(struct br_tls *tls, const struct bruit_addr *peer, bool is_join, bool peer_has_notes)
 {
-    bool may_ask_anybody = is_join && tls->note_count > 0;
+    bool may_ask_anybody = is_join && tls->note_count + tls->tokens.count > 0;
     if (tls->mode != BRUIT_TLS_ACCEPT || !(peer_has_notes || may_ask_anybody))
         return;
     uint32_t slot = br_engine_member_at(tls->engine, peer);
@@ -438,7 +442,9 @@ void br_tls_tick(struct br_tls *tls)
         spread_key(tls);
     if (tls->renew_at <= now)
         renew_links(tls);
-    if (tls->save_at <= now)
+    if (tls->save_at <= now) {
         br_notes_save(tls);
+        br_token_table_save(tls);
+    }
     br_tunnels_tick(tls);
 }

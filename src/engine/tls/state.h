@@ -4,7 +4,7 @@
  *     tunnel.c   TLS around one stream or link        opening.c   the frames with which a tunnel begins
  *     notes.c    revocations, and whom they ban       keys.c      the rules of the datagram key
  *     datagram.c envelopes                            settings.c  modes, timers, and the renewal of links
- *     report.c   what an operator is told
+ *     report.c   what an operator is told             tokens.c    signed tokens
  *
  * Two rules keep a key from those whom its notes ban. We hold only keys that were made under exactly our notes, and we
  * tell keys only to a peer whom our notes do not ban, and whom our present authorities and pattern admit.
@@ -69,6 +69,25 @@ struct br_kept_note {
     bool is_only_here; /* it is given, and no peer has shown that it has it */
 };
 
+struct br_kept_token {
+    struct br_token_key {
+        uint8_t hash[BRUIT_TLS_MARK_SIZE], authority[BRUIT_TLS_MARK_SIZE];
+    } key; /* also on the disk */
+    struct br_buf *bytes;
+    uint64_t sum;     /* a hash of the signed text */
+    uint32_t arrival; /* br_token_table.arrivals when it came */
+};
+
+struct br_token_table {
+    struct br_kept_token *items; /* sorted by key */
+    uint32_t count, capacity;
+    uint32_t arrivals;
+    uint32_t saved_arrivals;                           /* the disk has the records up to this one */
+    uint8_t sums[BR_TOKEN_BUCKETS][BR_TOKEN_SUM_SIZE]; /* of the records of trusted CAs */
+    void (*changed)(void *context);
+    void *context;
+};
+
 struct br_datagram_key {
     void *prepared; /* the cipher's; NULL: the place is free */
     struct br_buf *ledger;
@@ -104,6 +123,7 @@ struct br_tunnel {
     struct bruit_addr addr;
     struct br_buf *name;           /* the peer's; before its hello, that of the member whom we dialled, or NULL */
     struct br_buf *ledger;         /* of its hello */
+    struct br_buf *token_sums;     /* likewise */
     struct br_tunnel_bytes out;    /* encrypted */
     struct br_tunnel_bytes flying; /* the same, while the driver gets it */
     struct br_tunnel_bytes held;   /* WAITING: their bytes. Until OPEN: those of our stream */
@@ -116,6 +136,7 @@ struct br_tunnel {
     uint32_t frame_left;
     uint32_t first_arrivals; /* br_tls.arrivals when it began */
     uint32_t told_arrivals; /* they have our notes up to this one */
+    uint32_t told_tokens;   /* likewise our signed tokens */
     uint32_t told_version;
     uint32_t epoch;
     uint8_t head[BR_CONTROL_HEAD];
@@ -155,6 +176,7 @@ struct br_tls {
     bruit_time arrived_at; /* of the last notes */
     uint8_t ledger_bytes[BR_LEDGER_SIZE_MAX];
     struct bruit_bytes ledger;
+    struct br_token_table tokens;
 
     struct br_datagram_key keys[BR_TLS_KEYS_MAX];
     struct br_datagram_key *newest; /* these two are NULL together */
@@ -227,6 +249,21 @@ bool br_notes_ban_peer(const struct br_tunnel *tunnel); /* by its marks, and aft
 void br_notes_refuse_peer(struct br_tunnel *tunnel);
 /* Does `ledger` have our notes, for each authority that we trust and, unless `among` is empty, it lists? */
 bool br_notes_match(const struct br_tls *tls, struct bruit_bytes ledger, struct bruit_bytes among);
+
+/* ---- tokens.c ---- */
+
+void br_token_table_fini(struct br_tls *tls);
+/* Verifies, stores and spreads a record. An outdated one is no error. */
+int br_token_table_take(struct br_tls *tls, struct bruit_bytes bytes);
+int br_token_table_load(struct br_tls *tls, struct bruit_bytes key, struct bruit_bytes bytes);
+void br_token_table_save(struct br_tls *tls);
+/* The ledger may list other CAs now. */
+void br_token_table_review(struct br_tls *tls);
+/* For a hello, and for a report. */
+struct bruit_bytes br_token_table_sums(const struct br_tls *tls);
+uint64_t br_token_table_sum_of(const struct br_tls *tls, const uint8_t *authority);
+/* Sends the records that the peer may lack. */
+void br_token_table_tell(struct br_tunnel *tunnel);
 
 /* ---- keys.c ---- */
 

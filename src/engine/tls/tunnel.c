@@ -85,6 +85,7 @@ static void free_tunnel(struct br_tunnel *tunnel)
     clear_tunnel_bytes(tls, &tunnel->held);
     br_buf_drop(&tls->core->alloc, tunnel->name);
     br_buf_drop(&tls->core->alloc, tunnel->ledger);
+    br_buf_drop(&tls->core->alloc, tunnel->token_sums);
     br_alloc_free(&tls->core->alloc, tunnel, sizeof *tunnel);
 }
 
@@ -205,9 +206,11 @@ void br_tunnel_write(struct br_tunnel *tunnel, enum br_control_type type, struct
     BR_ASSERT(body.size > 0 && body.size < 1u << 24);
     if (tunnel->is_broken || tunnel->stage == BR_TUNNEL_ENDING)
         return;
+    size_t size = tunnel->out.size + body.size + body.size / 512 + 64;
+    if (type == BR_CONTROL_TOKEN && size > tunnel->out.memory.capacity) /* thousands may follow */
+        size += tunnel->out.size;
     tunnel->is_broken = br_buffer_reserve(&tls->joined, &tls->core->alloc, BR_CONTROL_HEAD + first) != 0 ||
-                        br_buffer_reserve(&tunnel->out.memory, &tls->core->alloc,
-                                          tunnel->out.size + body.size + body.size / 512 + 64) != 0;
+                        br_buffer_reserve(&tunnel->out.memory, &tls->core->alloc, size) != 0;
     if (tunnel->is_broken)
         return;
     br_store_u32(tls->joined.data, (uint32_t)type << 24 | (uint32_t)body.size);
@@ -251,6 +254,8 @@ static bool read_frame_head_byte(struct br_tunnel *tunnel, uint8_t byte)
     tunnel->frame_left = br_load_u32(tunnel->head) & 0xffffffu;
     if (tunnel->head[0] == BR_CONTROL_DATA)
         return tunnel->stage == BR_TUNNEL_OPEN && tunnel->frame_left > 0;
+    if (tunnel->head[0] == BR_CONTROL_TOKEN && tunnel->stage >= BR_TUNNEL_UPDATE)
+        return tunnel->frame_left > 0 && tunnel->frame_left <= BR_ORDER_NOTE_SIZE_MAX;
     bool may_be_large = tunnel->head[0] == BR_CONTROL_UPDATE && tunnel->stage >= BR_TUNNEL_UPDATE;
     return tunnel->frame_left > 0 && tunnel->frame_left <= (may_be_large ? BR_UPDATE_SIZE_MAX : BR_CONTROL_SIZE_MAX);
 }
