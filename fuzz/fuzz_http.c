@@ -36,19 +36,19 @@ static void read_params(struct br_blob *target)
 
 static void check_rights(struct br_http_attempt attempt, struct bruit_bytes token_file)
 {
-    struct br_tokens tokens = {.count = 0};
-    struct br_http_guard guard = {.tokens = &tokens, .hosts = (const char *[]){"proxy.example"}, .host_count = 1};
+    struct br_access access = {.log = NULL};
+    struct br_http_guard guard = {.access = &access, .hosts = (const char *[]){"proxy.example"}, .host_count = 1};
     char why[BR_WHY_MAX];
     (void)br_addr_parse_ip(&attempt.peer, "127.0.0.1");
     (void)br_http_guard_check(&guard, &attempt);
     (void)br_addr_parse_ip(&attempt.peer, "192.0.2.1");
     BR_ASSERT(br_http_guard_check(&guard, &attempt).status == 403);
-    if (br_tokens_parse(&tokens, token_file, false, why) == 0) {
+    if (br_tokens_parse(&access.tokens, token_file, false, why) == 0) {
         (void)br_http_guard_check(&guard, &attempt);
         attempt.token_header = attempt.token_param = attempt.authorization = "";
         BR_ASSERT(br_http_guard_check(&guard, &attempt).status == 403);
     }
-    br_tokens_release(&tokens);
+    br_tokens_release(&access.tokens);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

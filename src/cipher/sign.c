@@ -10,7 +10,7 @@
 #define SIGNER_CHAIN_SIZE_MAX 16384
 
 struct br_signer {
-    struct br_ssl ssl; /* only its functions and its epoch */
+    struct br_ssl ssl; /* only its functions, its epoch and its roots */
     void *key;
     uint8_t chain[SIGNER_CHAIN_SIZE_MAX];
     size_t chain_size;
@@ -39,6 +39,7 @@ void br_signer_close(struct br_signer *signer)
     if (signer == NULL)
         return;
     signer->ssl.ASN1_TIME_free(signer->ssl.epoch);
+    signer->ssl.OPENSSL_sk_pop_free(signer->ssl.files.roots, signer->ssl.X509_free);
     signer->ssl.EVP_PKEY_free(signer->key);
     signer->ssl.CRYPTO_free(signer->crl, "", 0);
     signer->ssl.CRYPTO_free(signer->member.names, "", 0);
@@ -141,6 +142,26 @@ const char *br_signer_sign(const struct br_signer *signer, struct bruit_bytes te
         ssl->EVP_DigestSign(context, signature, size, text.data, text.size) == 1;
     ssl->EVP_MD_CTX_free(context);
     return is_signed ? NULL : "OpenSSL cannot sign with this key and SHA-256: use an administrator's certificate";
+}
+
+const char *br_signer_trust(struct br_signer *signer, struct bruit_bytes authorities)
+{
+    struct br_ssl *ssl = &signer->ssl;
+    BR_ASSERT(signer->key != NULL && ssl->files.roots == NULL);
+    ssl->files.roots = br_ssl_read_certificates(ssl, authorities);
+    if (ssl->OPENSSL_sk_num(ssl->files.roots) < 1)
+        return "the file of the old CA has no certificate in PEM, or a damaged one";
+    void *own = ssl->d2i_X509(NULL, &(const uint8_t *){signer->chain}, (long)signer->chain_size);
+    if (own != NULL && ssl->OPENSSL_sk_push(ssl->files.roots, own) > 0)
+        return NULL;
+    ssl->X509_free(own);
+    return "out of memory";
+}
+
+bool br_signer_verify(struct br_signer *signer, const struct bruit_tls_proof *proof)
+{
+    BR_ASSERT(!proof->is_crl);
+    return br_ssl_verify_note(&signer->ssl, proof, &(struct bruit_tls_crl){0}) == 0;
 }
 
 /* Do signatures lead from the first certificate up to `key`? The list may have any order, and foreign certificates. */

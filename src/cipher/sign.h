@@ -31,6 +31,10 @@ const uint8_t *br_signer_mark(const struct br_signer *signer);
 const char *br_signer_sign(const struct br_signer *signer, struct bruit_bytes text,
                            uint8_t signature[BR_SIGNATURE_SIZE_MAX], size_t *size);
 
+/* Needs a key. br_signer_verify() then accepts what a member would that trusts these CAs and the signer. */
+const char *br_signer_trust(struct br_signer *signer, struct bruit_bytes authorities);
+bool br_signer_verify(struct br_signer *signer, const struct bruit_tls_proof *proof);
+
 /* The names and marks of the first certificate in `pem`, which must be no authority's. The signer owns them. */
 const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem, struct bruit_tls_identity *out);
 

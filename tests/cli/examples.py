@@ -108,6 +108,8 @@ def try_examples() -> None:
     try_membership()
     try_data()
     try_services()
+    shell("mkdir -p new && cp ca.pem ca-key.pem new")      # the agents trust no other CA
+    run("token add", "token list", "token remove", "token sign")
     run("revoke", "force-leave")
     start_agent(5, "-detector=heartbeat -encrypt=$(bruit keygen)")
     os.environ["SERF_RPC_ADDR"] = "127.0.0.5:7373"

@@ -1,24 +1,26 @@
 """Follows tokens.md, and the change of tokens in production.md, on a host of its own; see sections.py."""
 from hosts import Host, Network
-from manual import inline_code, shell_blocks
+from manual import shell_blocks
 from sections import follows
 
 PAGE = "operating/tokens.md"
 
 
-def set_up(network: Network, sections: int) -> tuple[Host, str]:
+def set_up(network: Network, sections: int, has_ca: bool = True) -> tuple[Host, str]:
     """A host that has followed the first sections, and the start of a script for it."""
     host = network.new_host()
     # The hosts of this test have their /etc/bruit in a folder, where a command does not look by itself.
     start = f"cd {host.folder}; export BRUIT_TOKEN_FILE={host.folder}/tokens\n"
     host.run("mkdir -p /var/lib/bruit; systemctl start bruit")
+    if has_ca:      # the first section replaces the token file, and restarts the agent
+        host.run(f"cd {host.folder}; bruit init -config-dir=/etc/bruit 10.0.0.{len(network.hosts)}")
     host.run(start + "".join(shell_blocks(PAGE)[:sections]))
     return host, start
 
 
 @follows("tokens.md", "Tokens")
 def ask_for_tokens(network: Network, _script: str) -> None:
-    host, _ = set_up(network, 1)
+    host, _ = set_up(network, 1, has_ca=False)
     host.run("bruit members || true      # prints Authentication required")
     host.kill_agent()
 
@@ -40,16 +42,22 @@ def change_token(network: Network, change: str) -> None:
         bruit members -token-file=old.token || true      # prints Invalid authentication token
         bruit service show web      # prints passing""")
     assert "trying again" in log.read_text()
-    host.run("echo write replaced >/etc/bruit/tokens\n" + inline_code(PAGE, "systemctl reload bruit") +
-             "\nbruit members -rpc-auth=replaced")
+    host.kill_agent()
+
+
+@follows("tokens.md", "Without certificates")
+def add_line(network: Network, script: str) -> None:
+    host, start = set_up(network, 1, has_ca=False)
+    host.run(start + script + "bruit kv put -token-file=pay.token pay/a 1")
     host.kill_agent()
 
 
 @follows("production.md", "Change the tokens")
 def change_all_tokens(network: Network, *steps: str) -> None:
     """The operator follows the page, then runs each step twice, and then begins again after each step."""
-    host, start = set_up(network, 2)
+    host, start = set_up(network, 1, has_ca=False)
     host.run(start + """bruit keygen >prometheus.token; echo "read $(cat prometheus.token)" >>/etc/bruit/tokens
+                        bruit keygen >shop.token; echo "write $(cat shop.token) name=shop key:a/" >>/etc/bruit/tokens
                         systemctl reload bruit""")
     start += "export BRUIT_TOKEN_FILE=/etc/bruit/tokens\n"
     served = host.folder / "etc/bruit/tokens"

@@ -40,11 +40,24 @@ struct br_rule {
 
 /* The tokens of an agent, which its servers borrow. */
 struct br_access {
-    struct br_tokens tokens;
+    struct br_tokens tokens;      /* of the file */
+    struct br_blob signed_tokens; /* a struct br_tokens for each, in the order of their hashes */
+    bool (*is_removed)(void *context, const struct br_sha256 *hash); /* by a signed removal; may be NULL */
+    void *context;
     struct br_log *log;
     struct br_token_bucket refusals; /* lines for the log */
     struct br_token_bucket strangers; /* those about unknown tokens, which must not crowd the others out */
 };
+
+/* The token of the file with this hash, or else the signed one, or NULL. It may have been removed. */
+struct br_token *br_access_find(const struct br_access *access, const struct br_sha256 *hash);
+bool br_access_is_removed(const struct br_access *access, const struct br_sha256 *hash);
+
+/* Finds the token of a client unless it has been removed, and notes the time. */
+const struct br_token *br_access_use(struct br_access *access, const struct br_sha256 *hash);
+
+/* Copies those times to tokens that are about to replace the present ones. */
+void br_access_inherit_uses(const struct br_access *access, struct br_tokens *fresh);
 
 /* Stands for a client of whom the agent asks no token. It may do everything. */
 extern const struct br_token br_token_unasked;

@@ -64,3 +64,11 @@ struct br_sha256 br_sha256_of(struct bruit_bytes message)
         hash.bytes[i] = (uint8_t)(state[i / 4] >> (24 - 8 * (i % 4)));
     return hash;
 }
+
+const char *br_sha256_text(const uint8_t *hash, char out[65])
+{
+    for (size_t i = 0; i < 64; i++)
+        out[i] = "0123456789abcdef"[hash[i / 2] >> (i % 2 == 0 ? 4 : 0) & 15];
+    out[64] = 0;
+    return out;
+}

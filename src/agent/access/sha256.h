@@ -10,4 +10,8 @@ struct br_sha256 {
 
 struct br_sha256 br_sha256_of(struct bruit_bytes message);
 
+/* The 32 bytes at `hash` in hexadecimal. The macro's text lives until the end of the enclosing block. */
+const char *br_sha256_text(const uint8_t *hash, char out[65]);
+#define BR_SHA256_TEXT(hash) br_sha256_text(hash, (char[65]){0})
+
 #endif

@@ -128,7 +128,7 @@ static int compare_hashes(const struct br_sha256 *a, const struct br_sha256 *b)
     return memcmp(a->bytes, b->bytes, sizeof a->bytes);
 }
 
-static bool parse_hash(struct br_sha256 *hash, struct bruit_bytes hex)
+bool br_token_parse_hash(struct br_sha256 *hash, struct bruit_bytes hex)
 {
     if (hex.size != 2 * sizeof hash->bytes)
         return false;
@@ -233,7 +233,7 @@ static const char *parse_line(struct br_blob *grants, struct bruit_bytes text, u
     bool is_write_hash = br_bytes_equal(first, br_bytes_text("write-hash"));
     if (second.size > 0 && (is_write_hash || br_bytes_equal(first, br_bytes_text("read-hash")))) {
         struct br_grant hashed = {.line = number, .may_write = is_write_hash};
-        if (!parse_hash(&hashed.hash, second))
+        if (!br_token_parse_hash(&hashed.hash, second))
             return "needs a SHA-256 of 64 hexadecimal digits: `bruit token hash` prints such a line";
         return parse_scopes(grants, hashed, &line);
     }
@@ -384,6 +384,22 @@ void br_tokens_release(struct br_tokens *tokens)
     free(tokens->items);
     free(tokens->by_hash);
     *tokens = (struct br_tokens){.count = 0};
+}
+
+struct bruit_bytes br_token_describe(const struct br_token *token, struct br_blob *rights)
+{
+    struct bruit_bytes name = br_bytes_text("");
+    for (const struct br_grant *grant = token->grants; grant < token->grants + token->grant_count; grant++) {
+        name = grant->name.size > 0 ? grant->name : name;
+        if (grant == token->grants || grant->line != grant[-1].line)
+            br_blob_printf(rights, "%s%s", grant == token->grants ? "" : " ", grant->may_write ? "write" : "read");
+        if (grant->kind == BR_SCOPE_METRICS)
+            br_blob_text(rights, " metrics");
+        else if (grant->kind != BR_SCOPE_NONE)
+            br_blob_printf(rights, " %s%.*s%s", scope_words[grant->kind], BR_PRINT_BYTES(grant->scope),
+                           grant->scope.size == 0 ? "*" : "");
+    }
+    return name;
 }
 
 bool br_secret_is_placeholder(struct bruit_bytes secret)

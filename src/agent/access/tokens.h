@@ -43,6 +43,7 @@ struct br_token {
     struct bruit_bytes secret;     /* empty if the file has only its hash */
     const struct br_grant *grants; /* in the order of the file */
     size_t grant_count;
+    uint64_t used_at; /* by this process, in seconds since 1970; or 0 */
     bool reads_all, writes_all;
     char label[BR_TOKEN_NAME_MAX + 16]; /* for sentences and the log: "the token 'shop'" or "the token of line 3" */
 };
@@ -69,6 +70,16 @@ int br_tokens_parse(struct br_tokens *tokens, struct bruit_bytes text, bool is_s
 
 /* The same for the file at `path`, on any thread. The sentence begins with `flag` and the path. */
 int br_tokens_read(struct br_tokens *tokens, const char *path, bool is_strict, const char *flag, char why[BR_WHY_MAX]);
+
+/* The same for one signed token, whose `rights` are such as "write key:a/ read key:b/" (signed.c). */
+int br_tokens_parse_signed(struct br_tokens *one, const uint8_t *hash, struct bruit_bytes name,
+                           struct bruit_bytes rights, char why[BR_WHY_MAX]);
+
+/* Appends the token's rights in that form, and returns its name, which may be empty. */
+struct bruit_bytes br_token_describe(const struct br_token *token, struct br_blob *rights);
+
+/* Reads 64 hexadecimal digits. */
+bool br_token_parse_hash(struct br_sha256 *hash, struct bruit_bytes hex);
 
 /* Wipes and frees the tokens, and leaves the struct zero. */
 void br_tokens_release(struct br_tokens *tokens);

@@ -48,6 +48,7 @@ const struct br_feature *const br_features[] = {
     &br_feature_kv_writes,
     &br_feature_store,
     &br_feature_trust,  /* after the stored revocations */
+    &br_feature_tokens,
     &br_feature_memory, /* lowers the limits of the loaded store */
     &br_feature_owner,
     &br_feature_catalog,

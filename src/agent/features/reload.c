@@ -286,6 +286,7 @@ static void apply_fresh_tokens(struct br_agent *agent, struct br_reload_attempt 
         BR_LOG(agent, ERROR, "Keeping the old rpc_auth: out of memory");
     if (attempt->has_tokens) {
         struct br_tokens old = agent->access.tokens;
+        br_access_inherit_uses(&agent->access, &attempt->tokens);
         agent->access.tokens = attempt->tokens;
         attempt->tokens = old;
         br_agent_warn_of_idle_scopes(agent);

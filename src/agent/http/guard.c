@@ -13,16 +13,19 @@
 
 static bool has_tokens(const struct br_http_guard *guard)
 {
-    return guard->tokens != NULL && guard->tokens->count > 0;
+    return guard->access != NULL && guard->access->tokens.count > 0;
 }
 
-static const struct br_token *find_token(const struct br_tokens *tokens, const char *offered)
+static const struct br_token *find_token(struct br_access *access, const char *offered)
 {
-    return offered == NULL ? NULL : br_tokens_find(tokens, br_bytes_string(offered));
+    if (offered == NULL || offered[0] == 0 || strlen(offered) > BR_TOKEN_SIZE_MAX)
+        return NULL;
+    struct br_sha256 hash = br_sha256_of(br_bytes_string(offered));
+    return br_access_use(access, &hash);
 }
 
 /* Finds a bearer token, or the password of basic authorization. */
-static const struct br_token *find_authorization(const struct br_tokens *tokens, const char *header)
+static const struct br_token *find_authorization(struct br_access *access, const char *header)
 {
     char pair[2 * BR_TOKEN_SIZE_MAX], why[BR_WHY_MAX];
     size_t size = sizeof pair - 1;
@@ -31,12 +34,12 @@ static const struct br_token *find_authorization(const struct br_tokens *tokens,
     const char *value = header + strcspn(header, " ");
     value += strspn(value, " ");
     if (strncasecmp(header, "Bearer ", 7) == 0)
-        return find_token(tokens, value);
+        return find_token(access, value);
     if (strncasecmp(header, "Basic ", 6) != 0 || br_base64_decode(value, (uint8_t *)pair, &size, why) != 0)
         return NULL;
     pair[size] = 0;
     const char *colon = strchr(pair, ':');
-    return colon == NULL ? NULL : find_token(tokens, colon + 1);
+    return colon == NULL ? NULL : find_token(access, colon + 1);
 }
 
 /* A proxy may add its own token to the client's. Then one for everything counts, and else the first valid one. */
@@ -44,9 +47,9 @@ const struct br_token *br_http_guard_token(const struct br_http_guard *guard, co
 {
     if (!has_tokens(guard))
         return &br_token_unasked;
-    const struct br_token *chosen = NULL, *sent[] = {find_token(guard->tokens, attempt->token_header),
-                                                     find_token(guard->tokens, attempt->token_param),
-                                                     find_authorization(guard->tokens, attempt->authorization)};
+    const struct br_token *chosen = NULL, *sent[] = {find_token(guard->access, attempt->token_header),
+                                                     find_token(guard->access, attempt->token_param),
+                                                     find_authorization(guard->access, attempt->authorization)};
     for (size_t i = 0; i < sizeof sent / sizeof sent[0]; i++)
         if (chosen == NULL || (sent[i] != NULL && sent[i]->writes_all && !chosen->writes_all))
             chosen = sent[i];

@@ -13,7 +13,7 @@
 
 /* A zeroed guard has no tokens, and so admits only loopback. */
 struct br_http_guard {
-    const struct br_tokens *tokens; /* borrowed; NULL or empty without a token file */
+    struct br_access *access; /* borrowed; may be NULL without a token file */
     const char *const *hosts; /* of -http-allow-host; borrowed */
     size_t host_count;
     const char *const *writers; /* networks of -http-writer; borrowed */

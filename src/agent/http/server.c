@@ -210,7 +210,7 @@ int br_http_new(struct br_http **out, uv_loop_t *loop, const struct br_http_opti
         return error;
     }
     http->options = *options;
-    http->guard.tokens = options->access != NULL ? &options->access->tokens : NULL;
+    http->guard.access = options->access;
     http->guard.is_open = options->is_open;
     http->guard.hosts = options->hosts;
     http->guard.host_count = options->host_count;

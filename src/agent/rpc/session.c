@@ -35,11 +35,13 @@ static const struct br_token token_of_rpc_auth = {
  */
 static const struct br_token *find_hash(const struct br_rpc *rpc, struct br_sha256 hash)
 {
-    const struct br_token *token = br_tokens_find_hash(&rpc->options.access->tokens, &hash);
+    struct br_access *access = rpc->options.access;
+    bool is_of_file = br_tokens_find_hash(&access->tokens, &hash) != NULL;
+    const struct br_token *token = is_of_file || rpc->options.needs_token ? br_access_use(access, &hash) : NULL;
     struct br_sha256 auth = br_sha256_of(br_blob_bytes(&rpc->auth));
     if (rpc->auth.size > 0 && br_secret_matches(br_bytes(&auth, sizeof auth), br_bytes(&hash, sizeof hash)))
-        return &token_of_rpc_auth;
-    if (token != NULL && token->reads_all && rpc->options.are_tokens_for_http)
+        return br_access_is_removed(access, &hash) ? NULL : &token_of_rpc_auth;
+    if (token != NULL && is_of_file && token->reads_all && rpc->options.are_tokens_for_http)
         token = NULL;
     return token != NULL || rpc->options.needs_token ? token : &br_token_unasked;
 }
@@ -171,6 +173,8 @@ static void dispatch_request(struct br_client *client, struct br_request *reques
     request->client = &client->caller;
     request->out = &body;
     request->has_call = false;
+    if (needs_right && client->caller.token->grant_count > 0)
+        (void)br_access_use(client->rpc->options.access, &client->caller.token->hash); /* for the time alone */
     bool is_allowed = !needs_right || br_token_allows(client->caller.token, request->command->rule.right,
                                                       br_request_name(request), request->why);
     const char *error =

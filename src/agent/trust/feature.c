@@ -5,6 +5,7 @@
 #include "agent/disk/file.h"
 #include "cipher/expiry.h"
 #include "codec/addr.h"
+#include "engine/tls/tokens.h"
 #include "engine/tls/view.h"
 
 #include <errno.h>
@@ -149,6 +150,13 @@ bool br_trust_is_step_back(const struct br_agent *agent, const struct br_trust_f
            strcmp(files->settings.pattern, old->pattern) == 0;
 }
 
+void br_trust_listen_for_tokens(struct br_agent *agent, void (*changed)(void *agent))
+{
+    br_trust_of(agent)->on_tokens = changed;
+    if (br_trust_provider(agent) != NULL)
+        br_tls_tokens_listen(agent->engine, changed, agent);
+}
+
 int br_trust_apply(struct br_agent *agent, const struct br_trust_files *files, char why[BR_WHY_MAX])
 {
     struct br_trust *trust = br_trust_of(agent);
@@ -188,6 +196,9 @@ int br_trust_apply(struct br_agent *agent, const struct br_trust_files *files, c
                br_tls_mode_word(old_mode));
     (void)remember_mode(agent, fresh->mode, true, why); /* it refuses only a mode that is not given */
     *trust->settings = *fresh;
+    br_trust_listen_for_tokens(agent, trust->on_tokens);
+    if (has_changed && trust->on_tokens != NULL)
+        trust->on_tokens(agent);
     trust->revision++;
     trust->failure[0] = 0;
     agent->options.tls_step = fresh->mode;
@@ -228,6 +239,8 @@ void br_trust_write_stats(const struct br_agent *agent, struct br_blob *out)
     int standing = bruit_tls_standing(agent->engine);
     if (standing != 0)
         br_pack_string(out, "shut_out", standing == BRUIT_EREVOKED ? "revoked" : "expired");
+    br_pack_string(out, "signed_tokens",
+                   br_tls_token_at(agent->engine, 0, &(struct br_token_record){0}) ? "true" : "false");
     br_rpc_end_map(out, map);
 }
 

@@ -34,4 +34,13 @@ bool br_trust_await_repair(struct br_agent *agent, const struct br_trust_setting
 /* Writes the map "tls" of `stats`, while TLS is on. */
 void br_trust_write_stats(const struct br_agent *agent, struct br_blob *out);
 
+/* judge.c: returns NULL, or why this agent does not bring the note into the cluster. TLS is on. */
+struct br_tls_note;
+const char *br_trust_judge_note(const struct br_agent *agent, const struct br_tls_note *note, bool is_restored);
+
+/* `changed` hears when the signed tokens, or the CAs that they depend on, have changed. It must not call the engine. */
+void br_trust_listen_for_tokens(struct br_agent *agent, void (*changed)(void *agent));
+
+#define BR_TLS_IS_OFF "TLS between members is off on this agent: see docs/operating/certificates.md"
+
 #endif

@@ -16,8 +16,6 @@
 #include "codec/tls/pattern.h"
 #include "engine/tls/view.h"
 
-#define TLS_IS_OFF "TLS between members is off on this agent: see docs/operating/certificates.md"
-
 struct note_args {
     struct bruit_bytes note;
     bool is_restored; /* it has been in force before, and comes from a backup */
@@ -84,7 +82,7 @@ static const char *execute_tls_notes(struct br_request *request)
     struct br_tls_note_view note;
     uint8_t digest[BRUIT_TLS_MARK_SIZE];
     if (provider == NULL)
-        return TLS_IS_OFF;
+        return BR_TLS_IS_OFF;
     br_pack_map(out, NULL, 4);
     br_rpc_write_bytes(out, "Authorities", provider->authorities(provider->context));
     br_pack_string(out, "Name", request->agent->options.name);
@@ -117,7 +115,7 @@ static const char *execute_tls_note_bytes(struct br_request *request)
 {
     struct br_tls_note_view note;
     if (br_trust_provider(request->agent) == NULL)
-        return TLS_IS_OFF;
+        return BR_TLS_IS_OFF;
     br_pack_map(request->out, NULL, 2);
     size_t notes = br_rpc_begin(request->out, "Notes");
     for (size_t i = 0; br_tls_note_at(request->agent->engine, i, &note); i++) {
@@ -149,7 +147,7 @@ static const char *execute_tls_note(struct br_request *request)
     struct br_tls_note parts;
     uint8_t id[BRUIT_TLS_MARK_SIZE];
     if (provider == NULL)
-        return TLS_IS_OFF;
+        return BR_TLS_IS_OFF;
     int error = br_tls_note_decode(&parts, args->note);
     const char *wrong = error == 0 ? br_trust_judge_note(agent, &parts, args->is_restored) : NULL;
     if (wrong != NULL)

@@ -11,6 +11,7 @@ struct br_trust {
     uint64_t digest;                    /* of the files that the provider has */
     uint64_t revision;                  /* counts the verdicts on files */
     struct br_tls_warnings warnings;
+    void (*on_tokens)(void *agent);
 
     uv_timer_t look_timer;
     bool is_looking;
@@ -28,10 +29,6 @@ void br_trust_warn(struct br_agent *agent);
 
 /* poll.c: looks at the files in some seconds, and again and again while TLS is on. */
 void br_trust_poll(struct br_agent *agent);
-
-/* judge.c: returns NULL, or why this agent does not bring the note into the cluster. TLS is on. */
-struct br_tls_note;
-const char *br_trust_judge_note(const struct br_agent *agent, const struct br_tls_note *note, bool is_restored);
 
 /* notes.c */
 extern const struct br_rpc_command br_trust_commands[];

@@ -72,9 +72,10 @@ bool br_backup_write_head(struct br_backup_file *backup, uint64_t taken_ms)
     struct br_backup_note note;
     struct br_reader notes;
     uint32_t note_count = 0;
-    for (br_reader_init(&notes, br_blob_bytes(&backup->notes)); br_backup_next_note(&notes, &note);)
-        note_count++;
-    uint8_t version = note_count > 0 ? 2 : 1;
+    uint8_t version = backup->notes.size > 0 ? 2 : 1;
+    for (br_reader_init(&notes, br_blob_bytes(&backup->notes)); br_backup_next_note(&notes, &note); note_count++)
+        if (br_token_record_decode(&(struct br_token_record){0}, note.bytes) == 0)
+            version = 3;
     if (fwrite(MAGIC, MAGIC_SIZE, 1, backup->file) != 1 || fwrite(&version, 1, 1, backup->file) != 1)
         return false;
     struct br_writer w = begin_part(backup, PART_HEAD, note_count > 0 ? 13 : 9);
@@ -170,7 +171,7 @@ bool br_backup_is_at(const char *path)
     return is_empty || (size == sizeof start && memcmp(start, MAGIC, size) == 0);
 }
 
-static int read_note(struct br_backup_file *backup, char *why)
+static int read_note(struct br_backup_file *backup, bool may_be_token, char *why)
 {
     struct br_tls_note parts;
     struct br_reader r;
@@ -179,8 +180,9 @@ static int read_note(struct br_backup_file *backup, char *why)
         return error;
     uint8_t kind = br_read_u8(&r), bans_name = br_read_u8(&r);
     struct bruit_bytes bytes = br_reader_rest(&r);
+    bool is_token = may_be_token && br_token_record_decode(&(struct br_token_record){0}, bytes) == 0;
     if (kind != PART_NOTE || r.failed || bans_name > 1 || bytes.size > BRUIT_TLS_NOTE_SIZE_MAX ||
-        br_tls_note_decode(&parts, bytes) != 0)
+        (!is_token && br_tls_note_decode(&parts, bytes) != 0))
         return refuse_damage(backup, why);
     br_backup_add_note(&backup->notes, (struct br_backup_note){bytes, bans_name});
     return backup->notes.failed ? br_why(why, BRUIT_ENOMEM, "out of memory") : 0;
@@ -215,13 +217,13 @@ int br_backup_read_head(struct br_backup_file *backup, char why[BR_WHY_MAX])
         return error;
     uint8_t kind = br_read_u8(&r);
     backup->taken_ms = br_read_u64(&r);
-    bool has_notes = start[MAGIC_SIZE] == 2;
+    bool has_notes = start[MAGIC_SIZE] >= 2, has_tokens = start[MAGIC_SIZE] >= 3;
     uint32_t note_count = has_notes ? br_read_u32(&r) : 0;
     if (kind != PART_HEAD || r.failed || br_reader_left(&r) > 0 || has_notes != (note_count > 0) ||
-        note_count > 2 * BRUIT_TLS_NOTES_MAX)
+        note_count > 2 * BRUIT_TLS_NOTES_MAX + (has_tokens ? BR_TOKEN_RECORDS_MAX : 0u))
         return refuse_damage(backup, why);
     for (uint32_t i = 0; i < note_count && error == 0; i++)
-        error = read_note(backup, why);
+        error = read_note(backup, has_tokens, why);
     return error;
 }
 

@@ -11,10 +11,10 @@
 
 #include <bruit/kv.h>
 
-/* Format 2 adds revocations. A backup without any has format 1, which every release with backups reads. */
-#define BR_BACKUP_VERSION 2
+/* Format 2 adds revocations, and 3 signed tokens. A backup has the lowest that will do, for older releases. */
+#define BR_BACKUP_VERSION 3
 
-/* The signed bytes of a revocation, or of its undo. */
+/* The signed bytes of a revocation, of its undo, or of a token. */
 struct br_backup_note {
     struct bruit_bytes bytes;
     bool bans_name; /* when the backup was taken */

@@ -13,6 +13,7 @@
 #include "agent/consul/flags.h"
 #include "cli/backup/growth.h"
 #include "cli/backup/revocations.h"
+#include "cli/backup/tokens.h"
 #include "cli/member.h"
 #include "text/why.h"
 
@@ -45,7 +46,7 @@ static const struct br_flag flags[] = {
     {"dry-run", BR_FLAG_SWITCH, offsetof(struct options, dry_run), NULL, NULL,
      "Check the file and list every key that would change, but change nothing."},
     {"keys-only", BR_FLAG_SWITCH, offsetof(struct options, keys_only), NULL, NULL,
-     "Leave out the revocations. A -prefix that is not empty does so too."},
+     "Leave out the revocations and signed tokens. A -prefix that is not empty does so too."},
     {"missing", BR_FLAG_SWITCH, offsetof(struct options, missing), NULL, NULL,
      "Restore only the keys that are gone. A key that exists keeps its value."},
     {"prefix", BR_FLAG_TEXT, offsetof(struct options, prefix), "text", NULL,
@@ -437,6 +438,7 @@ static int plan_revocations(struct restoring *r)
     struct bruit_bytes notes = br_blob_bytes(&r->backup.notes);
     if (!r->options->keys_only && r->prefix.size == 0)
         return br_backup_plan_revocations(&r->source, notes, &r->revocations);
+    r->backup.notes.size = 0;
     if (notes.size > 0)
         br_cli_line(r->cli, "The backup's revocations are left out, because of %s.",
                     r->options->keys_only ? "-keys-only" : "-prefix");
@@ -538,6 +540,8 @@ static int plan_and_restore(struct restoring *r)
     tell_plan(r);
     if (r->options->dry_run) {
         tell_revocations(r);
+        if (br_backup_restore_tokens(&r->source, r->cli, br_blob_bytes(&r->backup.notes), true) != 0)
+            return br_cli_error(r->cli, "Nothing was changed: %s", r->source.why);
         br_cli_line(r->cli, "Nothing was changed, because of -dry-run.");
         tell_caveat(r);
         return 0;
@@ -546,6 +550,8 @@ static int plan_and_restore(struct restoring *r)
     int error = br_backup_restore_revocations(&r->source, br_blob_bytes(&r->backup.notes), &r->revocations);
     if (error == 0)
         tell_revocations(r);
+    if (error == 0)
+        error = br_backup_restore_tokens(&r->source, r->cli, br_blob_bytes(&r->backup.notes), false);
     if (error == 0 && r->can_make_room)
         error = walk_keys(r, WALK_MAKE_ROOM);
     if (needs_write(r, CHANGE_NONE)) /* the last walk writes those keys again */

@@ -29,7 +29,7 @@ uint64_t br_backup_count_notes(struct bruit_bytes notes)
     struct br_reader r;
     uint64_t count = 0;
     for (br_reader_init(&r, notes); br_backup_next_note(&r, &note);)
-        count++;
+        count += br_tls_note_decode(&(struct br_tls_note){0}, note.bytes) == 0;
     return count;
 }
 
@@ -127,6 +127,8 @@ int br_backup_restore_revocations(struct br_backup_source *source, struct bruit_
     plan->missed = 0; /* from here on, the agent's answers count */
     for (br_reader_init(&r, notes); br_backup_next_note(&r, &note);) {
         struct br_blob body = BR_BLOB_EMPTY;
+        if (br_tls_note_decode(&(struct br_tls_note){0}, note.bytes) != 0) /* a token */
+            continue;
         br_pack_map(&body, NULL, 2);
         br_pack_bin(&body, "Note", note.bytes);
         br_pack_bool(&body, "Restored", true);

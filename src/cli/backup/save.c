@@ -2,6 +2,7 @@
 #include "cli/backup/revocations.h"
 
 #include "cli/backup/output.h"
+#include "cli/backup/tokens.h"
 #include "text/why.h"
 
 #include <errno.h>
@@ -13,7 +14,7 @@ struct options {
 
 static const struct br_flag flags[] = {
     {"keys-only", BR_FLAG_SWITCH, offsetof(struct options, keys_only), NULL, NULL,
-     "Leave out the revocations. Older releases cannot read a backup that has some."},
+     "Leave out the revocations and signed tokens. Older releases cannot read a backup that has some."},
     {"stale", BR_FLAG_SWITCH, offsetof(struct options, stale), NULL, NULL,
      "Accept an agent that has waited in vain for the state of its cluster, such as the last one."},
 };
@@ -23,7 +24,7 @@ struct saving {
     struct br_backup_source source;
     struct br_backup_file backup;
     struct br_backup_revocations revocations;
-    uint64_t keys, bytes;
+    uint64_t keys, bytes, tokens;
 };
 
 static int explain_file_error(struct saving *saving)
@@ -89,6 +90,8 @@ static int save_keys(struct saving *saving)
         error = check_agent(saving, BR_CAVEAT_PATIENCE);
     if (error == 0 && !((const struct options *)saving->cli->options)->keys_only)
         error = br_backup_fetch_revocations(source, saving->cli, &saving->backup.notes, &saving->revocations);
+    if (error == 0 && !((const struct options *)saving->cli->options)->keys_only)
+        error = br_backup_fetch_tokens(source, &saving->backup.notes, &saving->tokens);
     if (error != 0)
         return error;
     saving->backup.file = br_backup_output_open(saving->cli->words[0]);
@@ -145,6 +148,10 @@ static int save_backup(struct br_cli *cli)
                     saving.revocations.count == 1 ? "" : "s");
         br_json_uint(&cli->json, "revocations", saving.revocations.count);
     }
+    if (saving.tokens > 0) {
+        br_cli_line(cli, "Records of signed tokens and their removals: %" PRIu64 ".", saving.tokens);
+        br_json_uint(&cli->json, "tokens", saving.tokens);
+    }
     if (saving.source.caveat != BR_CAVEAT_NONE)
         br_json_string(&cli->json, "caveat", br_caveat_word(saving.source.caveat));
     if (saving.source.hidden_count > 0)
@@ -160,7 +167,7 @@ const struct br_command br_command_backup = {
              "  owners, in a file that \"bruit restore\" reads; - is the standard output. It\n"
              "  refuses an agent that is not synced, that has given up on its seeds, or whose\n"
              "  store is incomplete. After an error, a file that existed is as it was.\n"
-             "  With TLS between members, the file also has the revocations.\n",
+             "  With TLS between members, it also has the revocations and signed tokens.\n",
     .example = "bruit backup keys.backup",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),

@@ -36,6 +36,8 @@ bool br_doctor_check_tls(struct br_doctor *doctor);
 /* outgoing.c: the authorities in the chain of `in_use` stay. Returns false if the agent does not list its notes. */
 struct br_tls_report;
 bool br_doctor_diagnose_outgoing(struct br_doctor *doctor, const struct br_tls_report *in_use);
+/* Is `bruit token sign` due, or does the agent not say? */
+bool br_doctor_has_unsigned_tokens(struct br_doctor *doctor, const struct br_tls_report *in_use);
 bool br_doctor_check_views(struct br_doctor *doctor);
 bool br_doctor_check_store(struct br_doctor *doctor);
 

@@ -5,7 +5,7 @@
  */
 #include "cli/doctor/checks.h"
 
-#include "codec/tls/note.h"
+#include "cli/token_records.h"
 #include "codec/tls/pattern.h"
 #include "codec/tls/report.h"
 
@@ -110,4 +110,38 @@ bool br_doctor_diagnose_outgoing(struct br_doctor *doctor, const struct br_tls_r
             add_note(doctor, BR_FAULT_TLS_RETURNING, note);
     }
     return true;
+}
+
+/* ---- signed tokens ---- */
+
+/* The CA that lasts longest is taken for the new one, as long as it has issued no member's certificate. */
+static bool is_new_authority_bare(const struct br_token_records *records, const struct br_tls_report *in_use)
+{
+    const uint8_t *newest = in_use->authorities.data;
+    for (size_t at = 0; at < in_use->authorities.size; at += BR_REPORT_AUTHORITY_SIZE)
+        if (br_tls_report_expiry_of(in_use, in_use->authorities.data + at) >= br_tls_report_expiry_of(in_use, newest))
+            newest = in_use->authorities.data + at;
+    bool has_tokens = false;
+    for (size_t i = 0; i < records->count; i++) {
+        if (memcmp(records->items[i].proof.authority, newest, BR_REPORT_AUTHORITY_SIZE) == 0)
+            return false;
+        has_tokens |= br_marks_have(records->authorities, records->items[i].proof.authority);
+    }
+    return has_tokens && !br_tls_report_has_in_chain(in_use, newest);
+}
+
+bool br_doctor_has_unsigned_tokens(struct br_doctor *doctor, const struct br_tls_report *in_use)
+{
+    struct br_token_records records = {.count = 0};
+    bool is_due = br_token_records_fetch(&records, doctor->session) != 0 || is_new_authority_bare(&records, in_use);
+    for (size_t i = 0; i < records.count && !is_due;) {
+        bool is_trusted = false, stays = false;
+        for (size_t end = br_token_records_end(&records, i); i < end; i++) {
+            is_trusted |= br_marks_have(records.authorities, records.items[i].proof.authority);
+            stays |= br_tls_report_has_in_chain(in_use, records.items[i].proof.authority);
+        }
+        is_due = is_trusted && !stays;
+    }
+    br_token_records_release(&records);
+    return is_due;
 }

@@ -327,17 +327,19 @@ static void check_authorities(struct br_doctor *doctor, const struct br_reports 
         struct br_tls_report in_use = *own;
         uint16_t common = count_issued(reports, &in_use, &issued);
         bool is_partial = common != in_use.in_chain;
-        bool is_unfinished = !br_doctor_diagnose_outgoing(doctor, &in_use) || common == 0 ||
+        bool has_unsigned = br_doctor_has_unsigned_tokens(doctor, &in_use);
+        bool is_unfinished = !br_doctor_diagnose_outgoing(doctor, &in_use) || common == 0 || has_unsigned ||
                              tally->silent + tally->settling > 0 || !tally->has_passed_trial;
         bool would_notes_end = doctor->diagnosis->findings[BR_FAULT_TLS_OUTGOING].count > 0 ||
                                doctor->diagnosis->findings[BR_FAULT_TLS_RETURNING].count > 0;
         (void)br_doctor_report_check(doctor, "trust", absence[0] != 0 || is_unfinished ? BR_CHECK_WAIT : BR_CHECK_OK,
-                                     "all trust the same %zu authorities; certificates: %s: %s%s",
+                                     "all trust the same %zu authorities; certificates: %s: %s%s%s",
                                      own->authorities.size / BR_REPORT_AUTHORITY_SIZE, br_blob_string(&issued),
                                      absence[0] != 0 ? absence
                                      : is_unfinished ? "do not go on yet"
                                      : is_partial    ? "go on, but drop only those with 0"
                                                      : "go on",
+                                     has_unsigned ? "; the tokens need \"bruit token sign\" with the new CA" : "",
                                      would_notes_end ? "; first see the warnings of revocations below" : "");
     }
     br_blob_release(&issued);

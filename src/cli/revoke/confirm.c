@@ -9,6 +9,9 @@
 #define ROUND_TIME_MIN (100 * BRUIT_MILLISECOND)
 #define ROUND_TIME_MAX (2 * BRUIT_SECOND)
 
+/* Members that the agent joins in one round, to bring them tokens. */
+#define JOINS_MAX 16
+
 /* The text names so many members. JSON has all. */
 #define NAMES_SHOWN 20
 
@@ -16,6 +19,7 @@ struct outcome {
     const struct br_revoke *job;
     struct br_reports after;
     bool may_lack_members;
+    bool is_for_tokens; /* a member then confirms by having the same sum of tokens as the asked agent */
 };
 
 typedef bool member_test(const struct outcome *outcome, const struct br_member *member);
@@ -44,17 +48,37 @@ static bool is_staying(const struct outcome *outcome, const struct br_member *me
     return br_member_is(member, status) && !is_subject(job, member) && !had_key_among(job, member, &job->keys);
 }
 
-static bool has_confirmed(const struct outcome *outcome, const struct br_member *member)
+static bool trusts_signer(const struct outcome *outcome, const struct br_tls_report *report)
+{
+    for (size_t at = 0; at < report->authorities.size; at += BR_REPORT_AUTHORITY_SIZE)
+        if (memcmp(report->authorities.data + at, outcome->job->authority, BR_REPORT_AUTHORITY_SIZE) == 0)
+            return true;
+    return false;
+}
+
+/* Returns BR_REPORT_HAS_NOTE, BR_REPORT_NOTE_VOID or 0. Tokens are void at a member that takes none. */
+static int answer_of(const struct outcome *outcome, const struct br_member *member)
 {
     const struct br_tls_report *report = br_reports_find(&outcome->after, member->name);
-    return is_staying(outcome, member, "alive") && report != NULL && report->flags & BR_REPORT_HAS_NOTE;
+    if (report == NULL || !is_staying(outcome, member, "alive"))
+        return 0;
+    if (!outcome->is_for_tokens)
+        return report->flags & (BR_REPORT_HAS_NOTE | BR_REPORT_NOTE_VOID);
+    if (report->token_sum == 0)
+        return report->mode == BRUIT_TLS_OFF || trusts_signer(outcome, report) ? BR_REPORT_NOTE_VOID : 0;
+    const struct br_tls_report *own = br_reports_find(&outcome->after, br_reply_text(outcome->job->state, "Name"));
+    return own != NULL && own->token_sum == report->token_sum ? BR_REPORT_HAS_NOTE : 0;
+}
+
+static bool has_confirmed(const struct outcome *outcome, const struct br_member *member)
+{
+    return answer_of(outcome, member) & BR_REPORT_HAS_NOTE;
 }
 
 /* This answer is final, so nobody waits for another. */
 static bool has_void_note(const struct outcome *outcome, const struct br_member *member)
 {
-    const struct br_tls_report *report = br_reports_find(&outcome->after, member->name);
-    return is_staying(outcome, member, "alive") && report != NULL && report->flags & BR_REPORT_NOTE_VOID;
+    return answer_of(outcome, member) & BR_REPORT_NOTE_VOID;
 }
 
 static bool is_unconfirmed(const struct outcome *outcome, const struct br_member *member)
@@ -67,10 +91,7 @@ static bool distrusts_signer(const struct outcome *outcome, const struct br_memb
     const struct br_tls_report *report = br_reports_find(&outcome->after, member->name);
     if (report == NULL || report->mode == BRUIT_TLS_OFF || !is_unconfirmed(outcome, member))
         return false;
-    for (size_t at = 0; at < report->authorities.size; at += BR_REPORT_AUTHORITY_SIZE)
-        if (memcmp(report->authorities.data + at, outcome->job->authority, BR_REPORT_AUTHORITY_SIZE) == 0)
-            return false;
-    return true;
+    return !trusts_signer(outcome, report);
 }
 
 static bool is_down(const struct outcome *outcome, const struct br_member *member)
@@ -175,6 +196,29 @@ static size_t list_members(const struct outcome *outcome, member_test *test, con
     return count;
 }
 
+/* Older releases pass no tokens on, so members behind them would wait for a sync. A join has a handshake. */
+static void join_unconfirmed(const struct outcome *outcome)
+{
+    struct br_cli *cli = outcome->job->cli;
+    const char *addresses[JOINS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < outcome->after.members.count && count < JOINS_MAX; i++) {
+        const struct br_tls_report *report = br_reports_at(&outcome->after, i);
+        if (report != NULL && report->token_sum != 0 && is_unconfirmed(outcome, &outcome->after.members.items[i]))
+            addresses[count++] = outcome->after.members.items[i].address;
+    }
+    if (count == 0 || count_members(outcome, has_void_note) == 0)
+        return;
+    struct br_session session; /* of its own, so that a join that hangs cannot delay the next round */
+    if (br_login_open(&cli->login, &session, cli->rpc_addr, br_clock_now() + ROUND_TIME_MAX) == 0) {
+        br_pack_map(&cli->request, NULL, 2);
+        br_pack_strings(&cli->request, "Existing", addresses, count);
+        br_pack_bool(&cli->request, "Replay", true); /* or the agent would skip user events that are under way */
+        (void)br_session_request(&session, "join", &cli->request, &(struct br_reply){0}); /* the next round tells */
+    }
+    br_session_close(&session);
+}
+
 static bool await_members(struct outcome *outcome)
 {
     const struct br_revoke *job = outcome->job;
@@ -185,6 +229,8 @@ static bool await_members(struct outcome *outcome)
         br_clock_sleep(round == ROUND_TIME_MIN ? SPREAD_TIME : ROUND_TIME_MIN);
         if (br_reports_gather(&outcome->after, &job->cli->session, job->id, "", round) != 0)
             return false;
+        if (outcome->is_for_tokens)
+            join_unconfirmed(outcome);
         round = 2 * round < ROUND_TIME_MAX ? 2 * round : ROUND_TIME_MAX;
     } while (count_members(outcome, is_unconfirmed) + count_members(outcome, is_unsaved) > 0 &&
              br_clock_now() < deadline);
@@ -341,6 +387,12 @@ static bool tell_about_group(const struct outcome *outcome)
                         "  with that CA as -signer.") > 0 || is_unknown;
 }
 
+static void tell_about_stores(const struct outcome *outcome)
+{
+    (void)list_members(outcome, lacks_store, "without_data_dir", "Without a data directory: ",
+                       "\n  They forget this at a restart, until another member tells them again.");
+}
+
 /* Returns whether the host may still get in. */
 static bool tell_about_ban(const struct outcome *outcome)
 {
@@ -359,8 +411,7 @@ static bool tell_about_ban(const struct outcome *outcome)
     br_revoke_tell_if_readmitted(outcome->job);
     if (outcome->job->is_administrator)
         br_cli_line(cli, "Its certificate is also an administrator's: " BR_ADMIN_STAYS ".");
-    (void)list_members(outcome, lacks_store, "without_data_dir", "Without a data directory: ",
-                       "\n  They forget this at a restart, until another member tells them again.");
+    tell_about_stores(outcome);
     bool is_group = outcome->job->options->group != NULL;
     is_open |= is_group && tell_about_group(outcome);
     const char *host = is_group ? "any host of the group"
@@ -378,14 +429,17 @@ static bool tell_about_ban(const struct outcome *outcome)
 static bool tell_if_alone(const struct outcome *outcome)
 {
     size_t confirmed = count_members(outcome, has_confirmed) + count_members(outcome, has_void_note);
-    bool is_alone = confirmed <= 1 && (count_missing(outcome) > 0 || outcome->after.members.count == 1);
+    /* The first host of a cluster has nobody to revoke, but may well get tokens. */
+    bool is_alone = confirmed <= 1 && (count_missing(outcome) > 0 ||
+                                       (outcome->after.members.count == 1 && !outcome->is_for_tokens));
     bool is_minority = count_members(outcome, is_down) >= confirmed;
     br_json_bool(&outcome->job->cli->json, "alone", is_alone || is_minority || outcome->may_lack_members);
     if (is_alone)
         br_cli_line(outcome->job->cli,
                     "Only this agent has confirmed it. It may be cut off or revoked, or not have joined yet,\n"
-                    "  or its certificate has expired. Others may have the note: see \"bruit revoke -list\" there.\n"
-                    "  Repeat this at another member. This agent passes it on whenever it gets back in.");
+                    "  or its certificate has expired. Others may have the note: see \"bruit %s\" there.\n"
+                    "  Repeat this at another member. This agent passes it on whenever it gets back in.",
+                    outcome->is_for_tokens ? "token list" : "revoke -list");
     else if (is_minority)
         br_cli_line(outcome->job->cli, "No majority has it. This agent may be cut off from the others.\n"
                                        "  Repeat this at one of the members that are listed as failed, if they run.");
@@ -406,7 +460,8 @@ static bool may_replace_crl(const struct br_revoke *job)
     return false;
 }
 
-static int tell_outcome(const struct outcome *outcome)
+/* Returns whether something is left to do. */
+static bool tell_confirmations(const struct outcome *outcome)
 {
     struct br_cli *cli = outcome->job->cli;
     size_t confirmed = count_members(outcome, has_confirmed);
@@ -417,9 +472,14 @@ static int tell_outcome(const struct outcome *outcome)
                                       "\n  They learn it from any member that knows, if they trust its signer\n"
                                       "  and their certificate is valid.\n"
                                       "  \"bruit doctor\" says why they have not.") > 0;
-    is_incomplete |= list_members(outcome, has_void_note, "not_in_force", "Not in force on: ",
-                                  "\n  They have the note, but another tls_name, or a note that overrules it.\n"
-                                  "  See \"bruit revoke -list\" there, and repeat this at one of them.") > 0;
+    if (outcome->is_for_tokens)
+        is_incomplete |= list_members(outcome, has_void_note, "not_covered", "Not covered: ",
+                                      "\n  They have an older release, or no TLS, and know only their token files.\n"
+                                      "  Edit those files, or upgrade these members, which then learn it.") > 0;
+    else
+        is_incomplete |= list_members(outcome, has_void_note, "not_in_force", "Not in force on: ",
+                                      "\n  They have the note, but another tls_name, or a note that overrules it.\n"
+                                      "  See \"bruit revoke -list\" there, and repeat this at one of them.") > 0;
     (void)list_members(outcome, distrusts_signer, "distrusting", "Without the signer's authority: ",
                        "\n  They cannot take this note. Repeat this with a signer that all members trust.");
     is_incomplete |= list_members(outcome, is_unsaved, "unsaved", "Not yet on the disk of: ",
@@ -435,7 +495,13 @@ static int tell_outcome(const struct outcome *outcome)
         br_cli_line(cli, "This took several notes, and not all live members have confirmed and saved each.\n"
                          "  Compare \"bruit revoke -list\" on the members.");
     is_incomplete |= outcome->job->is_part_unconfirmed;
-    is_incomplete |= tell_if_alone(outcome);
+    return tell_if_alone(outcome) || is_incomplete;
+}
+
+static int tell_outcome(const struct outcome *outcome)
+{
+    struct br_cli *cli = outcome->job->cli;
+    bool is_incomplete = tell_confirmations(outcome);
     bool is_overruled = br_revoke_tell_if_overruled(outcome->job);
     is_incomplete |= is_overruled;
     if (!br_revoke_is_lift(outcome->job))
@@ -481,6 +547,22 @@ int br_revoke_confirm(struct br_revoke *job)
         code = br_cli_session_error(job->cli);
     else if (br_revoke_fetch_notes(job->cli, &job->final_bytes, &job->final))
         code = tell_outcome(&outcome);
+    br_reports_release(&outcome.after);
+    return code;
+}
+
+int br_revoke_confirm_tokens(struct br_revoke *job)
+{
+    struct outcome outcome = {.job = job, .is_for_tokens = true};
+    int code;
+    memcpy(job->id, job->authority, sizeof job->id);
+    job->cli->failure = "The agent has taken it, but cannot ask the other members";
+    if (await_members(&outcome)) {
+        code = tell_confirmations(&outcome) ? BR_EXIT_INCOMPLETE : 0;
+        tell_about_stores(&outcome);
+    } else {
+        code = br_cli_session_error(job->cli);
+    }
     br_reports_release(&outcome.after);
     return code;
 }

@@ -1,5 +1,5 @@
 /*
- * What the files of `bruit revoke` share.
+ * What the files of `bruit revoke` share. `bruit token` uses their signer and their confirmations, with an empty name.
  *
  *     command.c   the flags, the list, and the order of the steps
  *     target.c    finds what a note shall ban or readmit
@@ -117,6 +117,11 @@ bool br_revoke_tell_remaining_bans(const struct br_revoke *job);
 /* submit.c */
 bool br_revoke_open_signer(struct br_revoke *job);
 bool br_revoke_submit(struct br_revoke *job);
+/*
+ * Sets `authority` to each that the signer may belong to, and calls `offer`, until the agent takes the record. `offer`
+ * returns 0, an error of the session, or 1 after it has printed an error.
+ */
+bool br_revoke_offer(struct br_revoke *job, int (*offer)(struct br_revoke *job, const void *what), const void *what);
 
 /* failed.c: returns false, without a word, if the session has ended. */
 bool br_revoke_dismiss_failed(struct br_revoke *job, const struct br_members *members);
@@ -126,5 +131,7 @@ void br_revoke_await_part(struct br_revoke *job);
 
 /* confirm.c: returns the exit code. */
 int br_revoke_confirm(struct br_revoke *job);
+/* The same for all of the agent's signed tokens under `authority`. */
+int br_revoke_confirm_tokens(struct br_revoke *job);
 
 #endif

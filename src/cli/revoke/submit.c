@@ -183,25 +183,32 @@ static struct bruit_bytes order_authorities(const struct br_revoke *job, uint8_t
     return br_writer_bytes(&w);
 }
 
-static bool submit_note(struct br_revoke *job, struct bruit_bytes lifted)
+static int offer_note(struct br_revoke *job, const void *lifted)
 {
     static uint8_t buffer[BRUIT_TLS_NOTE_SIZE_MAX];
+    struct br_cli *cli = job->cli;
+    struct br_writer w;
+    struct br_reply reply;
+    br_writer_init(&w, buffer, sizeof buffer);
+    const char *wrong = write_note(job, job->authority, *(const struct bruit_bytes *)lifted, &w);
+    if (wrong != NULL)
+        return br_cli_error(cli, "Error: %s", wrong);
+    br_pack_map(&cli->request, NULL, 1);
+    br_pack_bin(&cli->request, "Note", br_writer_bytes(&w));
+    int error = br_session_request(&cli->session, "tls-note", &cli->request, &reply);
+    return error != 0 ? error : !(take_receipt(job, reply) && save_note(job, br_writer_bytes(&w)));
+}
+
+bool br_revoke_offer(struct br_revoke *job, int (*offer)(struct br_revoke *job, const void *what), const void *what)
+{
     struct br_cli *cli = job->cli;
     uint8_t marks[AUTHORITIES_SIZE_MAX];
     struct bruit_bytes authorities = order_authorities(job, marks);
     for (size_t at = 0; at + BRUIT_TLS_MARK_SIZE <= authorities.size; at += BRUIT_TLS_MARK_SIZE) {
-        struct br_writer w;
-        struct br_reply reply;
-        br_writer_init(&w, buffer, sizeof buffer);
-        const char *wrong = write_note(job, authorities.data + at, lifted, &w);
-        if (wrong != NULL)
-            return !br_cli_error(cli, "Error: %s", wrong);
         memcpy(job->authority, authorities.data + at, sizeof job->authority);
-        br_pack_map(&cli->request, NULL, 1);
-        br_pack_bin(&cli->request, "Note", br_writer_bytes(&w));
-        int error = br_session_request(&cli->session, "tls-note", &cli->request, &reply);
-        if (error == 0)
-            return take_receipt(job, reply) && save_note(job, br_writer_bytes(&w));
+        int error = offer(job, what);
+        if (error >= 0)
+            return error == 0;
         if (br_session_refusal(&cli->session, error) != BR_RPC_UNTRUSTED_SIGNER)
             return !br_cli_session_error(cli);
     }
@@ -236,10 +243,10 @@ bool br_revoke_submit(struct br_revoke *job)
                              "changed: repeat this without -out",
                              job->name);
     for (; rest.size > room; rest = br_bytes(rest.data + room, rest.size - room)) {
-        if (!submit_note(job, br_bytes(rest.data, room)))
+        if (!br_revoke_offer(job, offer_note, &(struct bruit_bytes){rest.data, room}))
             return false;
         br_revoke_await_part(job);
         job->cli->failure = "Some of the revocations have ended, but the name may still be banned";
     }
-    return submit_note(job, rest);
+    return br_revoke_offer(job, offer_note, &rest);
 }

@@ -25,7 +25,7 @@
 #define COMMANDS_WRITING_DATA "|kv-put|kv-delete|topic-publish|"
 #define COMMANDS_READING_ALL                                                                                       \
     "|agg-ask|agg-checksum|agg-list|agg-size|agg-top|get-coordinate|heartbeat|heartbeat-state|kv-stat|monitor|owner" \
-    "|owner-shares|stats|stream|tls-note-bytes|tls-notes|why|"
+    "|owner-shares|stats|stream|tls-note-bytes|tls-notes|token-records|why|"
 
 #define ROUTES_OF_ANYBODY                                                                              \
     "|GET /v1/agent/members|GET /v1/agent/self|GET /v1/agent/version|GET /v1/bruit/members"           \

@@ -24,8 +24,8 @@ static unsigned status_of(const struct br_http_guard *guard, const char *ip, uns
 
 static void test_other_hosts_need_a_token(void **state)
 {
-    struct br_tokens tokens = {.count = 0};
-    struct br_http_guard guard = {.tokens = &tokens};
+    struct br_access access = {.log = NULL};
+    struct br_http_guard guard = {.access = &access};
     char why[BR_WHY_MAX];
     (void)state;
     assert_int_equal(status_of(&guard, "::1", BR_HTTP_PUT, NULL), 0);
@@ -33,7 +33,7 @@ static void test_other_hosts_need_a_token(void **state)
     assert_int_equal(status_of(&guard, "7f00::1", BR_HTTP_GET, NULL), 403);
     assert_int_equal(status_of(&guard, "192.0.2.1", BR_HTTP_GET, "abab"), 403);
     const char *file = "\xef\xbb\xbf# tokens\r\n\r\n read\tabab # Prometheus\rbare";
-    assert_int_equal(br_tokens_parse(&tokens, br_bytes_string(file), false, why), 0);
+    assert_int_equal(br_tokens_parse(&access.tokens, br_bytes_string(file), false, why), 0);
     assert_int_equal(status_of(&guard, "192.0.2.1", BR_HTTP_GET, "abab"), 0);
     assert_int_equal(status_of(&guard, "192.0.2.1", BR_HTTP_GET, "ab"), 403);
     assert_int_equal(status_of(&guard, "192.0.2.1", BR_HTTP_DELETE, "abab"), 403);
@@ -42,7 +42,7 @@ static void test_other_hosts_need_a_token(void **state)
     proxied.token_header = "abab";
     proxied.authorization = "Bearer bare";
     assert_int_equal(br_http_guard_check(&guard, &proxied).status, 0);
-    br_tokens_release(&tokens);
+    br_tokens_release(&access.tokens);
 }
 
 static unsigned count_admitted(struct br_http_guard *guard, const char *ip, unsigned method, bruit_time now)

@@ -12,9 +12,7 @@ static int print_hashed_line(struct br_cli *cli, const struct br_sha256 *hash)
     struct br_blob line = BR_BLOB_EMPTY;
     struct br_tokens parsed = {.count = 0};
     int code = 0;
-    br_blob_printf(&line, "%s-hash ", cli->words[0]);
-    for (size_t i = 0; i < sizeof hash->bytes; i++)
-        br_blob_printf(&line, "%02x", hash->bytes[i]);
+    br_blob_printf(&line, "%s-hash %s", cli->words[0], BR_SHA256_TEXT(hash->bytes));
     for (int i = 1; i < cli->word_count; i++)
         br_blob_printf(&line, " %s", cli->words[i]);
     if (line.failed || br_tokens_parse(&parsed, br_blob_bytes(&line), true, why) != 0) {
@@ -52,10 +50,10 @@ static int run_token_hash(struct br_cli *cli)
 
 const struct br_command br_command_token = {
     .name = "token",
-    .synopsis = "Prepares tokens for agents",
+    .synopsis = "Manages the tokens of clients",
     .usage = "Usage: bruit token <command> [options] [arguments]\n\n"
-             "  Prepares the tokens that an agent asks of its clients.\n",
-    .completes = "hash",
+             "  Manages the tokens that an agent asks of its clients.\n",
+    .completes = "add|hash|list|remove|sign",
 };
 
 const struct br_command br_command_token_hash = {

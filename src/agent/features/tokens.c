@@ -1,0 +1,212 @@
+/*
+ * Puts the cluster's signed tokens in force at this agent, and serves `bruit token`.
+ *
+ *     token-list                     -> {Asks, Tokens: [{Hash, Name, Own, Rights, State, Used}]}
+ *     token-records                  -> {Authorities, Records: [the bytes of each]}
+ *     token-give {Records, Restored}    each record follows its size, a u32
+ */
+#include "agent/features/list.h"
+
+#include "agent/http/feature.h"
+#include "agent/http/server.h"
+#include "agent/rpc/caller.h"
+#include "agent/trust/feature.h"
+#include "engine/tls/tokens.h"
+
+struct give_args {
+    struct bruit_bytes records;
+    bool is_restored;
+};
+
+static const struct br_mp_field give_fields[] = {
+    BR_RPC_FIELD(give_args, records, "Records", BYTES, 0),
+    BR_RPC_FIELD(give_args, is_restored, "Restored", FLAG, BR_MP_NO_PLACE),
+};
+
+/* Steps to the next record that decides about its token. BR_TOKEN_UNKNOWN is the end. */
+static enum br_token_state next_token(const struct br_agent *agent, size_t *index, struct br_token_record *out)
+{
+    for (struct br_token_record each; br_tls_token_at(agent->engine, (*index)++, &each);) {
+        enum br_token_state state = br_tls_token_find(agent->engine, each.hash, out);
+        if (out->bytes.data == each.bytes.data)
+            return state;
+    }
+    return BR_TOKEN_UNKNOWN;
+}
+
+static void release_signed(struct br_blob *all)
+{
+    for (size_t at = 0; at < all->size; at += sizeof(struct br_tokens))
+        br_tokens_release((struct br_tokens *)(void *)(all->data + at));
+    br_blob_release(all);
+}
+
+static void review_clients(struct br_agent *agent)
+{
+    if (agent->rpc != NULL)
+        br_rpc_review_clients(agent->rpc, NULL);
+    if (br_agent_http(agent) != NULL)
+        br_http_review_requests(br_agent_http(agent));
+}
+
+static void on_timer(uv_timer_t *timer);
+
+/* A token whose scopes only a later release knows is left out. Without memory the old tokens stay for a second. */
+static void apply_signed(struct br_agent *agent)
+{
+    struct br_blob fresh = BR_BLOB_EMPTY, old = agent->access.signed_tokens;
+    struct br_token_record record;
+    enum br_token_state state;
+    char why[BR_WHY_MAX];
+    for (size_t i = 0; (state = next_token(agent, &i, &record)) != BR_TOKEN_UNKNOWN;) {
+        struct br_tokens one = {.count = 0};
+        if (state != BR_TOKEN_LIVE || br_blob_reserve(&fresh, sizeof one) == NULL)
+            continue;
+        fresh.failed = br_tokens_parse_signed(&one, record.hash, record.name, record.rights, why) == BRUIT_ENOMEM;
+        br_access_inherit_uses(&agent->access, &one);
+        br_blob_add(&fresh, br_bytes(&one, one.count * sizeof one));
+    }
+    if (fresh.failed)
+        br_agent_start_timer(agent, br_feature_state(agent, &br_feature_tokens), on_timer, BRUIT_SECOND);
+    else
+        agent->access.signed_tokens = fresh;
+    review_clients(agent);
+    release_signed(fresh.failed ? &fresh : &old);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    apply_signed(timer->data);
+    br_agent_kick(timer->data);
+}
+
+static void on_change(void *agent)
+{
+    br_agent_start_timer(agent, br_feature_state(agent, &br_feature_tokens), on_timer, 0);
+}
+
+static bool is_removed(void *context, const struct br_sha256 *hash)
+{
+    const struct br_agent *agent = context;
+    return agent->engine == NULL || br_tls_token_find(agent->engine, hash->bytes, NULL) == BR_TOKEN_REMOVED;
+}
+
+/* ---- commands ---- */
+
+static void write_token(struct br_request *request, const struct br_token_record *record, const char *state)
+{
+    struct br_sha256 hash;
+    memcpy(&hash, record->hash, sizeof hash);
+    const struct br_token *token = br_access_find(&request->agent->access, &hash);
+    br_pack_map(request->out, NULL, 6);
+    br_rpc_write_bytes(request->out, "Hash", br_bytes(&hash, sizeof hash));
+    br_pack_text(request->out, "Name", record->name);
+    br_pack_bool(request->out, "Own", token == request->client->token);
+    br_pack_text(request->out, "Rights", record->rights);
+    br_pack_string(request->out, "State", state);
+    br_pack_uint(request->out, "Used", token != NULL ? token->used_at : 0);
+}
+
+static void write_token_of_file(struct br_request *request, const struct br_token *token)
+{
+    struct br_blob rights = BR_BLOB_EMPTY;
+    struct br_token_record record = {.hash = token->hash.bytes, .name = br_token_describe(token, &rights)};
+    record.rights = br_blob_bytes(&rights);
+    write_token(request, &record, "file");
+    br_blob_release(&rights);
+}
+
+static const char *execute_token_list(struct br_request *request)
+{
+    static const char *const words[] = {
+        [BR_TOKEN_UNTRUSTED] = "untrusted", [BR_TOKEN_LIVE] = "signed", [BR_TOKEN_REMOVED] = "removed"};
+    struct br_agent *agent = request->agent;
+    const struct br_tokens *file = &agent->access.tokens;
+    struct br_token_record record;
+    enum br_token_state state;
+    if (!uv_is_active(br_feature_state(agent, &br_feature_tokens))) /* else the review could close this client */
+        review_clients(agent);                                      /* which counts an open stream as a use */
+    br_pack_map(request->out, NULL, 2);
+    br_pack_bool(request->out, "Asks", file->count > 0 || br_options_guards_rpc(&agent->options));
+    size_t list = br_rpc_begin(request->out, "Tokens");
+    for (size_t i = 0; (state = next_token(agent, &i, &record)) != BR_TOKEN_UNKNOWN;)
+        write_token(request, &record, words[state]);
+    for (size_t i = 0; i < file->count; i++)
+        if (!is_removed(agent, &file->items[i].hash))
+            write_token_of_file(request, &file->items[i]);
+    br_rpc_end_array(request->out, list);
+    return NULL;
+}
+
+static const char *execute_token_records(struct br_request *request)
+{
+    const struct bruit_tls_provider *provider = br_trust_provider(request->agent);
+    struct br_token_record record;
+    if (provider == NULL)
+        return BR_TLS_IS_OFF;
+    br_pack_map(request->out, NULL, 2);
+    br_rpc_write_bytes(request->out, "Authorities", provider->authorities(provider->context));
+    size_t list = br_rpc_begin(request->out, "Records");
+    for (size_t i = 0; br_tls_token_at(request->agent->engine, i, &record); i++)
+        br_rpc_write_bytes(request->out, NULL, record.bytes);
+    br_rpc_end_array(request->out, list);
+    return NULL;
+}
+
+static const char *give_record(struct br_request *request, struct bruit_bytes bytes, bool is_restored)
+{
+    struct br_agent *agent = request->agent;
+    struct br_token_record record;
+    if (br_token_record_decode(&record, bytes) != 0)
+        return "This is no record of a token";
+    const struct br_tls_note note = {.proof = record.proof, .text = record.proof.text};
+    const char *wrong = br_trust_judge_note(agent, &note, is_restored);
+    if (wrong != NULL)
+        return wrong;
+    enum br_token_state before = br_tls_token_find(agent->engine, record.hash, NULL);
+    int error = br_tls_token_add(agent->engine, bytes, br_agent_now(agent));
+    if (error == BRUIT_EFULL)
+        return "This CA has signed as many tokens as it can: 16,384, with the removed ones. Use token files for more";
+    if (br_tls_token_find(agent->engine, record.hash, NULL) != before)
+        BR_LOG(agent, INFO, "A client has %s the token '%s' (%.16s): %s",
+               br_token_record_removes(&record) ? "removed" : "added", BR_ESCAPED(record.name),
+               BR_SHA256_TEXT(record.hash), BR_REQUEST_WHO(request));
+    return error != 0 ? br_agent_strerror(error) : NULL;
+}
+
+static const char *execute_token_give(struct br_request *request)
+{
+    const struct give_args *args = request->args;
+    const char *wrong = br_trust_provider(request->agent) == NULL ? BR_TLS_IS_OFF : NULL;
+    struct br_reader r;
+    if (args->records.size > BR_TOKEN_BATCH_SIZE_MAX)
+        return "Too many records: give at most 64 KiB at once";
+    for (br_reader_init(&r, args->records); wrong == NULL && br_reader_left(&r) > 0;)
+        wrong = give_record(request, br_read_bytes(&r, br_read_u32(&r)), args->is_restored);
+    return wrong;
+}
+
+static int open_tokens(struct br_agent *agent)
+{
+    agent->access.is_removed = is_removed;
+    agent->access.context = agent;
+    br_trust_listen_for_tokens(agent, on_change);
+    apply_signed(agent);
+    return 0;
+}
+
+static void fini_tokens(struct br_agent *agent)
+{
+    release_signed(&agent->access.signed_tokens);
+}
+
+/* The list is for administrators alone, because a weak token of the file can be guessed from its hash. */
+static const struct br_rpc_command commands[] = {
+    {"token-give", execute_token_give, BR_RPC_BODY(give_fields)},
+    {"token-list", execute_token_list, BR_RPC_NO_BODY},
+    {"token-records", execute_token_records, BR_RPC_NO_BODY, .rule = {.right = BR_READ_ALL}},
+    {0},
+};
+
+const struct br_feature br_feature_tokens = {
+    .state_size = sizeof(uv_timer_t), .commands = commands, .open = open_tokens, .fini = fini_tokens};

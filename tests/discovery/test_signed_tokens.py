@@ -1,0 +1,194 @@
+"""`bruit token add`, `remove`, `list` and `sign` among real agents (docs/spec/tokens.md)."""
+import json
+import os
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from hashlib import sha256
+from typing import Any
+
+from harness import SECONDS, becomes, discovery, folder, same, write_file
+from rig.rpc import Rpc
+from support import until
+from test_tokens import error_of, is_closed, login
+from trust import NAMES, Pair, Peer, text_of, trusting_cluster
+
+FILE = "write adm1n name=admin\nwrite f1le name=legacy key:shop/\n"
+
+
+class Host(Peer):
+    """An agent with certificates and a token file. Its helpers send the administrator's token."""
+
+    def __init__(self, lab: Any, name: str, root: Pair, seed: Peer | None = None, **settings: Any) -> None:
+        self.root = root
+        super().__init__(lab, name, [root], root.issue(name), seed, token_file=write_file(lab, "tokens", FILE),
+                         **settings)
+        self.says(0, "", "wait", "-synced")
+
+    def send(self, method: str, path: str, body: Any = None, headers: dict[str, str] | None = None) -> Any:
+        return super().send(method, path, body, {"X-Consul-Token": "adm1n", **(headers or {})})
+
+    def run(self, command: str, *words: str) -> tuple[int, str]:
+        return super().run(command, "-rpc-auth=adm1n", *words)
+
+    def token(self, verb: str, *words: str, signer: Pair | None = None) -> dict[str, Any]:
+        code, text = self.run("token " + verb, "-format=json", "-signer=" + (signer or self.root).certificate, *words)
+        result: dict[str, Any] = json.loads(text)
+        same(code, 1 if "error" in result else 0 if result["complete"] else 2)
+        return result
+
+    def add(self, name: str = "shop") -> str:
+        result = self.token("add", name, "write", "key:shop/", "read", "key:config/")
+        assert result.get("complete"), result
+        return str(result["token"])
+
+    def listed(self) -> dict[str, dict[str, str]]:
+        return {row["id"]: row for row in json.loads(self.says(0, "", "token list", "-format=json"))["tokens"]}
+
+    def writes(self, *tokens: str, key: str = "shop/a") -> list[int]:
+        return [self.request("PUT", "kv/" + key, "1", {"X-Consul-Token": token}).status for token in tokens]
+
+
+def cluster(lab: Any, count: int, **settings: Any) -> list[Host]:
+    first = Host(lab, NAMES[0], Pair(lab), **settings)
+    return [first, *(Host(lab, name, first.root, first, **settings) for name in NAMES[1:count])]
+
+
+def id_of(token: str) -> str:
+    return sha256(token.encode()).hexdigest()[:16]
+
+
+@discovery()
+def test_a_removal_ends_streams_and_reaches_files_and_a_host_that_was_down(lab: Any) -> None:
+    alpha, beta, gamma = cluster(lab, 3)
+    shop = alpha.add()
+    same(gamma.writes(shop, "f1le") + gamma.writes(shop, key="config/a"), [200, 200, 403])
+    rpc = login(beta, shop)
+    index = beta.get("kv/shop/none").index
+    waiting = beta.send("GET", f"kv/shop/none?index={index}", None, {"X-Consul-Token": shop})
+    gamma.kill()
+    becomes(lambda: "failed" in alpha.run("members")[1], True)
+    for name in "shop", "legacy":
+        result = alpha.token("remove", name)
+        same((result["complete"], result["down"]), (True, ["gamma"]))
+    same((is_closed(rpc), waiting.connection.getresponse().status), (True, 403))
+    beta.reload()
+    same(beta.writes(shop, "f1le"), [403, 403])
+    gamma.start()
+    becomes(lambda: gamma.writes(shop, "f1le"), [403, 403])
+    kept = alpha.add()
+    for host in alpha, beta, gamma:
+        host.kill()
+    beta.start()
+    same([beta.request("GET", "agent/members", None, {"X-Consul-Token": token}).status
+          for token in (shop, "f1le", kept)], [403, 403, 200])
+
+
+@discovery()
+def test_a_restore_brings_tokens_and_removals_and_undoes_none(lab: Any) -> None:
+    alpha, = cluster(lab, 1)
+    old, new = folder(lab) + "/old", folder(lab) + "/new"
+    shop, kept = alpha.add(), alpha.add("kept")
+    alpha.says(0, "their removals: 2", "backup", old)
+    alpha.token("remove", "shop")
+    alpha.says(0, "", "backup", new)
+    beta = Host(lab, "beta", alpha.root)
+    for flag in "-dry-run", "-keys-only":
+        beta.says(0, "", "restore", flag, old)
+    same(beta.writes(kept), [403])
+    for path in new, old:
+        beta.says(0, "signed tokens restored: 2 of 2", "restore", path)
+    for host in beta, Host(lab, "gamma", alpha.root, beta):
+        same(host.writes(shop, kept), [403, 200])
+
+
+@discovery()
+def test_a_change_of_a_token_under_load_fails_no_request(lab: Any) -> None:
+    hosts = alpha, beta = cluster(lab, 2)
+    tokens, is_over = [alpha.add()], threading.Event()
+    used: dict[str, list[str]] = {host.name: [] for host in hosts}
+
+    def load(host: Host, rpc: Rpc) -> None:
+        while not is_over.is_set():
+            token = tokens[-1]
+            same((host.writes(token), error_of(rpc, "members", None, True)), ([200], ""))
+            used[host.name].append(token)
+
+    bystander = alpha.add("other")
+    with ThreadPoolExecutor() as pool:
+        clients = [pool.submit(load, host, login(host, bystander)) for host in hosts]
+        try:
+            for _ in range(3):
+                tokens.append(alpha.add())
+                until(lambda: all(each.count(tokens[-1]) > 10 for each in used.values()), SECONDS, "all have moved")
+                assert "2 tokens are named shop" in beta.token("remove", "shop")["error"]
+                same(beta.token("remove", id_of(tokens[-2]))["complete"], True)
+        finally:
+            is_over.set()
+            for client in clients:
+                client.result()
+    same(alpha.writes(*tokens), [403, 403, 403, 200])
+    unused = alpha.add()
+    same(["last_used" in beta.listed()[id_of(token)] for token in (tokens[-1], unused)], [True, False])
+
+
+@discovery()
+def test_mistakes_and_other_signers_change_nothing(lab: Any) -> None:
+    alpha, = cluster(lab, 1)
+    path, middle = folder(lab) + "/shop.token", Pair(lab, alpha.root)
+    for signer in alpha.own, Pair(lab), middle, Pair(lab, middle, "URI:urn:bruit:admin"):
+        assert "neither an authority" in alpha.token("add", "-out=" + path, "a", "write", signer=signer)["error"]
+        assert "neither an authority" in alpha.token("remove", "legacy", signer=signer)["error"]
+    for scope in "", "#key:a", "\u00a0", "key:", "name=b", "keys:a", "key:" + "a" * 5000:
+        assert "error" in alpha.token("add", "a", "write", scope), scope
+    for words in ("write", "key:a"), ("a #", "write"), ("", "write"), ("a", "write", "read", "key:a"):
+        assert "error" in alpha.token("add", *words), words
+    assert "lock you out" in alpha.token("remove", "admin")["error"]
+    assert "f1le" not in alpha.token("remove", "f1le")["error"]
+    same({row["state"] for row in alpha.listed().values()}, {"file"})
+    administrator = Pair(lab, alpha.root, "URI:urn:bruit:admin")
+    assert "token" not in alpha.token("add", "-out=" + path, "a", "write", signer=administrator)
+    assert "exists" in alpha.token("add", "-out=" + path, "a", "write")["error"]
+    same((os.stat(path).st_mode & 0o777, alpha.writes(text_of(path).strip())), (0o600, [200]))
+
+
+@discovery()
+def test_signed_tokens_count_only_where_an_agent_asks_for_one(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, = trusting_cluster(lab, root, 1)
+    token = alpha.says(0, "asks for no token", "token add", "-signer=" + root.certificate, "a", "read", "metrics")[:40]
+    alpha.put("kv/a", "1")
+    same(error_of(login(alpha, token), "stats", None, True), "")
+    beta = Host(lab, "beta", root, alpha, rpc_auth="serf")
+    assert "Permission denied" in error_of(login(beta, token), "stats")
+    rpc = login(beta, "serf")
+    beta.token("remove", "sha256:" + sha256(b"serf").hexdigest())
+    same(is_closed(rpc), True)
+
+
+@discovery(long=True)
+def test_doctor_holds_a_change_of_the_ca_back_until_all_is_signed(lab: Any) -> None:
+    hosts = alpha, beta = cluster(lab, 2)
+    old, new, shop = alpha.root, Pair(lab, days=100), alpha.add()
+    for host in hosts:
+        host.trust(old, new)
+        host.reload()
+    assert 'do not go on yet; the tokens need "bruit token sign"' in alpha.run("doctor")[1]
+    result = alpha.token("sign", Pair(lab).certificate, signer=new)
+    same((result["signed"], result["left_out"], result["complete"]), (0, 1, False))
+    same(alpha.token("sign", old.certificate, signer=new)["complete"], True)
+    becomes(lambda: "0 from no. 2: go on" in alpha.run("doctor")[1], True)
+    beta.token("remove", "legacy")      # a second administrator, who still signs with the old CA
+    for host in hosts:
+        host.show(new.issue(host.name))
+        host.reload()
+    assert "bruit token sign" in alpha.run("doctor")[1]
+    same(alpha.token("sign", old.certificate, signer=new)["signed"], 2)
+    becomes(lambda: "2 from no. 2: go on" in alpha.run("doctor")[1], True)
+    late = beta.add("late")
+    for host in hosts:
+        host.trust(new)
+        host.reload()
+    for host in beta, Host(lab, "gamma", new, alpha):
+        same(host.writes(shop, "f1le", late), [200, 403, 403])
+    same(alpha.token("sign", old.certificate, signer=new)["complete"], True)
+    same(beta.writes(late), [200])
