@@ -37,7 +37,10 @@ tls:
   mode: ""
   # A member's certificate has the DNS name MEMBER.DOMAIN. Give each cluster of one CA its own.
   domain: bruit.internal
-  # Set one of the next three. This is a secret with ca.pem, and with MEMBER.pem and MEMBER-key.pem for each member.
+  # Set one of the next four.
+  # A group of `bruit invite -group`. The secret GROUP-invitation has its line under the key `invitation`.
+  group: ""
+  # A secret with ca.pem, and with MEMBER.pem and MEMBER-key.pem for each member.
   secret: ""
   # DaemonSet: a folder on each node with ca.pem, NODE.pem and NODE-key.pem, which the agent's user can read.
   hostPath: ""

@@ -28,6 +28,8 @@ REFUSED = {
     "secrets: {key: a, tokens: a}": "different secrets",
     "secrets: {certificate: bruit}": "different secrets",
     "tls: {mode: require, secret: bruit-tokens}": "different secrets",
+    "tls: {mode: require, group: a, secret: b}": "set one of",
+    "tls: {mode: require, group: a.b}": "group",
     "prometheus: {tokenKey: tokens}": "tokenKey",
     "prometheus: {tokenKey: ''}": "tokenKey",
     "image: {digest: abc}": "digest",
@@ -104,6 +106,16 @@ def check_usual_values() -> None:
     assert " 1000660000:0 /data" in text and 'fs-group: "1000660001"' in text and "65532" not in text
 
 
+def check_group() -> None:
+    """The certificate must have the agent's name, and the agent must not see the invitation."""
+    for kind, path in ("DaemonSet", "/a"), ("DaemonSet", ""), ("StatefulSet", "/a"):
+        objects = objects_of(f"kind: {kind}\nstorage: {{hostPath: '{path}'}}\ntls: {{mode: require, group: g}}")
+        pod = objects[f"{kind}/bruit"]["spec"]["template"]["spec"]
+        accept, [agent] = pod["initContainers"][-1], pod["containers"]
+        [variable] = [each["name"] for each in agent["env"] if each["valueFrom"] == accept["env"][0]["valueFrom"]]
+        assert f"-node=$({variable}).g" in agent["args"] and "tls-secret" not in json.dumps(agent)
+
+
 def check_policy() -> None:
     objects = objects_of("networkPolicy: {enabled: true}\nsecrets: {certificate: a}")
     agents, policy = objects["DaemonSet/bruit"]["spec"], objects["NetworkPolicy/bruit"]["spec"]
@@ -170,6 +182,7 @@ def run() -> None:
         assert done.returncode == 0 and not bare, f"YAML takes these for no texts: {bare} {done.stderr}"
         assert "- -require-encryption" in done.stdout, "a secret without a key would open the cluster"
     check_usual_values()
+    check_group()
     check_policy()
     with tempfile.TemporaryDirectory() as folder:
         check_names(Path(folder))

@@ -27,6 +27,26 @@ def try_folders_of_nodes(cluster: Cluster) -> None:
     daemons.run("helm uninstall bruit")
 
 
+def try_group(cluster: Cluster) -> None:
+    """A new cluster from a group's invitation, which then moves to another group."""
+    daemons = Installation(cluster, "group", "daemonset")
+    [install] = section_blocks(PAGE, "Invite the nodes as a group")
+    daemons.run(PROGRAM + install)
+    daemons.fill()
+    daemons.wait_for("kubectl exec service/bruit -- bruit doctor | grep 'all 2 live members require it'")
+    daemons.run(PROGRAM + install.partition("\n")[2].replace("nodes", "next").replace("install", "upgrade") +
+                "kubectl rollout status daemonset/bruit")
+    daemons.run(PROGRAM + """kubectl port-forward daemonset/bruit 17373:7373 >/dev/null 2>&1 &
+until bruit members -rpc-addr=127.0.0.1:17373 >/dev/null; do sleep 1; done
+bruit revoke -rpc-addr=127.0.0.1:17373 -group=nodes
+kill $!""")
+    for node in cluster.nodes:
+        daemons.run(f"kubectl exec service/bruit -- bruit wait -node={node.name}.next")
+    daemons.expect_keys()
+    daemons.run("helm uninstall bruit; rm -r bruit-ca")
+    say("the nodes have joined as a group, and moved to another")
+
+
 def try_secret(cluster: Cluster) -> None:
     stateful = Installation(cluster, "stateful", "statefulset")
     cluster.add_volumes([cluster.nodes[0], *cluster.nodes])
@@ -58,5 +78,6 @@ def try_secret(cluster: Cluster) -> None:
 
 def run(lab: Lab) -> None:
     cluster = Cluster(lab)
+    try_group(cluster)
     try_folders_of_nodes(cluster)
     try_secret(cluster)

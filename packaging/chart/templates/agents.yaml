@@ -9,6 +9,7 @@
 {{- $isDaemonSet := eq .Values.kind "DaemonSet" }}
 {{- $hasHostPath := and $isDaemonSet .Values.storage.hostPath }}
 {{- $hasLastingDisk := or $hasHostPath (not $isDaemonSet) }}
+{{- $groupSuffix := and .Values.tls.mode .Values.tls.group (print "." .Values.tls.group) | default "" }}
 {{- $dataMount := "{name: data, mountPath: /data}" }}
 {{- if $hasHostPath }}
 {{- /* The pod finds out its namespace, because the plain manifest may be applied to several. */}}
@@ -132,6 +133,8 @@ spec:
             - {{ $dataMount }}
         {{- if and .Values.tls.mode .Values.tls.secret }}
         {{- include "bruit.tlsSidecar" . | trim | nindent 8 }}
+        {{- else if $groupSuffix }}
+        {{- include "bruit.tlsAccept" . | trim | nindent 8 }}
         {{- end }}
       containers:
         - name: bruit
@@ -141,11 +144,11 @@ spec:
             - agent
             {{- if $hasLastingDisk }}
             # The next pod has this name and this disk, so the stop signal announces a restart, and the services stay.
-            - -node=$({{ ternary "NODE_NAME" "POD_NAME" $isDaemonSet }})
+            - -node=$({{ ternary "NODE_NAME" "POD_NAME" $isDaemonSet }}){{ $groupSuffix }}
             - -skip-leave-on-interrupt
             {{- else }}
             # The disk ends with the pod, so the member does too.
-            - -node=$(POD_NAME)
+            - -node=$(POD_NAME){{ $groupSuffix }}
             - -leave-on-terminate
             {{- end }}
             - -tag=node=$(NODE_NAME)

@@ -17,6 +17,10 @@
 {{- if $tls.issuer.name }}
 - -tls-cert-file=/etc/bruit-tls/tls.crt
 - -tls-key-file=/etc/bruit-tls/tls.key
+{{- else if $tls.group }}
+- -tls-cert-file=/etc/bruit-tls/member.pem
+- -tls-key-file=/etc/bruit-tls/member-key.pem
+- -tls-notes-file=/etc/bruit-tls/revocations.pem
 {{- else }}
 - -tls-cert-file=/etc/bruit-tls/{{ $member }}.pem
 - -tls-key-file=/etc/bruit-tls/{{ $member }}-key.pem
@@ -39,9 +43,9 @@
 - name: tls-authorities
   configMap: {name: {{ . | quote }}}
 {{- end }}
-{{- if $tls.secret }}
+{{- if or $tls.secret $tls.group }}
 - name: tls-secret
-  secret: {secretName: {{ $tls.secret | quote }}}
+  secret: {secretName: {{ $tls.secret | default (print $tls.group "-invitation") | quote }}}
 - name: tls
   emptyDir: {medium: Memory}
 {{- else if $tls.hostPath }}
@@ -62,6 +66,24 @@
       csi.cert-manager.io/fs-group: {{ int64 . | quote }}
       {{- end }}
 {{- end }}
+{{- end }}
+
+{{- define "bruit.tlsAccept" }}
+{{- $field := ternary "spec.nodeName" "metadata.name" (and (eq .Values.kind "DaemonSet") (not (empty .Values.storage.hostPath))) }}
+# Each pod makes its own key. Only this container sees the invitation.
+- name: accept
+  image: {{ include "bruit.image" . | quote }}
+  imagePullPolicy: {{ .Values.image.pullPolicy }}
+  args: [accept, "-node=$(MEMBER).{{ .Values.tls.group }}", -config-dir=/own, /group/invitation]
+  env:
+    - {name: MEMBER, valueFrom: {fieldRef: {fieldPath: {{ $field }}}}}
+  resources:
+    {{- toYaml .Values.resources | nindent 4 }}
+  securityContext:
+    {{- include "bruit.value" (list . "securityContext") | nindent 4 }}
+  volumeMounts:
+    - {name: tls-secret, mountPath: /group, readOnly: true}
+    - {name: tls, mountPath: /own}
 {{- end }}
 
 {{- define "bruit.tlsSidecar" }}
@@ -101,12 +123,12 @@
 {{- if .Values.tls.mode }}
 {{- $tls := .Values.tls }}
 {{- $isDaemonSet := eq .Values.kind "DaemonSet" }}
-{{- if ne 1 (len (compact (list $tls.secret $tls.hostPath $tls.issuer.name))) }}
-{{- fail "tls.mode needs certificates: set one of tls.secret, tls.hostPath and tls.issuer.name" }}
+{{- if ne 1 (len (compact (list $tls.group $tls.secret $tls.hostPath $tls.issuer.name))) }}
+{{- fail "tls.mode needs certificates: set one of tls.group, tls.secret, tls.hostPath and tls.issuer.name" }}
 {{- else if and $tls.hostPath (not $isDaemonSet) }}
 {{- fail "tls.hostPath has the files of a node, and a pod of a StatefulSet may move: use tls.secret or tls.issuer.name" }}
-{{- else if and $isDaemonSet (not .Values.storage.hostPath) (not $tls.issuer.name) }}
-{{- fail "without storage.hostPath each member has a new random name: only tls.issuer.name gives it a certificate" }}
+{{- else if and $isDaemonSet (not .Values.storage.hostPath) (not $tls.issuer.name) (not $tls.group) }}
+{{- fail "without storage.hostPath each member has a new random name: only tls.group or tls.issuer.name gives it a certificate" }}
 {{- else if and $tls.secret (semverCompare "<1.29.0-0" .Capabilities.KubeVersion.Version) }}
 {{- fail "tls.secret needs the sidecar containers of Kubernetes 1.29: use tls.hostPath or tls.issuer.name" }}
 {{- end }}
