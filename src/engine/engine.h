@@ -35,6 +35,7 @@
 #include "detect/swim/probe.h"
 #include "detect/swim/suspicion.h"
 #include "detect/watch/watch.h"
+#include "engine/meter.h"
 #include "engine/misuse.h"
 #include "engine/search.h"
 #include "engine/seeds.h"
@@ -273,6 +274,7 @@ struct bruit_engine {
     bruit_time quiet_until;
     bruit_time differs_quiet_until;
     bruit_time refused_quiet_until;
+    struct br_meter meter;
 
     size_t ticks_to_verify; /* with BRUIT_SLOW_CHECKS only */
 

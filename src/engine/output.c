@@ -239,6 +239,8 @@ static size_t finish_packet(struct bruit_engine *engine, struct br_packet_builde
         .size = size, .to = send->to, .token = token_of(send), .wants_refusal = send->wants_refusal};
     engine->core.stats.datagrams_out++;
     engine->core.stats.bytes_out += size;
+    if (engine->meter.on_sent != NULL)
+        engine->meter.on_sent(engine->meter.traffic, &send->to, size);
     if (send->kind != BR_SEND_PATH)
         br_path_sent(&engine->path, send->slot, size);
     return size;

@@ -624,7 +624,10 @@ static void open_probe_stream(struct bruit_engine *engine)
 bool bruit_next_stream_op(struct bruit_engine *engine, struct bruit_stream_op *out)
 {
     engine->misuse.duties |= BR_DUTY_STREAMS;
-    return engine->tls == NULL ? br_streams_next_op(engine, out) : br_tunnels_next_op(engine->tls, out);
+    bool has_op = engine->tls == NULL ? br_streams_next_op(engine, out) : br_tunnels_next_op(engine->tls, out);
+    if (has_op)
+        br_meter_note_stream_op(engine, out);
+    return has_op;
 }
 
 bool br_streams_next_op(struct bruit_engine *engine, struct bruit_stream_op *out)

@@ -146,12 +146,15 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
         return malformed(engine);
     if (!br_probe_ack(&engine->probe, ack.seq, engine->core.now, &slot, &rtt)) {
         if (!br_answer_ack(&engine->answer, ack.seq, engine->core.now) && !take_watch_ack(engine, &ack) &&
-            !br_path_ack(&engine->path, ack.seq, engine->packet_from) && !take_census_ack(engine, &ack))
+            !br_path_ack(&engine->path, ack.seq, engine->packet_from) && !take_census_ack(engine, &ack) &&
+            !br_meter_take_ack(engine, ack.seq))
             br_core_drop(&engine->core, BRUIT_DROP_UNKNOWN_ACK);
         br_engine_watch_settle(engine);
         return 0;
     }
     learn_path_from_ack(engine, slot);
+    if (engine->meter.on_probed != NULL && !engine->probe.stalled)
+        engine->meter.on_probed(engine->meter.distances, slot, br_time_since(engine->probe.sent, engine->core.now));
     if (cares_for_peers(engine))
         learn_from_sender(engine, slot, ack.capabilities, (struct br_life){ack.life, ack.more});
     br_life_reached(engine, slot);
@@ -170,7 +173,9 @@ static int take_nack(struct bruit_engine *engine, struct bruit_bytes body)
     struct br_nack nack;
     if (br_nack_decode(&nack, body) != 0)
         return malformed(engine);
-    if (!br_probe_nack(&engine->probe, nack.seq))
+    if (nack.seq == BR_SEQ_PORT_CHANGED)
+        BR_TRACE(&engine->core.tracer, own_port_changed, .from = *engine->packet_from);
+    else if (!br_probe_nack(&engine->probe, nack.seq))
         br_core_drop(&engine->core, BRUIT_DROP_UNKNOWN_ACK);
     return 0;
 }
