@@ -7,6 +7,7 @@ import time
 
 from support import CONFLICT_TALK, KEY_TALK, Failure, interop, random_key, step, until
 from test_network import agent_on
+from test_watch import add_rules
 
 
 def findings(lab, agent):
@@ -139,6 +140,22 @@ def test_an_address_that_nobody_reaches(lab, network):
     expect(lab, first, "address", "lost", seconds=120)
     if not {"silent", "failed"} & set(findings(lab, second)):       # Serf's agent does not remember that it was back
         raise Failure("%s finds nothing" % second)
+
+
+# Who: an agent behind a router that gives each flow a random port, and lets nothing else in. -advertise cannot help.
+@interop({"advertised": {"flags": ["-advertise=10.81.1.254"]}, "private": {"flags": []}},
+         ours_only=True, needs_serf=False, long=True)
+def test_a_nat_that_changes_ports(lab, network, flags):
+    add_rules(network.router, """chain out { type nat hook postrouting priority 100;
+              oifname side1 masquerade fully-random; }
+              chain through { type filter hook forward priority 0; iifname side1 ct state new drop; }""")
+    (first, _), _ = two_sides(lab, network, left=("ours", "ours"), right=())
+    hidden = agent_on(lab, network, 2, 1, "ours", name="hidden", join=first, flags=flags)
+    for agent in hidden, first:
+        until(lambda agent=agent: "hidden" in findings(lab, agent).get("nat", ""), 90, "%s names the NAT" % agent)
+        _, out, _ = lab.command("ours", "doctor", "-rpc-addr=" + agent.rpc_text, namespace=agent.namespace)
+        if "NAT that changes ports" not in out or "-advertise" in out:
+            raise Failure("wrong advice at %s: %s" % (agent, out))
 
 
 # Who: an agent with another key wants to join. It cannot, and the one it asked knows that somebody was there.

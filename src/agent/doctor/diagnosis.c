@@ -62,10 +62,19 @@ void br_diagnosis_add(struct br_diagnosis *diagnosis, enum br_fault fault, const
     br_blob_release(&subject);
 }
 
+/* A member that confirms a crash also pings from another port, so one sighting proves no NAT. */
+static bool is_explained_by_nat(enum br_fault fault, const struct br_doctor_peer *peer)
+{
+    return peer->changed_ports > 1 && ((fault >= BR_FAULT_OWN_ADDRESS && fault <= BR_FAULT_NO_LINK) ||
+                                       fault == BR_FAULT_FAILED || fault == BR_FAULT_FLAPPING);
+}
+
 void br_diagnosis_add_peer(struct br_diagnosis *diagnosis, enum br_fault fault, struct br_doctor_peer *peer)
 {
     BR_ASSERT(peer != NULL);
     BR_ASSERT(fault <= BR_FAULT_SUSPENDED);
+    if (is_explained_by_nat(fault, peer))
+        fault = BR_FAULT_NAT;
     if ((peer->faults & UINT64_C(1) << fault) == 0)
         br_diagnosis_add(diagnosis, fault, "%.*s (%s%s)", BR_PRINT_BYTES(peer->name), peer->address,
                          fault == BR_FAULT_FAILED ? peer->cause : "");
@@ -277,6 +286,9 @@ static void diagnose_wrong_address(struct br_diagnosis *diagnosis)
 {
     static const enum br_fault symptoms[] = {BR_FAULT_CUT_OFF, BR_FAULT_MINORITY, BR_FAULT_NO_UDP_HERE,
                                              BR_FAULT_NO_UDP, BR_FAULT_NO_LINK};
+    if (diagnosis->self != NULL && diagnosis->self->faults & UINT64_C(1) << BR_FAULT_NAT)
+        for (int fault = BR_FAULT_ADVERTISE; fault <= BR_FAULT_NO_LINK; fault++)
+            diagnosis->findings[fault].count = 0;
     for (size_t i = 0; i < sizeof symptoms / sizeof symptoms[0]; i++)
         if (diagnosis->findings[BR_FAULT_ADVERTISE].count > 0)
             diagnosis->findings[symptoms[i]].count = 0;

@@ -18,6 +18,7 @@ enum br_fault {
     BR_FAULT_TLS_MODE,
     BR_FAULT_TLS_SHUT_OUT,
     BR_FAULT_OWN_KEY,
+    BR_FAULT_NAT,
     BR_FAULT_ADVERTISE,
     BR_FAULT_ALONE,
     BR_FAULT_OWN_ADDRESS,
@@ -106,6 +107,7 @@ struct br_doctor_peer {
     uint64_t faults; /* one bit for each fault that was reported for it */
     uint8_t paths;   /* over which it has answered; see cli/doctor/paths.c */
     bool was_tcp_tried;
+    unsigned changed_ports; /* how often lately its pings came from another port than it advertises */
     bool has_failed, has_returned, has_flapped; /* in the last minutes */
     bool has_conflict;                          /* about its name, which has not changed hands since */
 };

@@ -102,6 +102,12 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"own-key", "no other member answers this agent, and it cannot decrypt what they send",
          "If the other members still see each other, this agent missed a key change. Nothing is wrong with them.",
          "Stop this agent. " GIVE_KEYS},
+    [BR_FAULT_NAT] =
+        {"nat", "it is behind a NAT that changes ports",
+         "Its datagrams arrive from another port than it advertises, and the answers do not reach it. So it fails and "
+         "returns, and may never sync. No setting of the agent mends that alone.",
+         "Connect its host by a VPN such as WireGuard. Or give it a fixed outer address and port, forwarded for UDP "
+         "and TCP."},
     [BR_FAULT_ADVERTISE] =
         {"advertise", "an advertised address is wrong",
          "What others send to that address does not arrive, so members join and then declare each other failed.",

@@ -91,6 +91,9 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
         peer->has_failed = true;
     else if (br_reply_is(line, "Kind", "member_join") && peer->has_failed)
         peer->has_returned = true;
+    else if ((br_reply_is(line, "Kind", "port_changed") || br_reply_is(line, "Kind", "own_port_changed")) &&
+             age < FAILURE_MS)
+        peer->changed_ports++;
     else if (is_conflict && age < CONFLICT_MS)
         peer->has_conflict |= !is_rival_replaced(diagnosis, peer, text);
     else if (is_refusal && age < STRANGER_MS)

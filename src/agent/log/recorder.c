@@ -64,6 +64,7 @@ static const uint8_t refusals[] = {
     BRUIT_DROP_FOREIGN_TLS,
 };
 #define REFUSAL_EVERY_MS 60000
+#define PORT_CHANGED_EVERY_MS 5000
 
 uint64_t br_recorder_now(void)
 {
@@ -189,6 +190,11 @@ void br_recorder_hear(struct br_recorder *recorder, const struct bruit_trace_rec
         recorder->refused_ms[BRUIT_DROP_FOREIGN_TLS] = 0;
     if (is_news_of_refusal(recorder, record))
         add(recorder, record, NULL, text);
+    if ((record->id == br_trace_id_port_changed || record->id == br_trace_id_own_port_changed) &&
+        br_recorder_now() - recorder->port_changed_ms >= PORT_CHANGED_EVERY_MS) {
+        recorder->port_changed_ms = br_recorder_now();
+        add(recorder, record, record->id == br_trace_id_port_changed ? "node" : NULL, text);
+    }
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)
         if (kinds[i].id == record->id) {
             add(recorder, record, kinds[i].about, text);

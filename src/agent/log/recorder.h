@@ -31,6 +31,7 @@ struct br_recorder {
     size_t count;
     uint64_t forgotten;                    /* older ones that made room */
     uint64_t refused_ms[BRUIT_DROP_COUNT]; /* when one refused for this reason was kept last */
+    uint64_t port_changed_ms;              /* likewise for a changed port, which each ping reports */
 };
 
 /* Since 1970, as the lines have it. */
