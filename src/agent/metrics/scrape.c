@@ -4,6 +4,7 @@
 #include "agent/catalog/feature.h"
 #include "agent/http/feature.h"
 #include "agent/metrics/readings.h"
+#include "agent/metrics/traffic.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -29,6 +30,7 @@ struct prometheus {
     struct br_totals *totals; /* NULL without HTTP */
     uint64_t started_ms;      /* since 1970 */
     uint64_t kv_cursor;
+    struct br_traffic traffic;
     struct scrape *scrape; /* borrowed during write_table() */
 };
 
@@ -56,8 +58,13 @@ static void measure_kv_latency(struct br_agent *agent, struct prometheus *state)
     state->kv_cursor = change.cursor;
 }
 
-static void on_kv_change(struct br_agent *agent, const struct bruit_event *event)
+static void on_counted_event(struct br_agent *agent, const struct bruit_event *event)
 {
+    struct bruit_status_member member;
+    if (bruit_status_event(event, &member) == 0 && br_agent_totals(agent) != NULL) {
+        struct prometheus *state = br_feature_state(agent, &br_feature_prometheus);
+        br_traffic_update(&state->traffic, agent->engine, &member);
+    }
     if (event->type == BRUIT_EVENT_KV_CHANGED && br_agent_http(agent) != NULL)
         measure_kv_latency(agent, br_feature_state(agent, &br_feature_prometheus));
 }
@@ -150,6 +157,12 @@ static void write_failure_evidence(struct br_prom *prom, const struct br_reading
             counts[bit] += member.status == BRUIT_STATUS_FAILED && member.evidence >> bit & 1;
     for (size_t bit = 0; bit < sizeof names / sizeof names[0]; bit++)
         br_prom_sample(prom, "evidence", names[bit], counts[bit]);
+}
+
+static void write_zoneless_bytes(struct br_prom *prom, const struct br_readings *r)
+{
+    const struct prometheus *state = br_feature_state(r->agent, &br_feature_prometheus);
+    br_prom_sample(prom, "zone", "", state->traffic.zoneless_bytes);
 }
 
 static void write_links(struct br_prom *prom, const struct br_readings *r)
@@ -254,6 +267,8 @@ static int open_prometheus(struct br_agent *agent)
         return 0;
     state->started_ms = br_recorder_now();
     state->totals = br_totals_new();
+    if (state->totals != NULL)
+        br_traffic_open(&state->traffic, agent->engine, state->totals);
     measure_kv_latency(agent, state); /* takes the first cursor */
     return state->totals == NULL ? BRUIT_ENOMEM : 0;
 }
@@ -261,6 +276,7 @@ static int open_prometheus(struct br_agent *agent)
 static void fini_prometheus(struct br_agent *agent)
 {
     struct prometheus *state = br_feature_state(agent, &br_feature_prometheus);
+    br_traffic_clear(&state->traffic);
     br_totals_free(state->totals);
 }
 
@@ -273,6 +289,6 @@ const struct br_feature br_feature_prometheus = {
     .state_size = sizeof(struct prometheus),
     .routes = routes,
     .open = open_prometheus,
-    .engine_event = on_kv_change,
+    .engine_event = on_counted_event,
     .fini = fini_prometheus,
 };

@@ -48,7 +48,10 @@ static struct series *series_of(struct series **place, struct bruit_bytes name)
 {
     struct series *other = NULL;
     size_t named = 0;
-    BR_ASSERT(name.size <= BR_TOTALS_NAME_SIZE_MAX);
+    if (br_bytes_equal(name, OTHER))
+        name.size = 0;
+    if (name.size > BR_TOTALS_NAME_SIZE_MAX)
+        name.size = BR_TOTALS_NAME_SIZE_MAX;
     for (; *place != NULL; place = &(*place)->next) {
         if (br_bytes_equal(name, br_bytes((*place)->name, (*place)->name_size)))
             return *place;
@@ -73,10 +76,6 @@ void br_totals_add(struct br_totals *totals, enum br_counted row, struct bruit_b
     BR_ASSERT(row < BR_COUNTED_COUNT);
     if (totals == NULL)
         return;
-    if (br_bytes_equal(name, OTHER))
-        name.size = 0;
-    if (name.size > BR_TOTALS_NAME_SIZE_MAX)
-        name.size = BR_TOTALS_NAME_SIZE_MAX;
     struct series *series = series_of(&totals->series[row], name);
     if (series == NULL)
         return;
@@ -85,6 +84,12 @@ void br_totals_add(struct br_totals *totals, enum br_counted row, struct bruit_b
     series->seconds += seconds;
     for (size_t i = 0; i < BOUNDS; i++)
         series->buckets[i] += seconds <= bounds_seconds[i];
+}
+
+uint64_t *br_totals_counter(struct br_totals *totals, enum br_counted row, struct bruit_bytes name)
+{
+    struct series *series = series_of(&totals->series[row], name);
+    return series != NULL ? &series->count : NULL;
 }
 
 static void begin_sample(struct br_prom *prom, const struct row_label *row, const struct series *series,

@@ -24,6 +24,9 @@ void br_totals_free(struct br_totals *totals);
 void br_totals_add(struct br_totals *totals, enum br_counted row, struct bruit_bytes name,
                    bruit_time duration);
 
+/* The count of one series, for a caller that adds to it often. It lasts as long as `totals`. NULL without memory. */
+uint64_t *br_totals_counter(struct br_totals *totals, enum br_counted row, struct bruit_bytes name);
+
 /* Writes the samples of a row, whose family has begun. `label` and `text` are the row's. */
 void br_totals_write(const struct br_totals *totals, enum br_counted row, const char *label, const char *text,
                      struct br_prom *prom);
