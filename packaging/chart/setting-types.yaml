@@ -12,7 +12,8 @@ kinds:
     user_event_size_limit]
   size: [kv_memory, kv_rate, topic_memory]
   switch: [auto_reload_config, disable_compression, disable_coordinates, disable_name_resolution,
-    dns_config.allow_stale, dns_config.enable_truncate, dns_config.only_passing, dns_config.serve_stale,
+    dns_config.allow_stale, dns_config.enable_truncate, dns_config.only_passing, dns_config.prefer_zone,
+    dns_config.serve_stale,
     enable_compression, enable_local_script_checks, enable_script_checks, enable_syslog, http_open, leave_on_terminate,
     mdns.disable_ipv4, mdns.disable_ipv6, msgpackusenewtimeformat, rejoin_after_leave, replay_on_join,
     require_encryption, retry_join_once, skip_leave_on_interrupt, start_empty, validate_node_names]

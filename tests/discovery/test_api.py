@@ -280,7 +280,7 @@ def test_http_68_69_refusals(lab):
     node = Node(lab)
     node.put("kv/a", "old")
     for request in ("PUT session/create", "PUT kv/a?acquire=s", "PUT kv/a?release=s", "PUT kv/a?cas=0", "PUT txn",
-                    "DELETE kv/a?cas=1", "POST query", "GET query/q/execute", "GET agent/connect/ca/roots"):
+                    "DELETE kv/a?cas=1", "POST query", "GET query/q/explain", "GET agent/connect/ca/roots"):
         node.request(*request.split(), "{}", {"Content-Type": "application/json"}).expect(501, ". Use ")
     for name in ("ns", "partition"):
         node.get("catalog/services?%s=default" % name).expect(400, name)

@@ -42,6 +42,8 @@ def cut_one_from_two(lab: Any, watch: str, **config: Any) -> tuple[Network, Node
 def check_answers_during_the_cut(node: Node, others: list[Node]) -> None:
     node.get(PASSING).expect(500, "cut off from all healthy instances of db")
     node.get("health/state/passing").expect(500, "cut off")
+    node.get("query/db/execute").expect(500, "cut off from all healthy instances of db;")
+    same((resolve(node, "db.query.consul").rcode, len(node.read("query/db/execute?stale")["Nodes"])), ("SERVFAIL", 2))
     same([resolve(node, "db.service.consul", kind).rcode for kind in ("A", "SRV")], ["SERVFAIL"] * 2)
     same([resolve(node, "mixed.service.consul", kind).rcode for kind in ("A", "AAAA")], ["SERVFAIL", "NOERROR"])
     same(len(node.instances("db?passing&stale")), 2)

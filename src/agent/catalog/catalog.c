@@ -5,6 +5,7 @@
 #include "agent/catalog/catalog.h"
 
 #include "agent/catalog/addresses.h"
+#include "agent/catalog/distances.h"
 #include "agent/catalog/external.h"
 #include "agent/catalog/snapshot.h"
 #include "agent/catalog/sorted.h"
@@ -338,6 +339,7 @@ static bool update_node(struct br_catalog *catalog, struct br_catalog_node *node
         return false;
     struct bruit_addr addr = br_addr_unmapped(&member->addr);
     node->addr.port = addr.port; /* no result shows it */
+    node->zone = br_zone_id(member->meta);
     br_addr_format_ip(&addr, address);
     unsigned changes =
         br_instance_compare(node->own, own) | (strcmp(address, node->address) != 0 ? BR_CHANGED_DEFINITION : 0);

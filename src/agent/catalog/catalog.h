@@ -36,6 +36,7 @@ struct br_catalog_node {
     char id[37];                   /* a UUID derived from the name, so all agents agree on it */
     char address[BR_NODE_ADDRESS_MAX + 1]; /* an IP address; that of an external node may be any text */
     struct bruit_addr addr;        /* of gossip; IPv4 has size 4, and other texts have size 0 */
+    uint64_t zone;                 /* br_zone_id(); a change moves no index */
     bool is_external;              /* it has no serfHealth, and may have a given ID */
     bool is_failed;                /* serfHealth is critical */
     bool is_out_of_reach;          /* only because this agent is cut off */
@@ -83,6 +84,7 @@ struct br_catalog {
     uint64_t external_index; /* of all external nodes; 0 before the first */
     uint64_t kv_cursor;      /* private: the last change of keys that was read */
     struct br_vanished *vanished; /* borrowed; hears of each service that loses its last instance. May be NULL */
+    const struct br_distances *distances; /* borrowed; may be NULL */
     struct br_alloc *alloc;             /* private: the engine's, for the records */
     struct br_address_shard *addresses; /* private: addresses.c */
     struct br_list snapshots, retired;  /* private: snapshot.c; the oldest first */

@@ -2,6 +2,7 @@
 #include "agent/catalog/feature.h"
 
 #include "agent/catalog/changes.h"
+#include "agent/catalog/distances.h"
 #include "agent/core/gate.h"
 #include "module/search.h"
 
@@ -14,7 +15,8 @@ struct catalog {
     struct br_catalog_changes changes;
     struct br_catalog_watch *watches;
     struct br_vanished vanished;
-    uv_timer_t timer;
+    struct br_distances distances;
+    uv_timer_t timer, ping_timer;
     uint64_t reported_index;
     bool is_outdated; /* memory ran out */
 
@@ -68,6 +70,7 @@ static void begin_build(struct br_agent *agent, struct catalog *catalog)
     br_catalog_init(&catalog->model, agent->options.datacenter,
                     br_index_of_time((bruit_time)(now.tv_sec * 1000000 + now.tv_usec) * BRUIT_MICROSECOND));
     catalog->model.vanished = &catalog->vanished;
+    catalog->model.distances = &catalog->distances;
     if (agent->engine == NULL)
         return;
     br_catalog_changes_init(&catalog->changes, &catalog->model, agent->engine);
@@ -173,6 +176,15 @@ void br_agent_watch_catalog(struct br_agent *agent, struct br_catalog_watch *wat
     catalog->watches = watch;
 }
 
+static void on_ping_timer(uv_timer_t *timer)
+{
+    struct br_agent *agent = timer->data;
+    struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
+    if (br_distances_ping(&catalog->distances, br_agent_now(agent)))
+        br_agent_start_timer(agent, timer, on_ping_timer, BRUIT_SECOND);
+    br_agent_kick(agent);
+}
+
 static void on_catalog_event(struct br_agent *agent, const struct bruit_event *event)
 {
     struct bruit_status_member member;
@@ -187,12 +199,17 @@ static void on_catalog_event(struct br_agent *agent, const struct bruit_event *e
         struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
         if (catalog->model.index != 0)
             update_state(agent, catalog, member.name);
+        if (member.status == BRUIT_STATUS_ALIVE && catalog->distances.engine != NULL &&
+            br_distances_meet(&catalog->distances, bruit_member_find(agent->engine, member.name)))
+            br_agent_ensure_timer(agent, &catalog->ping_timer, on_ping_timer, 0);
     }
 }
 
 static int open_catalog(struct br_agent *agent)
 {
+    struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
     bruit_time grace;
+    br_distances_open(&catalog->distances, agent->engine);
     if (agent->options.service_grace == NULL)
         return 0;
     if (br_duration_parse(&grace, agent->options.service_grace, agent->why) != 0)
@@ -207,6 +224,7 @@ static void free_catalog(struct br_agent *agent)
     br_catalog_fini(&catalog->model);
     br_blob_release(&catalog->members);
     br_vanished_fini(&catalog->vanished);
+    br_distances_clear(&catalog->distances);
 }
 
 const struct br_feature br_feature_catalog = {

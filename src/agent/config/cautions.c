@@ -47,7 +47,8 @@ static const char *heartbeat_setting(const struct br_options *options, const cha
 static bool has_dns_config(const struct br_options *options)
 {
     return options->dns_only_passing || options->dns_serve_stale || options->dns_service_ttl.count > 0 ||
-           options->dns_node_ttl != 0 || options->dns_recursor_timeout != 2 * BRUIT_SECOND ||
+           options->dns_prefer_zone || options->dns_node_ttl != 0 ||
+           options->dns_recursor_timeout != 2 * BRUIT_SECOND ||
            (options->dns_a_record_limit | options->dns_srv_record_limit | options->dns_udp_answer_limit |
             options->dns_soa_min_ttl) != 0;
 }

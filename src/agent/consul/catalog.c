@@ -10,6 +10,7 @@
 #include "agent/catalog/feature.h"
 #include "agent/catalog/snapshot.h"
 #include "agent/catalog/sorted.h"
+#include "agent/consul/rank.h"
 #include "agent/http/feature.h"
 #include "agent/http/local.h"
 #include "agent/http/target.h"
@@ -33,7 +34,7 @@ struct view {
     struct br_decoded_service *space;          /* of this step; `begin` has none */
     const struct br_catalog_instance *decoded; /* the item in `space`, or NULL */
     struct br_blob items; /* pointers to instances; a node's `own` is the node, and NULL is a mark for `visit` */
-    struct br_blob rows;  /* of struct ranked_row, for views that are an array */
+    struct br_blob rows;  /* of struct br_ranked_row, for views that are an array */
     size_t visited_count, written_count;
     unsigned pass_count; /* over the items */
     bool has_ended;
@@ -50,13 +51,17 @@ struct view {
 
 #define NO_CHECK UINT16_MAX
 
-struct ranked_row {
-    const struct br_catalog_instance *item;
-    bruit_time distance;
-    uint32_t position;
-    uint16_t check;
-    bool is_last_known;
-};
+/* The service or node that a request names. A query's name that is too long for any service stays too long. */
+#define SUBJECT_SIZE (BRUIT_SERVICE_ID_MAX + 2)
+#define SUBJECT(request) read_subject(request, (char[SUBJECT_SIZE]){0})
+
+static const char *read_subject(const struct br_http_request *request, char space[SUBJECT_SIZE])
+{
+    if (request->route->variant != BR_VIEW_NEAREST)
+        return request->rest;
+    (void)snprintf(space, SUBJECT_SIZE, "%.*s", (int)(strrchr(request->rest, '/') - request->rest), request->rest);
+    return space;
+}
 
 /* ------------------------------------------------------------------ selecting rows */
 
@@ -126,42 +131,11 @@ static void add_mark(struct view *view)
 /* Returns whether the row is wanted. */
 static bool offer_row(struct view *view, const struct br_catalog_instance *item, uint16_t check)
 {
-    struct ranked_row ranked = {item, 0, (uint32_t)(view->rows.size / sizeof ranked), check, view->is_last_known};
+    struct br_ranked_row ranked = {item, 0, (uint32_t)(view->rows.size / sizeof ranked), check, view->is_last_known};
     if (!is_row_wanted(view, item, check))
         return false;
     br_blob_add(&view->rows, br_bytes(&ranked, sizeof ranked));
     return true;
-}
-
-static int compare_rows(const void *left, const void *right)
-{
-    const struct ranked_row *a = left, *b = right;
-    if (a->distance != b->distance)
-        return a->distance < b->distance ? -1 : 1;
-    return (a->position > b->position) - (a->position < b->position);
-}
-
-/* Applies ?near. The named node comes first, and nodes without a coordinate come last. */
-static void sort_by_distance(const struct br_http_request *request, struct ranked_row *rows, size_t count)
-{
-    const char *near = br_http_param(request, "near");
-    struct bruit_coordinate origin, other;
-    if (near == NULL || count < 2)
-        return;
-    near = strcmp(near, "_agent") == 0 ? request->agent->options.name : near;
-    bool has_origin = bruit_coord_get(request->agent->engine, br_bytes_string(near), &origin) == 0;
-    for (size_t i = 0; i < count; i++) {
-        const char *name = rows[i].item->node->name;
-        if (i > 0 && rows[i].item->node == rows[i - 1].item->node) {
-            rows[i].distance = rows[i - 1].distance;
-            continue;
-        }
-        bool is_known =
-            has_origin && bruit_coord_get(request->agent->engine, br_bytes_string(name), &other) == 0;
-        if (strcmp(name, near) != 0)
-            rows[i].distance = is_known ? bruit_coord_distance(&origin, &other) : BRUIT_NEVER;
-    }
-    qsort(rows, count, sizeof *rows, compare_rows);
 }
 
 /*
@@ -205,13 +179,17 @@ static void refuse_denial(struct view *view)
 static void end_selection(struct view *view)
 {
     BR_ASSERT(view->request->json.depth == 0);
-    sort_by_distance(view->request, (void *)view->rows.data, view->rows.size / sizeof(struct ranked_row));
-    br_json_array(&view->request->json, NULL);
+    if (view->request->route->variant == BR_VIEW_NEAREST) {
+        br_rank_for_query(view->request, view->snapshot.catalog, SUBJECT(view->request), &view->rows);
+    } else {
+        br_rank_by_distance(view->request, (void *)view->rows.data, view->rows.size / sizeof(struct br_ranked_row));
+        br_json_array(&view->request->json, NULL);
+    }
     if (view->rows.size == 0)
         refuse_denial(view);
 }
 
-static void write_row(struct view *view, const struct ranked_row *ranked)
+static void write_row(struct view *view, const struct br_ranked_row *ranked)
 {
     bool is_large = view->rows.size >= MEMOIZED_ROWS_MIN * sizeof *ranked;
     if (is_large && view->schema != br_schema_node && ranked->check == NO_CHECK && !ranked->is_last_known) {
@@ -297,7 +275,7 @@ static void visit_tags(struct view *view, const struct br_catalog_instance *item
 
 static void begin_service(struct view *view, const struct br_catalog *catalog)
 {
-    const struct br_catalog_service *service = br_catalog_find_service(catalog, view->request->rest);
+    const struct br_catalog_service *service = br_catalog_find_service(catalog, SUBJECT(view->request));
     if (service != NULL)
         add_items(view, service->instances, service->instance_count);
 }
@@ -315,6 +293,12 @@ static void visit_instance(struct view *view, const struct br_catalog_instance *
     if ((!view->only_passing || health == BRUIT_HEALTH_PASSING) && has_wanted_tags(view, item) &&
         offer_row(view, item, NO_CHECK))
         view->has_found |= health != BRUIT_HEALTH_CRITICAL;
+}
+
+static void visit_healthy(struct view *view, const struct br_catalog_instance *item)
+{
+    if (br_catalog_health_in(&view->snapshot, item, view->is_last_known) != BRUIT_HEALTH_CRITICAL)
+        visit_instance(view, item);
 }
 
 static bool is_stale_read(const struct view *view)
@@ -348,7 +332,7 @@ static void end_health(struct view *view)
         view->is_last_known = !view->is_last_known;
         view->rows.size = view->visited_count = 0;
         view->has_ended = false;
-    } else if (!view->is_last_known || allows_last_known(view, view->request->rest)) {
+    } else if (!view->is_last_known || allows_last_known(view, SUBJECT(view->request))) {
         end_selection(view);
     }
 }
@@ -467,6 +451,7 @@ static const struct {
     [BR_VIEW_HEALTH_CHECKS] = {begin_service, visit_checks, end_selection, br_schema_check, "service name"},
     [BR_VIEW_HEALTH_NODE] = {begin_node_checks, visit_checks, end_selection, br_schema_check, "node name"},
     [BR_VIEW_HEALTH_STATE] = {begin_state, visit_checks, end_selection, br_schema_check, "check state"},
+    [BR_VIEW_NEAREST] = {begin_health, visit_healthy, end_health, br_schema_health_entry, NULL},
     [BR_VIEW_EMPTY] = {NULL, NULL, end_selection, br_schema_health_entry, NULL},
 };
 
@@ -482,6 +467,7 @@ static uint64_t index_of_view(const struct br_catalog *catalog, unsigned view, c
     case BR_VIEW_NODES: return catalog->nodes_index;
     case BR_VIEW_NODE:
     case BR_VIEW_NODE_SERVICES: return node == NULL ? catalog->absent_index : node->catalog_index;
+    case BR_VIEW_NEAREST:
     case BR_VIEW_HEALTH_SERVICE:
     case BR_VIEW_HEALTH_CHECKS: return service == NULL ? catalog->absent_index : service->health_index;
     case BR_VIEW_HEALTH_NODE: return node == NULL ? catalog->absent_index : node->health_index;
@@ -497,8 +483,9 @@ static void update_view_mark(const struct br_http_request *request, struct br_so
     /* Gateways such as APISIX read all instances again when the index of the plain list of services moves. */
     mark->is_signal = request->route->variant == BR_VIEW_SERVICES &&
                       br_http_param(request, "filter") == NULL && br_http_param(request, "node-meta") == NULL;
+    mark->drifts = request->route->variant == BR_VIEW_NEAREST;
     mark->index = mark->is_signal ? catalog->services_index
-                                  : index_of_view(catalog, request->route->variant, request->rest);
+                                  : index_of_view(catalog, request->route->variant, SUBJECT(request));
     BR_ASSERT(mark->index > 0);
 }
 
@@ -533,7 +520,7 @@ static void free_view(void *work)
 static bool advance_view(struct view *view)
 {
     const struct br_catalog_instance *const *items = (void *)view->items.data;
-    const struct ranked_row *rows = (void *)view->rows.data;
+    const struct br_ranked_row *rows = (void *)view->rows.data;
     unsigned variant = view->request->route->variant;
     if (view->visited_count < view->items.size / sizeof(void *)) {
         views[variant].visit(view, items[view->visited_count++]);
@@ -603,4 +590,13 @@ void br_consul_get_view(struct br_http_request *request)
         br_http_redirect_to_clean_path(request);
     else
         br_consul_query(request, &source);
+}
+
+void br_consul_execute_query(struct br_http_request *request)
+{
+    const char *verb = strrchr(request->rest, '/');
+    if (verb != NULL && strcmp(verb, "/execute") == 0)
+        br_consul_get_view(request);
+    else
+        br_consul_refuse(request, BR_LACKS_PREPARED_QUERIES);
 }

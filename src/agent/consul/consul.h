@@ -72,6 +72,7 @@ struct br_source_mark {
     uint64_t cursor;
     /* Clients take a new index for news of other data, so it counts although the bytes are the same. */
     bool is_signal;
+    bool drifts;           /* the result depends on distances, which have no index */
     bruit_time expires_at; /* when the result changes without an event, or 0 */
 };
 
@@ -117,9 +118,10 @@ enum br_consul_view {
     BR_VIEW_HEALTH_CHECKS,
     BR_VIEW_HEALTH_NODE,
     BR_VIEW_HEALTH_STATE,
+    BR_VIEW_NEAREST,
     BR_VIEW_EMPTY,
 };
-br_http_fn br_consul_get_view;
+br_http_fn br_consul_get_view, br_consul_execute_query;
 
 /* cluster.c */
 br_http_fn br_consul_get_self, br_consul_get_members, br_consul_get_leader, br_consul_get_peers,

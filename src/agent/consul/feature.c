@@ -175,6 +175,7 @@ static const struct br_http_route routes[] = {
     VIEW_OF("health/checks/*", BR_VIEW_HEALTH_CHECKS),
     VIEW_OF("health/node/*", BR_VIEW_HEALTH_NODE),
     VIEW("health/state/*", BR_VIEW_HEALTH_STATE),
+    RULED(BR_READ_SERVICES, BR_HTTP_GET, "query/*", br_consul_execute_query, BR_VIEW_NEAREST, NULL),
 
     GET_FOR(BR_ANY_TOKEN, "agent/self", br_consul_get_self),
     GET_FOR(BR_ANY_TOKEN, "agent/version", br_consul_get_version),
@@ -230,7 +231,7 @@ static const struct br_http_route routes[] = {
     REFUSE("session/*", BR_LACKS_LOCKS),
     REFUSE("txn", BR_LACKS_TRANSACTIONS),
     ROUTE(WRITES, "query", br_consul_refuse_route, BR_LACKS_PREPARED_QUERIES),
-    REFUSE("query/*", BR_LACKS_PREPARED_QUERIES),
+    ROUTE(WRITES, "query/*", br_consul_refuse_route, BR_LACKS_PREPARED_QUERIES),
     REFUSE("connect/*", BR_LACKS_MESH),
     REFUSE("agent/connect/*", BR_LACKS_MESH),
     REFUSE("config*", BR_LACKS_MESH),

@@ -347,7 +347,7 @@ static void refresh_result(struct br_consul *consul, struct br_http_request *req
 
 static bool has_drifted(const struct result *result, const struct br_http_request *request)
 {
-    bool drifts = !result->knew_leader || br_http_param(request, "near") != NULL;
+    bool drifts = !result->knew_leader || result->mark.drifts || br_http_param(request, "near") != NULL;
     return result->knew_leader != knows_leader(request->agent) ||
            result->was_shut_out != (br_gate_why_shut_out(request->agent) != NULL) ||
            (drifts && uv_hrtime() - result->rendered_at > DRIFT_LIFETIME);

@@ -30,7 +30,7 @@ static const struct {
          "transactions: they need consensus. Use one key for values that belong together, or etcd"},
     [BR_LACKS_PREPARED_QUERIES] =
         {"prepared-queries",
-         "prepared queries. Use /v1/health/service/NAME with ?passing, ?near and ?filter"},
+         "prepared queries to store. Use /v1/query/SERVICE/execute, which gives the nearest instances of any service"},
     [BR_LACKS_MESH] = {"mesh",
                        "service mesh. Use /v1/health/service/NAME, and connect to the instances directly"},
     [BR_LACKS_ACLS] = {"acls", "ACLs. Use -token-file for tokens with scopes"},

@@ -7,6 +7,7 @@
 #include "agent/dns/records.h"
 
 #include "agent/catalog/addresses.h"
+#include "agent/catalog/distances.h"
 #include "base/check.h"
 #include "base/text.h"
 #include "codec/addr.h"
@@ -340,6 +341,8 @@ static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const stru
         keep_reached(out, worst);
     else if (!request->zone->serves_stale)
         out->count = 0; /* after an error, clients keep their last answer */
+    if (subject->wants_nearest)
+        out->count = br_nearest_keep(request->catalog, out->instances, out->count);
     return out->count > 0 ? BR_DNS_NOERROR : BR_DNS_SERVFAIL;
 }
 

@@ -110,6 +110,7 @@ int br_dns_zone_init(struct br_dns_zone *zone, const struct br_options *options,
     *zone = (struct br_dns_zone){
         .only_passing = options->dns_only_passing,
         .serves_stale = options->dns_serve_stale,
+        .prefers_near = options->dns_prefer_zone,
         .samples_services = options->dns_samples_services,
         .node_ttl_s = clamped((int64_t)(options->dns_node_ttl / BRUIT_SECOND)),
         .negative_ttl_s = clamped(options->dns_soa_min_ttl),
@@ -214,12 +215,14 @@ static void parse_hex_address(struct bruit_addr *out, const char *digits)
 
 static enum br_dns_subject_kind parse_prefix(struct br_dns_subject *subject, const struct br_dns_zone *zone)
 {
-    const char *const branches[] = {"service", "node", "addr", zone->datacenter};
+    const char *const branches[] = {"service", "query", "node", "addr", zone->datacenter};
     subject->name = subject->text;
     for (size_t i = 0; i < sizeof branches / sizeof branches[0]; i++)
         if (strcasecmp(subject->text, branches[i]) == 0)
             return BR_DNS_BRANCH;
-    if (strip_label(subject->text, "service")) {
+    bool is_query = strip_label(subject->text, "query");
+    subject->wants_nearest = is_query || zone->prefers_near;
+    if (is_query || strip_label(subject->text, "service")) {
         if (!parse_underscored(subject))
             parse_tagged(subject);
         return BR_DNS_SERVICE;

@@ -11,7 +11,7 @@
 struct br_dns_zone {
     struct br_dns_name domains[2]; /* -domain and -alt-domain; size 0: none */
     char datacenter[BR_DNS_LABEL_MAX + 1];
-    bool only_passing, serves_stale;
+    bool only_passing, serves_stale, prefers_near;
     bool samples_services; /* an answer that lacks instances does not get the flag TC */
     uint32_t node_ttl_s, negative_ttl_s;
     struct br_blob service_ttls;               /* an array of the rules in zone.c */
@@ -44,6 +44,7 @@ struct br_dns_subject {
     enum br_dns_subject_kind kind;
     size_t domain_offset;   /* where the domain begins in the labels of the name */
     const char *name, *tag; /* of a service or node, in `text`; without a tag, NULL */
+    bool wants_nearest;     /* only the instances in the nearest zone of members */
     bool is_only_srv;       /* _NAME._TAG without "service" has no other records */
     struct bruit_addr addr; /* of ADDRESS and REVERSE; size 0 if the digits are wrong */
     char text[BR_DNS_NAME_MAX];

@@ -1,0 +1,51 @@
+/*
+ * How far each zone is from this agent.
+ *
+ * Network coordinates need a minute to settle, so these are measured round trips: a few pings when a zone appears, and
+ * later the probes that failure detection sends anyway.
+ */
+#ifndef BR_AGENT_CATALOG_DISTANCES_H
+#define BR_AGENT_CATALOG_DISTANCES_H
+
+#include "agent/catalog/catalog.h"
+
+/* Start with all zero. */
+struct br_distances {
+    struct bruit_engine *engine;
+    struct br_distance **zones; /* sorted by ID */
+    size_t count;
+    uint16_t last_ping;
+};
+
+/* A hash of the tag `zone` in a member's metadata, or 0 without that tag. */
+uint64_t br_zone_id(struct bruit_bytes meta);
+
+void br_distances_open(struct br_distances *distances, struct bruit_engine *engine);
+void br_distances_clear(struct br_distances *distances);
+
+/* Notes the zone of a live member. Returns whether br_distances_ping() has work. */
+bool br_distances_meet(struct br_distances *distances, bruit_node node);
+
+/* Pings the new zones. Returns whether another round must follow. */
+bool br_distances_ping(struct br_distances *distances, bruit_time now);
+
+/* Finds the nearest among some nodes. Start with BR_NEAREST(), offer all nodes, and then ask about each. */
+struct br_nearest {
+    const struct br_catalog *catalog;
+    uint64_t zone;
+    bruit_time distance; /* 0 for the agent's own zone; BRUIT_NEVER while no offered zone has been measured */
+};
+#define BR_NEAREST(of) ((struct br_nearest){.catalog = (of), .distance = BRUIT_NEVER})
+
+void br_nearest_offer(struct br_nearest *nearest, const struct br_catalog_node *node);
+
+/* Moves the instances of the nearest zone to the front, and returns their count. */
+uint32_t br_nearest_keep(const struct br_catalog *catalog, const struct br_catalog_instance **instances,
+                         uint32_t count);
+
+static inline bool br_nearest_has(const struct br_nearest *nearest, const struct br_catalog_node *node)
+{
+    return nearest->distance == BRUIT_NEVER || node->zone == nearest->zone;
+}
+
+#endif
