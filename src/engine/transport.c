@@ -14,6 +14,11 @@
  * than one message a second, and without a limit the rest would fill the courier. Nothing special about a minute.
  */
 #define DATAGRAM_WAIT_MAX (60 * BRUIT_SECOND)
+/* Only a few lanes can have all streams of their address in use. If so many wait in a row, no stream is free. */
+#define WAITING_LANES_MAX 32
+/* When datagrams arrive again, the courier's backlog leaves at this pace, or the receivers' sockets would overflow. */
+#define RESENDS_AT_ONCE 64
+#define RESEND_GAP (10 * BRUIT_MILLISECOND)
 
 size_t br_carry_room(const struct bruit_engine *engine)
 {
@@ -109,6 +114,60 @@ void br_carry_fetch_refutation(struct bruit_engine *engine, uint32_t slot)
         (void)br_stream_sync_with(engine, slot); /* without memory it fails, and returns with a later sync */
 }
 
+/* ---- the courier's way out ---- */
+
+/* Returns false if the delivery must wait. `resends` counts down the datagrams that may still be sent. */
+static bool try_delivery(struct bruit_engine *engine, const struct br_delivery *delivery, uint32_t *resends)
+{
+    struct bruit_bytes message = br_buf_bytes(delivery->message);
+    if (message.size <= br_carry_room(engine) && !br_path_is_silent(&engine->path, &delivery->to)) {
+        if (engine->courier.resend_at == BRUIT_NEVER)
+            engine->courier.resend_at = br_time_add(engine->core.now, RESEND_GAP);
+        if (*resends == 0)
+            return false;
+        --*resends;
+        return queue_send(engine, &engine->user_sends, &delivery->to, message) == 0;
+    }
+    return br_reuse_send(engine, delivery->slot, &delivery->to, message) ||
+           (engine->streams.users < COURIER_STREAMS_MAX &&
+            br_stream_user(engine, &delivery->to, message) != BRUIT_EFULL);
+}
+
+static void serve_lanes(struct bruit_engine *engine, uint32_t resends)
+{
+    struct br_courier *courier = &engine->courier;
+    engine->has_courier_news = false;
+    for (uint32_t waiting = 0; waiting < br_ring_count(&courier->lanes) && waiting < WAITING_LANES_MAX;) {
+        const struct br_delivery *delivery = br_courier_first(courier);
+        if (br_courier_is_wanted(courier, delivery) && !try_delivery(engine, delivery, &resends)) {
+            br_courier_postpone(courier);
+            waiting++;
+            continue;
+        }
+        waiting = 0;
+        bruit_handle handle = br_courier_pop(courier);
+        if (handle != 0)
+            br_hosts_tell_done(engine, handle);
+    }
+    engine->courier_streams = engine->streams.users;
+}
+
+/* A probe would end the silence of a receiver too, but among n members its turn comes only every n seconds. */
+static void review_backlog(struct bruit_engine *engine)
+{
+    struct br_courier *courier = &engine->courier;
+    if (courier->resend_at != BRUIT_NEVER && courier->resend_at > engine->core.now)
+        return;
+    courier->resend_at = BRUIT_NEVER;
+    serve_lanes(engine, RESENDS_AT_ONCE);
+    const struct br_delivery *first = br_courier_first(courier);
+    if (first == NULL || engine->path.check != BR_PATH_IDLE || br_path_is_cut_off(&engine->path))
+        return;
+    if (br_path_is_silent(&engine->path, &first->to))
+        br_path_recheck(&engine->path, br_engine_member_at(engine, &first->to));
+    br_courier_postpone(courier);
+}
+
 /* ---- life and time ---- */
 
 void br_carry_init(struct bruit_engine *engine)
@@ -129,7 +188,8 @@ void br_carry_fini(struct bruit_engine *engine)
 
 bruit_time br_carry_deadline(const struct bruit_engine *engine)
 {
-    return br_ring_count(&engine->own_sends) > 0 ? engine->core.now : br_path_deadline(&engine->path);
+    bruit_time next = br_time_min(br_path_deadline(&engine->path), engine->courier.resend_at);
+    return br_ring_count(&engine->own_sends) > 0 ? engine->core.now : next;
 }
 
 /* What the modules send meanwhile waits for the next tick. */
@@ -148,6 +208,7 @@ void br_carry_tick(struct bruit_engine *engine)
     struct br_core *core = &engine->core;
     take_own_sends(engine);
     br_path_tick(&engine->path);
+    review_backlog(engine);
     if (engine->path.has_lost) {
         engine->path.has_lost = false;
         br_engine_lossy(engine);
@@ -159,25 +220,8 @@ void br_carry_tick(struct bruit_engine *engine)
     br_reuse_serve_probe(engine);
 }
 
-/* A delivery whose receiver has all its streams in use must not hold up the others, so each gets its turn. */
 void br_carry_open_streams(struct bruit_engine *engine)
 {
-    struct br_courier *courier = &engine->courier;
-    if (!engine->has_courier_news && engine->streams.users >= engine->courier_streams)
-        return;
-    engine->has_courier_news = false;
-    for (uint32_t turns = br_ring_count(&courier->deliveries); turns > 0; turns--) {
-        const struct br_delivery *delivery = br_ring_front(&courier->deliveries);
-        if (br_courier_is_wanted(courier, delivery) &&
-            !br_reuse_send(engine, delivery->slot, &delivery->to, br_buf_bytes(delivery->message)) &&
-            (engine->streams.users >= COURIER_STREAMS_MAX ||
-             br_stream_user(engine, &delivery->to, br_buf_bytes(delivery->message)) == BRUIT_EFULL)) {
-            br_courier_postpone(courier);
-            continue;
-        }
-        bruit_handle handle = br_courier_pop(courier);
-        if (handle != 0)
-            br_hosts_tell_done(engine, handle);
-    }
-    engine->courier_streams = engine->streams.users;
+    if (engine->has_courier_news || engine->streams.users < engine->courier_streams)
+        serve_lanes(engine, 0);
 }

@@ -1,7 +1,10 @@
 /* The courier: see courier.h. */
 #include "spread/courier.h"
 
+#include "base/array.h"
 #include "base/check.h"
+#include "base/siphash.h"
+#include "codec/addr.h"
 #include "member/pick.h"
 #include "member/traits.h"
 
@@ -10,27 +13,83 @@
 
 void br_courier_init(struct br_courier *courier, struct br_core *core)
 {
-    *courier = (struct br_courier){.core = core};
+    *courier = (struct br_courier){.core = core, .free = BR_TABLE_NONE, .resend_at = BRUIT_NEVER};
     br_rng_init(&courier->rng, core->config.seed, "courier");
-    br_ring_init(&courier->deliveries, &core->alloc, sizeof(struct br_delivery), BR_COURIER_DELIVERIES_MAX);
+    br_ring_init(&courier->lanes, &core->alloc, sizeof(uint32_t), BR_COURIER_DELIVERIES_MAX);
+    br_table_init(&courier->ends, &core->alloc);
+}
+
+static void free_places(struct br_courier *courier)
+{
+    BR_ASSERT(courier->count == 0);
+    br_alloc_free(&courier->core->alloc, courier->places, courier->capacity * sizeof *courier->places);
+    courier->places = NULL;
+    courier->capacity = 0;
+    courier->free = BR_TABLE_NONE;
+    br_ring_trim(&courier->lanes, 0);
+    br_table_fini(&courier->ends);
 }
 
 void br_courier_fini(struct br_courier *courier)
 {
-    while (br_ring_count(&courier->deliveries) > 0)
+    while (courier->count > 0)
         (void)br_courier_pop(courier); /* the engine ends, so no module gets the result */
-    br_ring_fini(&courier->deliveries);
+    free_places(courier);
+}
+
+static uint64_t hash_of_lane(const struct br_courier *courier, const struct bruit_addr *to)
+{
+    uint8_t key[16];
+    br_store_u64(key, courier->core->config.seed);
+    br_store_u64(key + 8, to->port);
+    return br_siphash13(key, br_addr_ip(to));
+}
+
+struct lane_query {
+    const struct br_delivery *places;
+    const struct bruit_addr *to;
+};
+
+static bool is_in_lane(const void *context, uint32_t place)
+{
+    const struct lane_query *query = context;
+    return br_addr_equal(&query->places[place].to, query->to);
+}
+
+static void append_to_lane(struct br_courier *courier, struct br_delivery delivery)
+{
+    BR_ASSERT(courier->count < courier->capacity);
+    uint64_t hash = hash_of_lane(courier, &delivery.to);
+    struct lane_query query = {courier->places, &delivery.to};
+    uint32_t last = br_table_find(&courier->ends, hash, is_in_lane, &query);
+    uint32_t place = courier->free == BR_TABLE_NONE ? courier->count : courier->free;
+    if (place == courier->free)
+        courier->free = courier->places[place].next;
+    delivery.next = BR_TABLE_NONE;
+    courier->places[place] = delivery;
+    courier->count++;
+    if (last == BR_TABLE_NONE) {
+        *(uint32_t *)br_ring_push(&courier->lanes) = place;
+        br_table_insert(&courier->ends, hash, place);
+    } else {
+        courier->places[last].next = place;
+        (void)br_table_replace(&courier->ends, hash, last, place); /* found above */
+    }
 }
 
 /* Makes room for `count` deliveries of a copy of the message. */
 static int reserve_deliveries(struct br_courier *courier, struct bruit_bytes message, uint32_t count,
                               struct br_buf **copy)
 {
-    if (courier->bytes + message.size > BR_COURIER_BYTES_MAX)
+    if (courier->bytes + message.size > BR_COURIER_BYTES_MAX || courier->count + count > BR_COURIER_DELIVERIES_MAX)
         return BRUIT_EFULL;
-    int status = br_ring_reserve(&courier->deliveries, count);
-    if (status != 0)
-        return status;
+    struct br_delivery *places = br_array_reserve(&courier->core->alloc, courier->places, &courier->capacity,
+                                                  courier->count + count, sizeof *places);
+    if (places == NULL)
+        return BRUIT_ENOMEM;
+    courier->places = places;
+    if (br_ring_reserve(&courier->lanes, count) != 0 || br_table_reserve(&courier->ends, count) != 0)
+        return BRUIT_ENOMEM;
     *copy = br_buf_new(&courier->core->alloc, message);
     if (*copy == NULL)
         return BRUIT_ENOMEM;
@@ -44,8 +103,7 @@ int br_courier_send(struct br_courier *courier, const struct bruit_addr *to, str
     struct br_buf *copy;
     int status = reserve_deliveries(courier, message, 1, &copy);
     if (status == 0)
-        *(struct br_delivery *)br_ring_push(&courier->deliveries) =
-            (struct br_delivery){.message = copy, .until = until, .to = *to};
+        append_to_lane(courier, (struct br_delivery){.message = copy, .until = until, .to = *to});
     return status;
 }
 
@@ -101,10 +159,8 @@ static bool is_shortcut(const void *context, uint32_t slot)
 
 static void add_delivery(struct br_courier *courier, struct br_buf *message, uint64_t handle, uint32_t slot)
 {
-    struct br_delivery *delivery = br_ring_push(&courier->deliveries);
-    BR_ASSERT(delivery != NULL); /* reserved */
-    *delivery =
-        (struct br_delivery){br_buf_hold(message), handle, BRUIT_NEVER, br_core_addr(courier->core, slot), slot};
+    struct bruit_addr to = br_core_addr(courier->core, slot);
+    append_to_lane(courier, (struct br_delivery){br_buf_hold(message), handle, BRUIT_NEVER, to, slot, 0});
 }
 
 int br_courier_broadcast(struct br_courier *courier, struct bruit_bytes message, uint8_t capability,
@@ -134,6 +190,11 @@ int br_courier_broadcast(struct br_courier *courier, struct bruit_bytes message,
 
 /* ---- the way out ---- */
 
+const struct br_delivery *br_courier_first(const struct br_courier *courier)
+{
+    return courier->count == 0 ? NULL : &courier->places[*(uint32_t *)br_ring_front(&courier->lanes)];
+}
+
 bool br_courier_is_wanted(const struct br_courier *courier, const struct br_delivery *delivery)
 {
     const struct br_view *view = &courier->core->view;
@@ -142,23 +203,35 @@ bool br_courier_is_wanted(const struct br_courier *courier, const struct br_deli
     return delivery->slot == 0 || (br_view_is_listed(view, delivery->slot) && br_view_is_live(view, delivery->slot));
 }
 
+static uint32_t end_turn_of_lane(struct br_courier *courier)
+{
+    BR_ASSERT(courier->count > 0);
+    uint32_t place = *(uint32_t *)br_ring_front(&courier->lanes);
+    br_ring_pop(&courier->lanes);
+    return place;
+}
+
 void br_courier_postpone(struct br_courier *courier)
 {
-    BR_ASSERT(br_ring_count(&courier->deliveries) > 0);
-    struct br_delivery first = *(struct br_delivery *)br_ring_front(&courier->deliveries);
-    br_ring_pop(&courier->deliveries);
-    *(struct br_delivery *)br_ring_push(&courier->deliveries) = first;
+    uint32_t place = end_turn_of_lane(courier);
+    *(uint32_t *)br_ring_push(&courier->lanes) = place;
 }
 
 uint64_t br_courier_pop(struct br_courier *courier)
 {
-    BR_ASSERT(br_ring_count(&courier->deliveries) > 0);
-    struct br_delivery first = *(struct br_delivery *)br_ring_front(&courier->deliveries);
+    uint32_t place = end_turn_of_lane(courier);
+    struct br_delivery first = courier->places[place];
+    if (first.next == BR_TABLE_NONE)
+        (void)br_table_remove(&courier->ends, hash_of_lane(courier, &first.to), place); /* each lane has an entry */
+    else
+        *(uint32_t *)br_ring_push(&courier->lanes) = first.next;
+    courier->places[place].next = courier->free;
+    courier->free = place;
     bool is_last = first.message->holders == 1;
     if (is_last)
         courier->bytes -= first.message->size;
     br_buf_drop(&courier->core->alloc, first.message);
-    br_ring_pop(&courier->deliveries);
-    br_ring_trim(&courier->deliveries, 64);
+    if (--courier->count == 0)
+        free_places(courier);
     return is_last ? first.handle : 0;
 }

@@ -3,6 +3,9 @@
  * the receiver is silent (path.h; docs/internals/decisions/0040-paths.md).
  *
  * A *delivery* is one message for one address. It waits here until the engine has a stream for it, and is tried once.
+ * The deliveries for one address form a *lane*. Lanes take turns, so a slow receiver delays only its own messages, and
+ * the engine never looks behind the first delivery of a lane.
+ *
  * A broadcast goes along the ring to every member up to the second one that has a courier too, and to two random
  * members. So members of Serf and of older releases are served by the two before them, and one failure cuts off nobody.
  */
@@ -10,6 +13,7 @@
 #define BR_SPREAD_COURIER_H
 
 #include "base/buf.h"
+#include "base/table.h"
 #include "spread/path.h"
 
 /* A window of large events (module/serf/outbox.h) for each of 16,000 members that have no courier. */
@@ -23,13 +27,19 @@ struct br_delivery {
     bruit_time until; /* it is dropped if it has no stream by then */
     struct bruit_addr to;
     uint32_t slot; /* of a broadcast's receiver; 0: a direct message */
+    uint32_t next; /* the place of the next one in its lane, or of the next free place; or BR_TABLE_NONE */
 };
 
 struct br_courier {
     struct br_core *core;
     struct br_rng rng;
-    struct br_ring deliveries; /* struct br_delivery */
+    struct br_delivery *places; /* owned */
+    uint32_t capacity, count;
+    uint32_t free;        /* the first place of an ended delivery; BR_TABLE_NONE: those below `count` are all in use */
+    struct br_ring lanes; /* uint32_t: the place of each lane's first delivery, in the order of their turns */
+    struct br_table ends; /* by address: the place of each lane's last delivery */
     size_t bytes;
+    bruit_time resend_at; /* when the engine sends more of the deliveries that datagrams can carry again */
 };
 
 void br_courier_init(struct br_courier *courier, struct br_core *core);
@@ -45,11 +55,13 @@ int br_courier_send(struct br_courier *courier, const struct bruit_addr *to, str
 int br_courier_broadcast(struct br_courier *courier, struct bruit_bytes message, uint8_t capability,
                          const struct br_path *only_silent, uint64_t handle);
 
+/* The first delivery of the lane whose turn it is, or NULL. Valid until the courier changes. */
+const struct br_delivery *br_courier_first(const struct br_courier *courier);
 /* Are the message and its receiver still worth a stream? */
 bool br_courier_is_wanted(const struct br_courier *courier, const struct br_delivery *delivery);
-/* Moves the first delivery to the end. */
+/* Gives the turn to the next lane. */
 void br_courier_postpone(struct br_courier *courier);
-/* Ends the first delivery. Returns the handle of its broadcast if it was the last one of it, otherwise 0. */
+/* Ends the first delivery and its lane's turn. Returns the handle of a broadcast that has no delivery left, or 0. */
 uint64_t br_courier_pop(struct br_courier *courier);
 
 #endif

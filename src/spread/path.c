@@ -90,6 +90,8 @@ static void notice_cut_off(struct br_path *path)
 static void add_silent(struct br_path *path, uint32_t slot)
 {
     struct bruit_addr addr = br_core_addr(path->core, slot);
+    if (find_silent(path, &addr) != NULL)
+        return;
     if (br_ring_is_full(&path->silent))
         br_ring_pop(&path->silent);
     struct bruit_addr *place = br_ring_push(&path->silent);
@@ -128,6 +130,8 @@ void br_path_acked(struct br_path *path, uint32_t slot)
 {
     struct bruit_addr addr = br_core_addr(path->core, slot);
     end_silence(path, &addr);
+    if (path->check == BR_PATH_SILENCE && path->slot == slot)
+        path->round = 0; /* one lost ping of br_path_recheck() must not bring the silence back */
 }
 
 /* The path was slow and not silent. Streams would be slower still, and the next check must not end as early. */
@@ -221,6 +225,13 @@ static void begin_check(struct br_path *path, enum br_path_check check, uint32_t
     path->best = RUNGS;
     path->owed = 1;
     path->round_ends = end_of_round(path);
+}
+
+void br_path_recheck(struct br_path *path, uint32_t slot)
+{
+    BR_ASSERT(path->check == BR_PATH_IDLE);
+    begin_check(path, BR_PATH_SILENCE, slot, SIZE_MIN);
+    path->round = SILENT_ROUNDS;
 }
 
 static void end_check(struct br_path *path)

@@ -69,6 +69,8 @@ void br_path_joined(struct br_path *path);
 void br_path_sent(struct br_path *path, uint32_t slot, size_t size);
 /* A ping over a stream passed between us and this member, so a datagram did not. */
 void br_path_doubt(struct br_path *path, uint32_t slot);
+/* Pings a silent member once. No check may be under way. `slot` 0 does nothing. */
+void br_path_recheck(struct br_path *path, uint32_t slot);
 /* This member has answered a ping itself, with a datagram. */
 void br_path_acked(struct br_path *path, uint32_t slot);
 /* An ack came from `from`. False: it is not for a ping of a check. */

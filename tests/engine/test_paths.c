@@ -192,6 +192,30 @@ static void test_news_that_is_longer_than_the_path_allows_uses_up_its_transmissi
     assert_int_equal(br_gossip_count(&w->nodes[0].engine->gossip), 0);
 }
 
+/* The streams to n1 hang, and its next probe is many seconds away. */
+static void test_messages_that_wait_for_streams_leave_as_datagrams_once_these_arrive_again(void **state)
+{
+    static const uint8_t message[450] = {200};
+    (void)state;
+    begin(20);
+    struct bruit_engine *engine = w->nodes[0].engine;
+    deaf_set = 1 << 1;
+    br_path_doubt(path, slot_of(1));
+    world_run(w, 3 * S);
+    assert_true(is_silent(1));
+    w->nodes[1].dial_error = BRUIT_ETIMEOUT;
+    for (unsigned i = 0; i < 2000 + BRUIT_PEER_STREAMS_MAX; i++)
+        assert_int_equal(br_carry_send(engine, &w->nodes[1].addr, br_bytes(message, sizeof message)), 0);
+    world_settle(w, 0);
+    world_run(w, 2 * S);
+    assert_int_equal(engine->courier.count, 2000);
+    assert_int_equal(br_ring_count(&path->silent), 1);
+    deaf_set = large = 0;
+    world_run(w, 1500 * MS);
+    assert_int_equal(engine->courier.count, 0);
+    assert_in_range(large, 2000, 2010);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -199,6 +223,7 @@ int main(void)
         TEST(test_the_limit_falls_at_the_first_sign_and_is_tried_again_after_ten_minutes),
         TEST(test_a_short_loss_of_large_datagrams_lowers_nothing_for_good),
         TEST(test_a_path_without_datagrams_is_silent_until_its_first_ack),
+        TEST(test_messages_that_wait_for_streams_leave_as_datagrams_once_these_arrive_again),
         TEST(test_a_ping_from_another_address_blames_no_firewall),
         TEST(test_a_member_without_datagrams_greets_many_at_first_and_then_two),
         TEST(test_news_that_is_longer_than_the_path_allows_uses_up_its_transmissions),

@@ -310,7 +310,7 @@ static void test_a_member_that_is_cut_off_greets_32_before_it_on_the_ring_and_th
 
 static const struct br_delivery *first_delivery(void)
 {
-    return br_ring_front(&courier.deliveries);
+    return br_courier_first(&courier);
 }
 
 /* The places on the ring that a broadcast goes to. */
@@ -368,6 +368,7 @@ static void test_waiting_messages_take_at_most_8_mib_and_each_counts_once(void *
     static uint8_t half[BR_COURIER_BYTES_MAX / 2];
     begin(3);
     struct bruit_addr to = br_core_addr(core, ring[1]);
+    to.port++; /* a lane of its own */
     assert_int_equal(br_courier_broadcast(&courier, br_bytes(half, sizeof half), 0, NULL, 7), 0);
     assert_int_equal(br_courier_send(&courier, &to, br_bytes(half, sizeof half), BRUIT_NEVER), 0);
     assert_int_equal(br_courier_pop(&courier), 0);
@@ -383,6 +384,24 @@ static void test_waiting_messages_take_at_most_8_mib_and_each_counts_once(void *
     t.memory.fail_at = t.memory.count + 1;
     assert_int_equal(br_courier_send(&courier, &to, br_bytes(half, sizeof half), BRUIT_NEVER), BRUIT_ENOMEM);
     assert_int_equal(br_courier_send(&courier, &to, br_bytes(half, sizeof half), BRUIT_NEVER), 0);
+}
+
+static void test_one_turn_passes_over_all_deliveries_for_an_address_and_keeps_their_order(void **state)
+{
+    (void)state;
+    begin(3);
+    struct bruit_addr slow = br_core_addr(core, ring[1]), quick = br_core_addr(core, ring[2]);
+    for (bruit_time number = 0; number < 1000; number++)
+        assert_int_equal(br_courier_send(&courier, &slow, br_bytes_text("x"), number), 0);
+    for (bruit_time number = 0; number < 1000; number++) {
+        assert_int_equal(br_courier_send(&courier, &quick, br_bytes_text("y"), BRUIT_NEVER), 0);
+        br_courier_postpone(&courier);
+        assert_true(br_addr_equal(&first_delivery()->to, &quick));
+        (void)br_courier_pop(&courier);
+        assert_int_equal(first_delivery()->until, number);
+        (void)br_courier_pop(&courier);
+    }
+    assert_null(first_delivery());
 }
 
 static void test_a_burst_of_deliveries_gives_its_memory_back(void **state)
@@ -429,6 +448,7 @@ int main(void)
         TEST(test_a_broadcast_goes_up_to_the_second_courier_on_the_ring_and_to_two_random_ones),
         TEST(test_a_broadcast_may_be_only_for_peers_or_for_the_silent),
         TEST(test_waiting_messages_take_at_most_8_mib_and_each_counts_once),
+        TEST(test_one_turn_passes_over_all_deliveries_for_an_address_and_keeps_their_order),
         TEST(test_a_burst_of_deliveries_gives_its_memory_back),
         TEST(test_a_silent_member_that_finds_no_memory_is_noted_by_the_next_check),
     };

@@ -194,7 +194,7 @@ static void answer_for_module(const struct bruit_engine *engine, unsigned index,
 /* Datagrams and the courier's streams promise no delivery, but answers to queries travel so: let them get out. */
 static bool has_unsent_messages(const struct bruit_engine *engine, uint64_t *progress)
 {
-    bool has = br_ring_count(&engine->user_sends) > 0 || br_ring_count(&engine->courier.deliveries) > 0;
+    bool has = br_ring_count(&engine->user_sends) > 0 || engine->courier.count > 0;
     for (uint32_t i = 0; i < engine->streams.count; i++) {
         const struct br_stream *stream = engine->streams.items[i];
         if (stream->purpose == BR_STREAM_USER && stream->origin == NULL &&

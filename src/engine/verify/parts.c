@@ -197,7 +197,7 @@ void br_engine_verify_parts(const struct bruit_engine *engine)
     verify_path(&engine->path);
     verify_probe(engine);
     verify_looks(engine);
-    BR_ASSERT((br_ring_count(&engine->courier.deliveries) == 0) == (engine->courier.bytes == 0));
+    BR_ASSERT((engine->courier.count == 0) == (engine->courier.bytes == 0));
     if (engine->core.config.detector == BRUIT_DETECTOR_HEARTBEAT)
         verify_heartbeats(engine);
     if (engine->tls != NULL)

@@ -130,8 +130,7 @@ static uint64_t bytes_of_other_streams(const struct bruit_engine *engine)
 /* Where datagrams seem blocked, each rumour waits for a stream to each member. That queue has a limit of its own. */
 static uint64_t bytes_of_carried_rumours(const struct br_run *run, const struct bruit_engine *engine)
 {
-    const struct br_ring *queue = &engine->courier.deliveries;
-    return run->had_odd_network || !run->has_fair_network ? (uint64_t)queue->capacity * queue->item_size : 0;
+    return run->had_odd_network || !run->has_fair_network ? engine->courier.capacity * sizeof(struct br_delivery) : 0;
 }
 
 /* The status module goes on listing failed members after the view has forgotten them. */
