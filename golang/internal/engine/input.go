@@ -29,6 +29,7 @@ package engine
 // #include "engine/joins.c"
 // #include "engine/life.c"
 // #include "engine/link.c"
+// #include "engine/meter.c"
 // #include "engine/misuse.c"
 // #include "engine/output.c"
 // #include "engine/request.c"

@@ -50,6 +50,7 @@ package engine
 // #include "module/kv/request.c"
 // #include "module/kv/reserved.c"
 // #include "module/kv/store/archive.c"
+// #include "module/kv/store/capacity.c"
 // #include "module/kv/store/check.c"
 // #include "module/kv/store/context.c"
 // #include "module/kv/store/dots.c"
