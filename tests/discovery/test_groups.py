@@ -83,6 +83,9 @@ def test_a_host_of_a_group_is_reinstalled_and_revoked_alone(lab: Any) -> None:
         b.await_members(3)
     a.ask("revoke", "b.worker")
     becomes(lambda: alive(a), sorted(["a", socket.gethostname() + ".worker"]))
+    for _ in range(2):    # hosts that have left need not confirm the end of their own group
+        a.ask("revoke", "-group=worker")
+        becomes(lambda: alive(a), ["a"])
 
 
 @discovery(long=True)

@@ -109,6 +109,13 @@ static bool is_also_out(const struct outcome *outcome, const struct br_member *m
     return !is_named(job, member) && (job->crl.size > 0 ? went_now : had_key_among(job, member, &job->keys));
 }
 
+static bool has_name_of_group(const struct outcome *outcome, const struct br_member *member)
+{
+    char name[BRUIT_NAME_MAX + 1];
+    (void)snprintf(name, sizeof name, "%.*s", BR_PRINT_BYTES(member->name));
+    return outcome->job->options->group != NULL && br_issue_is_in_domain(name, outcome->job->options->group);
+}
+
 /* By itself, so that it may return; or by an earlier CRL, whose names nobody knows. Or it is about to. */
 static bool has_left(const struct outcome *outcome, const struct br_member *member)
 {
@@ -118,7 +125,7 @@ static bool has_left(const struct outcome *outcome, const struct br_member *memb
             br_reply_is(notes.items[i], "State", "revoked"))
             return false;
     return (is_staying(outcome, member, "left") || is_staying(outcome, member, "leaving")) &&
-           !is_also_out(outcome, member);
+           !is_also_out(outcome, member) && !has_name_of_group(outcome, member);
 }
 
 static bool lacks_require(const struct outcome *outcome, const struct br_member *member)
@@ -149,13 +156,6 @@ static bool was_silent_before(const struct outcome *outcome, const struct br_mem
 {
     const struct br_revoke *job = outcome->job;
     return job->crl.size == 0 && br_revoke_was_silent(job, &job->before, member->name);
-}
-
-static bool has_name_of_group(const struct outcome *outcome, const struct br_member *member)
-{
-    char name[BRUIT_NAME_MAX + 1];
-    (void)snprintf(name, sizeof name, "%.*s", BR_PRINT_BYTES(member->name));
-    return br_issue_is_in_domain(name, outcome->job->options->group);
 }
 
 static bool outlives_group(const struct outcome *outcome, const struct br_member *member)
