@@ -250,6 +250,7 @@ enum br_kv_extension {
     BR_KV_RELAY,     /* a ping or its answer by way of a third member: the hop, the answer's flags, a name */
     BR_KV_FLOOD,     /* a number; a byte, 1 if more follows; the name of a member without a link; writes with keys */
     BR_KV_FLOOD_RECEIPT, /* that number; a byte, 1 if the disk is behind */
+    BR_KV_FLOOD_DETOUR,  /* an actor, whose writes the receiver shall send to the other zones; then as BR_KV_FLOOD */
 };
 
 struct br_kv_position {

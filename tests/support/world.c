@@ -241,6 +241,11 @@ static bruit_time delay_of(struct world *w)
     return w->latency + br_rng_time_below(&w->rng, w->latency + 1);
 }
 
+static bruit_time travel_time(const struct world *w, uint32_t from, uint32_t to, size_t size)
+{
+    return w->travels == NULL || from == WORLD_OUTSIDE ? 0 : w->travels(w, from, to, size);
+}
+
 static void send_datagram(struct world *w, uint32_t from, const struct bruit_datagram *out)
 {
     struct bruit_bytes packet = br_bytes(w->nodes[from].buffer, out->size);
@@ -261,7 +266,7 @@ static void send_datagram(struct world *w, uint32_t from, const struct bruit_dat
                 (w->passes != NULL && !w->passes(w, from, to, packet));
     if (lost)
         return;
-    struct world_flight *f = launch(w, DATAGRAM, to, delay_of(w));
+    struct world_flight *f = launch(w, DATAGRAM, to, delay_of(w) + travel_time(w, from, to, packet.size));
     f->from = w->nodes[from].addr;
     load(f, packet);
 }
@@ -285,13 +290,13 @@ static struct world_line *new_line(struct world *w)
 
 /* Towards one end of a line; nothing when the network is cut, or that end is the test's. */
 static struct world_flight *launch_on(struct world *w, const struct world_line *line, enum flight_kind kind,
-                                      int side)
+                                      int side, size_t size)
 {
     uint32_t to = line->node[side], from = line->node[1 - side];
     if (to == WORLD_OUTSIDE || (from != WORLD_OUTSIDE && kind != SENT && w->cut[from][to]))
         return NULL;
     /* No jitter: bytes must not overtake each other. */
-    struct world_flight *f = launch(w, kind, to, kind == SENT ? 0 : w->latency);
+    struct world_flight *f = launch(w, kind, to, kind == SENT ? 0 : w->latency + travel_time(w, from, to, size));
     f->line = (size_t)(line - w->lines);
     f->side = side;
     return f;
@@ -306,7 +311,7 @@ static void do_open(struct world *w, uint32_t node, const struct bruit_stream_op
     line->stream[0] = op->stream;
     line->is_open[0] = true;
     line->node[1] = node_at(w, &op->to);
-    (void)launch_on(w, line, CONNECT, 1);
+    (void)launch_on(w, line, CONNECT, 1, 0);
 }
 
 static void do_send(struct world *w, uint32_t node, const struct bruit_stream_op *op)
@@ -317,7 +322,7 @@ static void do_send(struct world *w, uint32_t node, const struct bruit_stream_op
         die(w, "bytes for a stream that does not exist");
     w->stream_sends++;
     w->stream_bytes += op->bytes.size;
-    struct world_flight *f = launch_on(w, line, BYTES, 1 - side);
+    struct world_flight *f = launch_on(w, line, BYTES, 1 - side, op->bytes.size);
     if (f != NULL) {
         load(f, op->bytes);
     } else if (line->node[1 - side] == WORLD_OUTSIDE) {
@@ -325,7 +330,7 @@ static void do_send(struct world *w, uint32_t node, const struct bruit_stream_op
         memcpy(line->bytes + line->size, op->bytes.data, op->bytes.size);
         line->size += op->bytes.size;
     }
-    (void)launch_on(w, line, SENT, side);
+    (void)launch_on(w, line, SENT, side, 0);
 }
 
 static void do_close(struct world *w, uint32_t node, const struct bruit_stream_op *op)
@@ -336,7 +341,7 @@ static void do_close(struct world *w, uint32_t node, const struct bruit_stream_o
         die(w, "a stream that is not open was closed");
     line->is_open[side] = false;
     if (line->is_open[1 - side])
-        (void)launch_on(w, line, END, 1 - side);
+        (void)launch_on(w, line, END, 1 - side, 0);
 }
 
 /* ---- disks ---- */
@@ -460,7 +465,7 @@ static void end_line(struct world *w, struct world_line *line, int side, int err
 static void refuse_line(struct world *w, struct world_line *line, int error)
 {
     line->is_open[1] = false;
-    struct world_flight *f = launch_on(w, line, END, 0);
+    struct world_flight *f = launch_on(w, line, END, 0, 0);
     if (f != NULL)
         f->error = error;
 }
@@ -482,7 +487,7 @@ static void arrive_on_line(struct world *w, const struct world_flight *f)
             return;
         }
         line->is_open[1] = true;
-        (void)launch_on(w, line, OPENED, 0);
+        (void)launch_on(w, line, OPENED, 0, 0);
     } else if (node->engine == NULL || !line->is_open[f->side]) {
         return;
     } else if (f->kind == OPENED) {
@@ -714,7 +719,7 @@ void world_kill(struct world *w, uint32_t node)
         for (int side = 0; side < 2; side++)
             if (w->lines[i].node[side] == node && w->lines[i].is_open[side]) {
                 w->lines[i].is_open[side] = false;
-                struct world_flight *f = launch_on(w, &w->lines[i], END, 1 - side);
+                struct world_flight *f = launch_on(w, &w->lines[i], END, 1 - side, 0);
                 if (f != NULL)
                     f->error = BRUIT_ERESET;
             }

@@ -210,9 +210,6 @@ bool br_kv_log_append(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes
 /* The same for a flood. `source` has sent the write, or is ourselves. `following`: the bytes behind it in its batch. */
 bool br_kv_log_queue(struct br_kv *kv, bruit_node source, struct bruit_bytes item, size_t following);
 uint64_t br_kv_log_end(const struct br_kv *kv);
-/* Returns where the batch for `to` ends that begins at `position`. With size 0 it skips what `to` does not need. */
-uint64_t br_kv_log_measure(struct br_kv *kv, bruit_node to, uint64_t position, size_t size_wanted, size_t *size);
-void br_kv_log_copy(const struct br_kv *kv, bruit_node to, uint64_t position, uint64_t end, struct br_writer *w);
 bruit_time br_kv_log_deadline(const struct br_kv *kv);
 void br_kv_log_expire(struct br_kv *kv);
 void br_kv_on_pull(struct br_kv *kv, bruit_node from, struct br_reader *r);

@@ -239,7 +239,8 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
         br_kv_sync_gap(kv, 0, write.dot);
     if (tell.ack != 0)
         ack_when_durable(kv, from, tell.ack, write.dot, status);
-    bool comes_in_batch = tell.ack != 0 && (is_in_burst || br_kv_flood_has_actor(kv, write.dot.actor));
+    bool comes_in_batch =
+        tell.ack != 0 && (is_in_burst || br_kv_flood_has_actor(kv, write.dot.actor) || br_kv_floods_by_zone(kv));
     if (status != 0 || !merged.is_news || comes_in_batch)
         return;
     (void)br_kv_count_load(kv, plain); /* the load decides how we send our own writes */

@@ -4,7 +4,7 @@
  * the log sees a gap and repairs it with a comparison.
  */
 #include "base/check.h"
-#include "module/kv/core.h"
+#include "module/kv/replication/targets.h"
 
 #define LOG_SIZE_MAX 8388608
 /* Beyond this size, the log may use only the part of bytes_max that the store leaves free, so their peaks do not
@@ -179,7 +179,7 @@ static void add_segment(const struct br_kv *kv, struct batch *batch, const struc
 }
 
 /* Without budget the batch is empty, and the peer pulls again. Parked questions go first, or they would starve. */
-static size_t allowed_size(struct br_kv *kv, uint64_t wanted)
+size_t br_kv_log_allowed_size(struct br_kv *kv, uint64_t wanted)
 {
     uint64_t most = BR_KV_BULK_MAX;
     if (kv->budget.rate != 0)
@@ -197,7 +197,7 @@ void br_kv_on_pull(struct br_kv *kv, bruit_node from, struct br_reader *r)
     br_kv_loss_on_echo(kv, pull.after, true);
     /* After a long pause of this process, the log has writes that were replaced long ago. */
     br_kv_log_expire(kv);
-    struct batch batch = {.to = from, .last = pull.after, .size_wanted = allowed_size(kv, pull.extent)};
+    struct batch batch = {.to = from, .last = pull.after, .size_wanted = br_kv_log_allowed_size(kv, pull.extent)};
     struct br_kv_position answer = {.after = pull.after};
     size_t available = 0, largest = 0;
     for (uint32_t i = 0; i < br_ring_count(segments); i++) {
@@ -227,25 +227,28 @@ uint64_t br_kv_log_end(const struct br_kv *kv)
 }
 
 /* The segment at this position if `to` needs it, else NULL. A huge value has a segment to itself. */
-static const struct segment *queued_for(const struct br_kv *kv, bruit_node to, uint64_t position)
+static const struct segment *queued_for(const struct br_kv *kv, const struct br_kv_target *to, uint64_t position)
 {
     BR_ASSERT(position >= kv->log.first);
     const struct segment *segment = br_ring_at(&kv->log.segments, (uint32_t)(position - kv->log.first));
-    bool is_needed = segment->source != 0 && segment->source != to && segment->size > 0 &&
-                     br_kv_item_suits(kv, br_bytes(segment->data, segment->size), to);
+    bool is_needed = segment->source != 0 && segment->source != to->node && segment->size > 0 &&
+                     (to->source == 0 || segment->source == to->source) &&
+                     br_kv_item_suits(kv, br_bytes(segment->data, segment->size), to->node);
     return is_needed ? segment : NULL;
 }
 
-uint64_t br_kv_log_measure(struct br_kv *kv, bruit_node to, uint64_t position, size_t size_wanted, size_t *size)
+uint64_t br_kv_log_measure(struct br_kv *kv, const struct br_kv_target *to, size_t size_wanted, size_t size_max,
+                           size_t *size)
 {
     uint32_t count = 0;
     *size = 0;
-    size_wanted = allowed_size(kv, size_wanted);
-    for (position = position < kv->log.first ? kv->log.first : position; position < br_kv_log_end(kv); position++) {
+    uint64_t position = to->position < kv->log.first ? kv->log.first : to->position;
+    for (; position < br_kv_log_end(kv); position++) {
         const struct segment *segment = queued_for(kv, to, position);
         if (segment == NULL)
             continue;
-        if (*size >= size_wanted || (count > 0 && count + segment->count > BATCH_WRITES_MAX))
+        if (*size >= size_wanted || *size + segment->size > size_max ||
+            (count > 0 && count + segment->count > BATCH_WRITES_MAX))
             break;
         *size += segment->size;
         count += segment->count;
@@ -254,9 +257,10 @@ uint64_t br_kv_log_measure(struct br_kv *kv, bruit_node to, uint64_t position, s
     return position;
 }
 
-void br_kv_log_copy(const struct br_kv *kv, bruit_node to, uint64_t position, uint64_t end, struct br_writer *w)
+void br_kv_log_copy(const struct br_kv *kv, const struct br_kv_target *to, uint64_t position, uint64_t end,
+                    struct br_writer *w)
 {
-    for (; position < end; position++) {
+    for (position = position < kv->log.first ? kv->log.first : position; position < end; position++) {
         const struct segment *segment = queued_for(kv, to, position);
         if (segment != NULL)
             br_write_bytes(w, br_bytes(segment->data, segment->size));

@@ -261,7 +261,8 @@ static void on_extension(struct br_kv *kv, bruit_node sender, struct br_reader *
             br_kv_on_pull(kv, from, r);
         break;
     case BR_KV_BATCH: br_kv_on_batch(kv, from, r); break;
-    case BR_KV_FLOOD: br_kv_on_flood(kv, from, r); break;
+    case BR_KV_FLOOD: br_kv_on_flood(kv, from, sender != 0, 0, r); break;
+    case BR_KV_FLOOD_DETOUR: br_kv_on_flood(kv, from, sender != 0, br_read_u64(r), r); break;
     case BR_KV_FLOOD_RECEIPT: br_kv_on_flood_receipt(kv, from, r); break;
     case BR_KV_FULL: br_kv_health_on_full(kv, from, r); break;
     case BR_KV_CLOCK: br_kv_health_on_clock_message(kv, from, r); break;

@@ -1,4 +1,7 @@
-/* Chooses how our write reaches the others: by gossip while that has room, else by a flood or, failing that, a feed. */
+/*
+ * Chooses how our write reaches the others: by gossip while that has room, else by a flood or, failing that, a feed.
+ * Gossip is blind to zones, so a cluster that has several floods every write.
+ */
 #include "base/check.h"
 #include "module/kv/core.h"
 
@@ -33,7 +36,8 @@ void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item)
     bool is_burst = br_kv_item_is_huge(bytes) ||
                     (br_kv_fits_datagram(kv, bytes) ? count_write(&kv->paces.small, SMALL_COST, br_kv_now(kv))
                                                     : count_write(&kv->paces.large, LARGE_COST, br_kv_now(kv)));
-    if ((br_kv_count_load(kv, bytes) || is_burst) && br_kv_can_flood(kv) && br_kv_flood_write(kv, dot, bytes))
+    bool wants_flood = br_kv_count_load(kv, bytes) || is_burst || br_kv_floods_by_zone(kv);
+    if (wants_flood && br_kv_can_flood(kv) && br_kv_flood_write(kv, dot, bytes))
         return;
     bool is_logged = br_kv_log_append(kv, dot, bytes); /* gossiped writes too, so that a feed has no gaps */
     if (!is_logged && br_kv_next_peer(kv, 0) == 0)

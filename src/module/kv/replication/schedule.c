@@ -252,7 +252,9 @@ void br_kv_sync_choose_peer(struct br_kv *kv)
         sync->node = due->node;
         sync->cause = BR_KV_SYNC_NAMED;
     } else {
-        sync->node = br_kv_random_peer(kv);
+        /* Writes under way make far stores differ, and each member would fetch them across the line once more. */
+        bool stays_near = kv->flood.targets != NULL && br_kv_now(kv) >= sync->hurry_until && br_kv_floods_by_zone(kv);
+        sync->node = stays_near ? br_kv_random_near_peer(kv) : br_kv_random_peer(kv);
         sync->cause = BR_KV_SYNC_DRAWN;
     }
     struct br_kv_meeting *meeting = find_meeting(kv, sync->node);
