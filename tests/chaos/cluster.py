@@ -10,6 +10,7 @@ from pathlib import Path
 
 from network import SEED_NAME, Host, Network
 from rig.agent import RPC_PORT, Agent
+from rig.lines import REGION_COUNT
 from rig.rpc import Rpc
 from rig.waiting import Failure, Skip
 
@@ -32,12 +33,14 @@ class Member(Agent):
 
     http_timeout = 120.0
 
-    def __init__(self, kind: str, program: str, number: int, root: Path, key: str) -> None:
-        self.kind, self.host, self.folder = kind, Host(number), root / f"{kind}-{number}"
+    def __init__(self, kind: str, program: str, number: int, root: Path, key: str, site: int | None) -> None:
+        self.kind, self.host, self.folder = kind, Host(number, site or 0), root / f"{kind}-{number}"
         self.keyring, self.data, self.clock = (self.folder / name for name in ("keyring", "data", "clock"))
         super().__init__(program, self.folder.name, self.host.addresses[-1], [f"-keyring-file={self.keyring}"],
                          rpc_address=("127.0.0.1", RPC_PORT), namespace=self.host.namespace)
         self.flags += ["-retry-join=" + SEED_NAME, "-retry-interval=3s"]
+        if site is not None:
+            self.flags.append(f"-tag=zone=z{site}")
         if kind != "serf":
             self.flags += [self.http_flag, f"-dns-addr=127.0.0.1:{DNS_PORT}", f"-data-dir={self.data}"]
         self.folder.mkdir()
@@ -90,13 +93,15 @@ def new_key() -> str:
 class Cluster:
     """`members` are all agents, and `agents` those of bruit. The last three of these run the service `pin`."""
 
-    def __init__(self, root: Path, programs: list[tuple[str, str]], cut_off_seconds: float | None = None) -> None:
+    def __init__(self, root: Path, programs: list[tuple[str, str]], cut_off_seconds: float | None = None,
+                 network: str | None = None) -> None:
         if not shutil.which("cc"):
             raise Skip("needs a C compiler with the name cc")
         subprocess.run(["cc", "-shared", "-fPIC", Path(__file__).parents[1] / "rig/wall_clock.c",
                         "-o", root / "wall_clock.so"], check=True)
-        self.network, self.key = Network(root), new_key()
-        self.members = [Member(*each, number, root, self.key) for number, each in enumerate(programs, 1)]
+        self.network, self.key = Network(root, network), new_key()
+        self.members = [Member(*each, number, root, self.key, (number - 1) % REGION_COUNT if network else None)
+                        for number, each in enumerate(programs, 1)]
         self.agents = [member for member in self.members if member.kind != "serf"]
         self.pinned = self.agents[-PINNED_COUNT:]
         self.network.seeds = [agent.host for agent in self.agents[:3]]

@@ -7,7 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from cluster import Cluster, Member, new_key, present
-from network import run
+from network import FAR_SITE, run
+from rig.lines import REGION_COUNT
 from rig.rpc import RpcError
 from rig.waiting import Failure, until
 
@@ -60,7 +61,7 @@ def scale_out(victims: list[Member]) -> None:
     for member in victims:
         shutil.rmtree(member.data, True)
         move_host(member)
-        run(f"ip link set {member.host.port} master hub")
+        member.host.plug()
         member.start()
         member.is_gone = member.is_doomed = False
 
@@ -134,10 +135,21 @@ def slow_link(cluster: Cluster, victims: list[Member]) -> Iterator[None]:
 def delay(cluster: Cluster, victims: list[Member]) -> Iterator[None]:
     for member in victims:
         member.is_touched = True
-        run(f"ip link set {member.host.port} master far")
+        member.host.plug(FAR_SITE)
     yield
     for member in victims:
-        run(f"ip link set {member.host.port} master hub")
+        member.host.plug()
+
+
+def change_line(cluster: Cluster, victims: list[Member], **change: float) -> Iterator[None]:
+    """Changes the line from the victim's region to the next one. The third region still reaches both."""
+    site, network = victims[0].host.site, cluster.network
+    first, second = sorted((site, (site + 1) % REGION_COUNT))
+    for member in cluster.members:
+        member.is_touched |= member.host.site in (first, second)
+    network.lines.set((first, second), network.usual_lines[first, second]._replace(**change))
+    yield
+    network.lines.set((first, second), network.usual_lines[first, second])
 
 
 def clock_jump(cluster: Cluster, victims: list[Member], seconds: int) -> Iterator[None]:
@@ -201,6 +213,10 @@ SHRINKING: dict[str, Fault] = {
     "scale-plug": partial(scale_in, how=signal.SIGKILL),
     "attrition": lose_hosts_in_turn,
 }
+REGIONAL: dict[str, Fault] = {
+    "line-down": partial(change_line, loss_percent=100),
+    "line-thin": partial(change_line, mbit=1, queue_ms=1500),
+}
 FIREWALLS = {"cut", "deaf", "reject", "loss"}  # They stand between their victims and the other members.
-ONE_VICTIM = {"key", "disk", "slow-restart", "slow-leave"}
+ONE_VICTIM = {"key", "disk", "slow-restart", "slow-leave", *REGIONAL}
 SPARING = {"key", "resolver"}  # They do nothing to their victims, so these may have another fault.

@@ -1,25 +1,22 @@
-"""Hosts in namespaces of their own, on a bridge without a way out, with a slow wire and a name server.
+"""Hosts in namespaces of their own, on bridges without a way out, with slow lines and a name server.
 
 The test moves itself into new namespaces first, so nothing outside is touched, and all of it ends with the test.
 """
-import collections
-import fcntl
 import os
-import random
-import select
 import socket
 import struct
 import subprocess
 import threading
 from pathlib import Path
 
+from rig.lines import NETWORKS, REGION_COUNT, Line, Lines
 from rig.linux import CLONE_NEWNET, LIBC, become_root_of_own_namespace, inside, new_namespace
-from rig.waiting import Skip, now
+from rig.waiting import Skip
 
 CLONE_NEWNS = 0x20000
 NAME_SERVER = "10.77.0.1"
 SEED_NAME = "seeds.chaos.test"
-TUNSETIFF, IFF_TAP_WITHOUT_HEADER = 0x400454CA, 0x1002
+FAR_SITE, FAR_LINE = REGION_COUNT, Line(120, jitter_ms=60)  # for the victims of `delay`
 
 
 def run(command: str, text: str | None = None, namespace: int | None = None) -> None:
@@ -30,17 +27,22 @@ def run(command: str, text: str | None = None, namespace: int | None = None) -> 
 class Host:
     """Host N has one of the addresses 10.77.N.*, so a firewall still knows it after a move."""
 
-    def __init__(self, number: int) -> None:
+    def __init__(self, number: int, site: int) -> None:
+        self.site = site
         self.number, self.namespace, self.port = number, new_namespace(), f"port{number}"
         self.addresses: list[str] = []  # all that it has had; the last is today's
         self.range = f"10.77.{number}.0/24"
-        run(f"ip link add {self.port} up master hub type veth peer name eth0 "
+        run(f"ip link add {self.port} up master site{site} type veth peer name eth0 "
             f"netns /proc/{os.getpid()}/fd/{self.namespace}")
         self.run("ip -batch -", "link set lo up\nlink set eth0 up\n")
         self.move()
 
     def run(self, command: str, text: str | None = None) -> None:
         run(command, text, self.namespace)
+
+    def plug(self, site: int | None = None) -> None:
+        """Connects the host to another site, or to its own again."""
+        run(f"ip link set {self.port} master site{self.site if site is None else site}")
 
     def move(self) -> None:
         self.addresses.append(f"10.77.{self.number}.{len(self.addresses) + 1}")
@@ -50,7 +52,8 @@ class Host:
 class Network:
     """Make it before the first thread: a process with threads cannot get a user namespace."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, name: str | None) -> None:
+        self.usual_lines = NETWORKS[name] if name else {}
         if os.geteuid() != 0:
             become_root_of_own_namespace()
         if LIBC.unshare(CLONE_NEWNET | CLONE_NEWNS) != 0:
@@ -59,11 +62,11 @@ class Network:
         try:
             run("mount --make-rprivate /")
             subprocess.run(["mount", "--bind", folder / "resolv.conf", "/etc/resolv.conf"], check=True)
-            run("ip -batch -", "link set lo up\nlink add hub up type bridge\nlink add far up type bridge\n"
-                               f"addr add {NAME_SERVER}/16 dev hub\n")
+            far_lines = {(site, FAR_SITE): FAR_LINE for site in range(REGION_COUNT)}
+            self.lines = Lines(folder, self.usual_lines | far_lines, None)
+            run("ip -batch -", f"link set lo up\naddr add {NAME_SERVER}/16 dev site0\n")
             run("nft add table inet probe")
             run("tc qdisc add dev lo root tbf rate 1gbit burst 1mb latency 1s")
-            taps = [open_tap(name, bridge) for name, bridge in (("tap0", "hub"), ("tap1", "far"))]
         except (OSError, subprocess.CalledProcessError) as error:
             raise Skip(f"needs ip, nft, tc with tbf, bind mounts and /dev/net/tun: {error}") from error
         self.seeds: list[Host] = []
@@ -71,7 +74,6 @@ class Network:
         server = socket.socket(type=socket.SOCK_DGRAM)
         server.bind((NAME_SERVER, 53))
         threading.Thread(target=self.serve_names, args=[server], daemon=True).start()
-        threading.Thread(target=carry_late, args=taps, daemon=True).start()
 
     def serve_names(self, server: socket.socket) -> None:
         """Every name has the addresses of the seeds, and no other records."""
@@ -83,20 +85,3 @@ class Network:
                                for host in seeds)
             if self.resolves:
                 server.sendto(query[:2] + struct.pack(">5H", 0x8180, 1, len(seeds), 0, 0) + question + records, client)
-
-
-def open_tap(name: str, bridge: str) -> int:
-    tap = os.open("/dev/net/tun", os.O_RDWR)
-    fcntl.ioctl(tap, TUNSETIFF, struct.pack("16sH22x", name.encode(), IFF_TAP_WITHOUT_HEADER))
-    run(f"ip link set {name} up master {bridge}")
-    return tap
-
-
-def carry_late(near: int, far: int) -> None:
-    """The wire between the two bridges takes 60 to 120 ms each way. Many kernels of test machines lack netem."""
-    frames: collections.deque[tuple[float, int, bytes]] = collections.deque()
-    while True:
-        for tap in select.select([near, far], [], [], max(0, frames[0][0] - now()) if frames else None)[0]:
-            frames.append((now() + random.uniform(0.06, 0.12), far if tap == near else near, os.read(tap, 65536)))
-        while frames and frames[0][0] <= now():
-            os.write(*frames.popleft()[1:])

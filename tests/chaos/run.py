@@ -16,9 +16,10 @@ sys.dont_write_bytecode = True
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in (".", "release")]
 
 from cluster import Cluster  # noqa: E402
-from faults import FAULTS, FIREWALLS, ONE_VICTIM, SHRINKING, SPARING  # noqa: E402
+from faults import FAULTS, FIREWALLS, ONE_VICTIM, REGIONAL, SHRINKING, SPARING  # noqa: E402
 from keys import Keys  # noqa: E402
 from messages import Requests, Topics  # noqa: E402
+from rig.lines import NETWORKS  # noqa: E402
 from rig.rpc import RpcError  # noqa: E402
 from rig.waiting import Failure, Skip, now, until  # noqa: E402
 from services import Services  # noqa: E402
@@ -28,7 +29,10 @@ SHORT = ["key:1 delay:2 ahead:3 2", "crash:3 slow:1 behind:2 2", "resolver:1 dis
          "restart:4 leave:2 1", "pause:5 2", "reject:2 3", "slow:3 delay:4 3"]
 # For six agents. The first three are the seeds, and the last three run the service that all ask for.
 SHRINKING_SET = ["scale-leave:3,4,5,6 1", "scale-term:4,5,6 1", "scale-plug:1,4,5,6 1", "attrition:6,2,4,3 1"]
-ALL_FAULTS = FAULTS | SHRINKING
+# For nine agents, which are dealt out to three regions. So 3, 6 and 9 are one region.
+REGIONS_SET = ["line-down:3 10", "crash:1,5 5", "cut:3,6,9 10", "line-thin:1 disk:5 8", "crash:2,5,8 5",
+               "restart:4,9 1"]
+ALL_FAULTS = FAULTS | SHRINKING | REGIONAL
 SETTLING_SECONDS = 180  # ends only a test that hangs; Serf repairs a view every 30 s, with a peer drawn by lot
 MISTAKE = 2  # as argparse has it
 CANNOT_RUN = 77
@@ -161,6 +165,8 @@ def parse_options() -> argparse.Namespace:
                         "set. The faults are " + ", ".join(ALL_FAULTS))
     parser.add_argument("--rounds", type=int, help="draw this many rounds at random instead")
     parser.add_argument("--shrinking", action="store_true", help="play the scale-ins instead, among six agents")
+    parser.add_argument("--network", choices=NETWORKS, help="deal the members out to three regions with such lines; "
+                        "without other rounds, play those about regions among nine agents")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--agents", type=int, default=5, choices=range(4, 50), metavar="4..49", help="of the program")
     parser.add_argument("--old", action="store_true", help="add an agent of the last release")
@@ -170,11 +176,15 @@ def parse_options() -> argparse.Namespace:
         if options.plans or options.rounds is not None:
             parser.error("--shrinking has rounds of its own")
         options.plans, options.agents = SHRINKING_SET, max(6, options.agents)
+    if options.network and not options.plans and options.rounds is None:
+        options.plans, options.agents = REGIONS_SET, max(9, options.agents)
     if options.plans and options.rounds is not None:
         parser.error("name the rounds, or draw them with --rounds, but not both")
     if options.rounds is not None and options.rounds < 1:
         parser.error("--rounds takes a number from 1 on")
     for plan in options.plans:
+        if not options.network and any(name in plan for name in REGIONAL):
+            parser.error(f"the round '{plan}' needs lines between regions: add --network regions")
         if mistake := mistake_in(plan, options.agents + options.old + options.serf):
             parser.error(f"the round '{plan}': {mistake}")
     return options
@@ -201,7 +211,7 @@ def main() -> int:
     draw = random.Random(options.seed)
     cut_off_seconds = cut_off_seconds_for(options.plans)
     try:
-        cluster = Cluster(folder, programs_of(options), cut_off_seconds)
+        cluster = Cluster(folder, programs_of(options), cut_off_seconds, options.network)
     except (Skip, unittest.SkipTest) as reason:
         shutil.rmtree(folder)
         print(reason)

@@ -165,7 +165,7 @@ class Trial:
 
     def start(self, agents: list[Member]) -> None:
         for agent in agents:
-            run(f"ip link set {agent.host.port} master hub")
+            agent.host.plug()
             agent.start()
         until(lambda: not self.cluster.wrong_views(), PATIENCE_SECONDS, lambda: "\n".join(self.cluster.wrong_views()))
         until(self.is_at_rest, PATIENCE_SECONDS, "all stores are equal")
