@@ -228,12 +228,16 @@ struct br_ssl {
     void *transport;  /* the BIO_METHOD of sessions */
     void *epoch;      /* 1970, as an ASN1_TIME */
     uint8_t *serials; /* of the last CRL */
+    void *signer;     /* the certificate of the last note, and the SHA-256 of its chain */
+    uint8_t signer_digest[BRUIT_TLS_MARK_SIZE];
 };
 
 /* ---- tls.c ---- */
 
 /* Fills in the functions. */
 bool br_ssl_load(struct br_ssl *ssl);
+/* The first certificate of `chain` in DER, or NULL. It belongs to `ssl`, and lasts until the next call. */
+void *br_ssl_read_signer(struct br_ssl *ssl, struct bruit_bytes chain);
 /* A new value for `epoch`, or NULL without memory. */
 void *br_ssl_new_epoch(const struct br_ssl *ssl);
 #ifdef BRUIT_STATIC

@@ -10,7 +10,7 @@
 #define SIGNER_CHAIN_SIZE_MAX 16384
 
 struct br_signer {
-    struct br_ssl ssl; /* only its functions, its epoch and its roots */
+    struct br_ssl ssl; /* without a context, a cipher or a transport */
     void *key;
     uint8_t chain[SIGNER_CHAIN_SIZE_MAX];
     size_t chain_size;
@@ -40,6 +40,7 @@ void br_signer_close(struct br_signer *signer)
         return;
     signer->ssl.ASN1_TIME_free(signer->ssl.epoch);
     signer->ssl.OPENSSL_sk_pop_free(signer->ssl.files.roots, signer->ssl.X509_free);
+    signer->ssl.X509_free(signer->ssl.signer);
     signer->ssl.EVP_PKEY_free(signer->key);
     signer->ssl.CRYPTO_free(signer->crl, "", 0);
     signer->ssl.CRYPTO_free(signer->member.names, "", 0);

@@ -329,6 +329,20 @@ bool br_ssl_load(struct br_ssl *ssl)
 #endif
 }
 
+/* OpenSSL 3 takes longer to parse a certificate than to verify a signature, and thousands of tokens have one signer. */
+void *br_ssl_read_signer(struct br_ssl *ssl, struct bruit_bytes chain)
+{
+    uint8_t digest[sizeof ssl->signer_digest];
+    if (chain.size == 0 || ssl->EVP_Digest(chain.data, chain.size, digest, NULL, ssl->EVP_sha256(), NULL) != 1)
+        return NULL;
+    if (ssl->signer == NULL || memcmp(digest, ssl->signer_digest, sizeof digest) != 0) {
+        ssl->X509_free(ssl->signer);
+        ssl->signer = ssl->d2i_X509(NULL, &chain.data, (long)chain.size);
+        memcpy(ssl->signer_digest, digest, sizeof digest);
+    }
+    return ssl->signer;
+}
+
 /* ASN1_TIME_set() takes a time_t, whose size on a 32-bit system depends on how the library was built. */
 void *br_ssl_new_epoch(const struct br_ssl *ssl)
 {
@@ -401,6 +415,7 @@ void bruit_tls_openssl_close(struct bruit_tls_provider *provider)
     bruit_cipher_openssl_close(&ssl->cipher);
     ssl->BIO_meth_free(ssl->transport);
     ssl->ASN1_TIME_free(ssl->epoch);
+    ssl->X509_free(ssl->signer);
     ssl->CRYPTO_free(ssl->serials, "", 0);
     ssl->CRYPTO_free(ssl, "", 0);
 }

@@ -657,16 +657,14 @@ int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struc
 {
     struct br_ssl *ssl = context;
     struct br_ssl_identity signer = {0};
-    const uint8_t *at = proof->chain.data;
-    void *chain = ssl->OPENSSL_sk_new_null();
-    void *certificate = chain != NULL && at != NULL ? ssl->d2i_X509(NULL, &at, (long)proof->chain.size) : NULL;
-    if (certificate != NULL && ssl->OPENSSL_sk_push(chain, certificate) <= 0)
-        ssl->X509_free(certificate);
+    void *chain = ssl->OPENSSL_sk_new_null(), *certificate = br_ssl_read_signer(ssl, proof->chain);
+    if (chain != NULL && certificate != NULL)
+        (void)ssl->OPENSSL_sk_push(chain, certificate); /* an empty chain has no identity */
     void *key = br_ssl_identify(ssl, chain, NULL, &signer) ? key_of_signer(ssl, certificate, &signer, proof) : NULL;
     memcpy(crl->issuer, signer.marks, sizeof crl->issuer);
     bool is_good = key != NULL && (proof->is_crl ? read_crl(ssl, key, proof, crl) : is_signed_by(ssl, key, proof));
     ssl->CRYPTO_free(signer.names, "", 0);
-    ssl->OPENSSL_sk_pop_free(chain, ssl->X509_free);
+    ssl->OPENSSL_sk_free(chain);
     ssl->ERR_clear_error();
     return is_good ? 0 : BRUIT_EKEY;
 }
@@ -724,8 +722,7 @@ bool br_ssl_inspect_note(const struct bruit_tls_provider *provider, const struct
 {
     const struct br_ssl *ssl = provider->context;
     struct br_ssl_identity found = {0};
-    const uint8_t *at = proof->chain.data;
-    void *signer = ssl->d2i_X509(NULL, &at, (long)proof->chain.size), *chain = ssl->OPENSSL_sk_new_null();
+    void *signer = br_ssl_read_signer(provider->context, proof->chain), *chain = ssl->OPENSSL_sk_new_null();
     bool is_good = signer != NULL && chain != NULL && list_signer_chain(ssl, signer, proof->authority, chain) &&
                    br_ssl_identify(ssl, chain, NULL, &found);
     _Static_assert(sizeof out->marks == sizeof found.marks, "BR_NOTE_FACTS_MARKS_MAX is twice BR_SSL_CHAIN_MAX");
@@ -735,7 +732,6 @@ bool br_ssl_inspect_note(const struct bruit_tls_provider *provider, const struct
     is_good = is_good && (!proof->is_crl || inspect_scope(ssl, proof, out));
     ssl->CRYPTO_free(found.names, "", 0);
     ssl->OPENSSL_sk_free(chain);
-    ssl->X509_free(signer);
     ssl->ERR_clear_error();
     return is_good;
 }
