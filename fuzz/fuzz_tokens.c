@@ -42,12 +42,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     BR_ASSERT((error == 0) == (tokens.count > 0));
     if (br_tokens_parse(&strict, br_bytes(data, size), true, why) == 0)
         BR_ASSERT(strict.count == tokens.count);
-    BR_ASSERT(br_tokens_find(&tokens, br_bytes(NULL, 0)) == NULL);
     for (size_t i = 0; i < tokens.count; i++) {
         check_token(&tokens.items[i]);
         BR_ASSERT(br_tokens_find_hash(&tokens, &tokens.items[i].hash) == &tokens.items[i]);
+        struct br_sha256 hash = br_sha256_of(tokens.items[i].secret);
         if (tokens.items[i].secret.size > 0)
-            BR_ASSERT(br_tokens_find(&tokens, tokens.items[i].secret) == &tokens.items[i]);
+            BR_ASSERT(br_tokens_find_hash(&tokens, &hash) == &tokens.items[i]);
     }
     br_tokens_release(&tokens);
     br_tokens_release(&strict);

@@ -142,6 +142,7 @@ def test_mistakes_and_other_signers_change_nothing(lab: Any) -> None:
         assert "error" in alpha.token("add", "a", "write", scope), scope
     for words in ("write", "key:a"), ("a #", "write"), ("", "write"), ("a", "write", "read", "key:a"):
         assert "error" in alpha.token("add", *words), words
+    assert "argument 3 is no scope" in alpha.token("add", "a", "write", "keys:a")["error"]
     assert "lock you out" in alpha.token("remove", "admin")["error"]
     assert "f1le" not in alpha.token("remove", "f1le")["error"]
     same({row["state"] for row in alpha.listed().values()}, {"file"})
@@ -192,3 +193,19 @@ def test_doctor_holds_a_change_of_the_ca_back_until_all_is_signed(lab: Any) -> N
         same(host.writes(shop, "f1le", late), [200, 403, 403])
     same(alpha.token("sign", old.certificate, signer=new)["complete"], True)
     same(beta.writes(late), [200])
+
+
+@discovery(long=True)
+def test_a_removal_by_name_tells_of_a_token_that_got_the_name_meanwhile(lab: Any) -> None:
+    alpha, beta = cluster(lab, 2)
+    first, other = alpha.add(), Pair(lab)
+    alpha.trust(alpha.root, other)
+    alpha.reload()
+    with ThreadPoolExecutor() as pool:      # the removal waits until beta trusts its signer
+        removal = pool.submit(alpha.says, 2, "added meanwhile", "token remove", "-signer=" + other.certificate, "shop")
+        alpha.logs("removed the token 'shop'")
+        second = beta.add()
+        beta.trust(alpha.root, other)
+        beta.reload()
+        removal.result()
+    becomes(lambda: beta.writes(first, second), [403, 200])

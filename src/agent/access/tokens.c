@@ -115,6 +115,11 @@ static enum br_scope_kind scope_kind_of(struct bruit_bytes word)
     return BR_SCOPE_NONE;
 }
 
+bool br_word_is_scope(struct bruit_bytes word)
+{
+    return scope_kind_of(word) != BR_SCOPE_NONE || br_bytes_equal(word, br_bytes_text("metrics"));
+}
+
 static bool is_valid_secret(struct bruit_bytes secret)
 {
     for (size_t i = 0; i < secret.size; i++)
@@ -425,14 +430,6 @@ bool br_secret_matches(struct bruit_bytes secret, struct bruit_bytes offered)
     for (size_t i = 0; i < secret.size && offered.size > 0; i++)
         difference |= (size_t)(secret.data[i] ^ offered.data[i % offered.size]);
     return difference == 0;
-}
-
-const struct br_token *br_tokens_find(const struct br_tokens *tokens, struct bruit_bytes offered)
-{
-    if (offered.size == 0 || offered.size > BR_TOKEN_SIZE_MAX)
-        return NULL;
-    struct br_sha256 hash = br_sha256_of(offered);
-    return br_tokens_find_hash(tokens, &hash);
 }
 
 const struct br_token *br_tokens_find_hash(const struct br_tokens *tokens, const struct br_sha256 *hash)

@@ -78,6 +78,9 @@ int br_tokens_parse_signed(struct br_tokens *one, const uint8_t *hash, struct br
 /* Appends the token's rights in that form, and returns its name, which may be empty. */
 struct bruit_bytes br_token_describe(const struct br_token *token, struct br_blob *rights);
 
+/* Whether the word is of a known kind of scope. The rest of it is not judged. */
+bool br_word_is_scope(struct bruit_bytes word);
+
 /* Reads 64 hexadecimal digits. */
 bool br_token_parse_hash(struct br_sha256 *hash, struct bruit_bytes hex);
 
@@ -87,11 +90,10 @@ void br_tokens_release(struct br_tokens *tokens);
 /* Whether it looks like what a template leaves when nobody fills it in, such as ${ADMIN_TOKEN}. */
 bool br_secret_is_placeholder(struct bruit_bytes secret);
 
-/* These two take a time that does not reveal how much of `offered` was right. The second may return NULL. */
+/* Takes a time that does not reveal how much of `offered` was right. */
 bool br_secret_matches(struct bruit_bytes secret, struct bruit_bytes offered);
-const struct br_token *br_tokens_find(const struct br_tokens *tokens, struct bruit_bytes offered);
 
-/* Finds the token of another reading of the file, or returns NULL. `hash` must never come from a client. */
+/* Finds a token, or returns NULL. A client must give the secret, and never the `hash`. */
 const struct br_token *br_tokens_find_hash(const struct br_tokens *tokens, const struct br_sha256 *hash);
 
 #endif

@@ -83,6 +83,9 @@ static bool read_rights(struct br_cli *cli, struct br_token_record *record, stru
     for (int i = 1; i < cli->word_count; i++) { /* an unset variable of a script must not grant everything */
         if (cli->words[i][0] == 0 || strpbrk(cli->words[i], " \t\r\n") != NULL)
             return !br_cli_error(cli, "Error: argument %d must be one scope, as in: " ADD_EXAMPLE, i + 1);
+        if (!br_word_is_one_of(cli->words[i], "read|write") && !br_word_is_scope(br_bytes_string(cli->words[i])))
+            return !br_cli_error(cli, "Error: argument %d is no scope: write key:PREFIX, topic:PREFIX, service:NAME or "
+                                      "metrics", i + 1);
         br_write_bytes(w, br_bytes(" ", i > 1));
         br_write_bytes(w, br_bytes_string(cli->words[i]));
     }

@@ -10,6 +10,12 @@
 static struct br_tokens tokens;
 static char why[BR_WHY_MAX];
 
+static const struct br_token *find_secret(const char *secret)
+{
+    struct br_sha256 hash = br_sha256_of(br_bytes_string(secret));
+    return br_tokens_find_hash(&tokens, &hash);
+}
+
 static int release_tokens(void **state)
 {
     (void)state;
@@ -25,7 +31,7 @@ static int parse(struct bruit_bytes text, bool is_strict)
 
 static bool allows(const char *secret, enum br_right right, const char *name)
 {
-    const struct br_token *token = br_tokens_find(&tokens, br_bytes_string(secret));
+    const struct br_token *token = find_secret(secret);
     assert_non_null(token);
     return br_token_allows(token, right, br_bytes_string(name), why);
 }
@@ -81,7 +87,7 @@ static void test_only_the_whole_token_counts(void **state)
     (void)state;
     assert_int_equal(parse(br_bytes_text("write abab"), true), 0);
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)
-        assert_null(br_tokens_find(&tokens, br_bytes_string(wrong[i])));
+        assert_null(find_secret(wrong[i]));
 }
 
 static void test_files_are_read_as_editors_save_them(void **state)
