@@ -278,8 +278,10 @@ def test_a_renewal_is_like_the_invitation_only_with_the_ca_of_init(lab: Any) -> 
 
 
 @discovery()
-def test_the_manual_bans_each_key_of_a_renewed_host(lab: Any) -> None:
+def test_the_manual_shuts_out_each_certificate_of_a_host(lab: Any) -> None:
+    """The host has renewed its certificate, and also has an invitation that no member has seen."""
     site = two_members(lab)
+    unused = site.invite("b")
     site.run(0, "tls", "cert", "-out=renewed", "b")
     for old, new in ("member.pem", "b.pem"), ("member-key.pem", "b-key.pem"):
         (site.top / "renewed" / new).replace(site.b.folder / old)
@@ -293,6 +295,11 @@ def test_the_manual_bans_each_key_of_a_renewed_host(lab: Any) -> None:
     subprocess.run(["sh", "-c", script, site.program, *site.a.login], cwd=site.top, env=site.environment,
                    capture_output=True, timeout=SECONDS * PATIENCE, check=True)
     same(len({key for row in site.a.revocations() for key in row["keys"]}), 2)
+    site.b.kill()
+    site.b.folder.rename(site.top / "stolen")
+    site.b.accept(unused)
+    site.b.start()
+    assert "revoked" in site.b.ask("join", site.a.address, code=1)
     (site.top / "bruit-ca").rename(site.top / "safe")
     assert "the directory bruit-ca" in site.a.ask("revoke", "b", code=1)
 

@@ -24,7 +24,7 @@ TRIAL_SECTIONS = {
                sections_of("processes.md", "Under systemd", "PID files") |
                sections_of("security.md", "After a host is stolen or broken into"),
     "production": sections_of("production.md", "Start the cluster", "Give a team a token", "Back up", "Alerts",
-                              "Change the tokens", "After a host is stolen"),
+                              "Withdraw a token", "After a host is stolen"),
     "groups": sections_of("groups.md", "Invite a group of hosts", "With cloud-init", "With Ansible", "Replace a group"),
     "wrapper": sections_of("processes.md", "Under systemd"),
     "backups": sections_of("production.md", "Back up"),

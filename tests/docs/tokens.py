@@ -1,4 +1,4 @@
-"""Follows tokens.md, and the change of tokens in production.md, on a host of its own; see sections.py."""
+"""Follows tokens.md on a host of its own; see sections.py."""
 from hosts import Host, Network
 from manual import shell_blocks
 from sections import follows
@@ -49,29 +49,4 @@ def change_token(network: Network, change: str) -> None:
 def add_line(network: Network, script: str) -> None:
     host, start = set_up(network, 1, has_ca=False)
     host.run(start + script + "bruit kv put -token-file=pay.token pay/a 1")
-    host.kill_agent()
-
-
-@follows("production.md", "Change the tokens")
-def change_all_tokens(network: Network, *steps: str) -> None:
-    """The operator follows the page, then runs each step twice, and then begins again after each step."""
-    host, start = set_up(network, 1, has_ca=False)
-    host.run(start + """bruit keygen >prometheus.token; echo "read $(cat prometheus.token)" >>/etc/bruit/tokens
-                        bruit keygen >shop.token; echo "write $(cat shop.token) name=shop key:a/" >>/etc/bruit/tokens
-                        systemctl reload bruit""")
-    start += "export BRUIT_TOKEN_FILE=/etc/bruit/tokens\n"
-    served = host.folder / "etc/bruit/tokens"
-    for order in "0123", "00112233", "0010120123":
-        old = {line.split()[1] for line in served.read_text().splitlines()}
-        for index, digit in enumerate(order):
-            # A repeat may refuse to do its work again.
-            host.run(start + "set +e\n" * (digit in order[:index]) + steps[int(digit)] + """set -e
-                bruit members -token-file=shop.token; bruit members -token-file=prometheus.token
-                bruit members; bruit validate /etc/bruit""")
-        assert len(served.read_text().splitlines()) == 3
-        for token in old:
-            host.run(f"! bruit members -rpc-auth={token}      # prints Invalid authentication token")
-    last = served.read_text()
-    host.run(start + "set +e\n" + "".join(steps[1:]))    # a late repeat, without new tokens
-    assert served.read_text() == last
     host.kill_agent()
