@@ -165,3 +165,22 @@ class CrlWithDistributionPoint(Case):
         new.kill()
         self.start(released, "old", 17001)
         self.start(released, "new", 17002, "-join", address(17001)).wait("-members=2", "-synced")
+
+
+class AckZones(Cluster):
+    releases = since("0.5")[:1]
+
+    def test_an_old_agent_holds_for_its_zone_and_cannot_confirm_zones(self) -> None:
+        today, backup = self.build / "bruit", self.scratch / "backup"
+        old = self.start(self.released_program(), "old", 17001, "-tag=zone=eu")
+        new = self.start(today, "new", 17002, "-tag=zone=us", "-join=" + address(17001))
+        for key in ["a", "b", "c/1"]:
+            self.assertIn("in 2 zones", new.command("kv", "put", "-ack-zones=2", "-timeout=60s", key, "v"))
+        new.command("backup", backup)
+        old.client = today
+        for words in ["kv put {} a w", "kv put {} -format=json a w", "kv delete {} b", "kv cas {} -version=0 d w",
+                      "kv delete {} -recurse c/", "restore {} " + str(backup)]:
+            with self.subTest(words), self.assertRaisesRegex(AssertionError, "(?s)ended with 1:.*0.6 or later"):
+                old.command(*words.format("-ack-zones=2").split())
+        self.assertEqual(set(old.entries()), {"a", "d"})
+        old.command("restore", "-ack=2", backup)

@@ -46,7 +46,10 @@ void br_flag_records_drop(struct bruit_engine *engine, struct bruit_bytes key, c
 int br_flag_records_put(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value, uint64_t flags,
                         const struct bruit_kv_write *of_value, uint32_t *id, bruit_time now)
 {
-    struct bruit_kv_write how = {.struct_size = sizeof how, .ack = of_value->ack, .ack_timeout = of_value->ack_timeout};
+    struct bruit_kv_write how = {.struct_size = sizeof how,
+                                 .ack = of_value->ack,
+                                 .ack_zones = of_value->ack_zones,
+                                 .ack_timeout = of_value->ack_timeout};
     struct bruit_kv_entry entry;
     char text[BR_KV_FLAGS_TEXT_MAX];
     uint32_t sibling = 0;

@@ -307,6 +307,9 @@ static const char *execute_kv_stat(struct br_request *request)
         return bruit_strerror(error);
     br_pack_string(out, "store", !has_disk ? "memory" : stat.is_failed ? "failed" : "disk");
     br_pack_uint(out, "peers", stat.peers);
+    uint32_t zones = br_kv_count_zones(request->agent->engine);
+    if (zones > 0)
+        br_pack_uint(out, "zones", zones);
     br_pack_string(out, "sync", syncs[stat.sync]);
     if (stat.synced_at != 0 && stat.synced_at <= now)
         br_pack_uint(out, "synced_seconds_ago", (now - stat.synced_at) / BRUIT_SECOND);

@@ -5,6 +5,7 @@
 #include "agent/consul/flags.h"
 #include "agent/core/gate.h"
 #include "agent/rpc/caller.h"
+#include "module/kv_hidden.h"
 #include "module/kv_version.h"
 
 #include <inttypes.h>
@@ -39,6 +40,7 @@ static const struct br_mp_field write_fields[] = {
     BR_RPC_FIELD(write_args, value, "Value", BYTES, 8),
     BR_RPC_FIELD(write_args, how.version, "Version", U64, 9),
     BR_RPC_FIELD(write_args, flags, "Flags", U64, BR_MP_NO_PLACE),
+    BR_RPC_FIELD(write_args, how.ack_zones, "AckZones", U32, BR_MP_NO_PLACE),
 };
 
 /* In the order of enum bruit_kv_mode. */
@@ -73,6 +75,8 @@ static const char *explain_refused_write(struct br_request *request, bool is_del
         return br_request_error(request, "%s", limit);
     if (error == BRUIT_EINVAL && args->how.ack > BRUIT_KV_ACK_MAX)
         return br_request_error(request, "a write waits for %d members at most", BRUIT_KV_ACK_MAX);
+    if (error == BRUIT_EINVAL && args->how.ack_zones > BRUIT_KV_ACK_MAX)
+        return br_request_error(request, "a write waits for %d zones at most", BRUIT_KV_ACK_MAX);
     if (error == BRUIT_EINVAL)
         return "a value lives from 1ms to 10 years, or for ever";
     if (error == BRUIT_EFULL)
@@ -89,13 +93,24 @@ static const char *explain_uncounted(const struct bruit_engine *engine, uint32_t
     return ". Live members with a disk must confirm first: \"bruit doctor\" shows one that is silent or has a bad disk";
 }
 
+static const char *explain_missing_zones(const struct bruit_engine *engine, uint32_t wanted)
+{
+    if (br_kv_count_zones(engine) < wanted)
+        return "Too few zones have a live member: see \"bruit members\"; an agent counts only with -tag zone=NAME";
+    return "A zone is cut off, slow or full, or its members with a disk are silent: see \"bruit doctor\"";
+}
+
 /* The answer to a finished write. It reports a shortfall in the body, because the write has happened nevertheless. */
 static void write_result(struct br_blob *out, const struct bruit_engine *engine,
                          const struct bruit_kv_done *done, uint64_t version)
 {
     char why[BR_WHY_MAX];
     why[0] = 0;
-    if (done->error == BRUIT_ETIMEOUT)
+    if (done->error == BRUIT_ETIMEOUT && done->zones_held < done->zones_wanted)
+        (void)snprintf(why, sizeof why,
+                       "only %u of %u zones confirmed it in time: it is written here, and goes on spreading. %s",
+                       done->zones_held, done->zones_wanted, explain_missing_zones(engine, done->zones_wanted));
+    else if (done->error == BRUIT_ETIMEOUT)
         (void)snprintf(why, sizeof why, "only %u of %u members confirmed it in time: it is written here, %s%s",
                        done->held, done->wanted,
                        done->full_member == 0 ? "and goes on spreading" : "but a member refuses writes",
@@ -109,11 +124,13 @@ static void write_result(struct br_blob *out, const struct bruit_engine *engine,
                        "it is not on this agent's disk (%s): it spreads from memory, as does all that is "
                        "written here until the disk works again",
                        done->error == BRUIT_EFULL ? "which is full" : "which failed");
-    br_pack_map(out, NULL, done->full_member == 0 ? 4 : 5);
+    br_pack_map(out, NULL, 4u + (done->full_member != 0) + (done->zones_wanted > 0));
     br_pack_string(out, "Error", why);
     br_pack_uint(out, "Held", done->held);
     br_pack_uint(out, "Version", version);
     br_pack_uint(out, "Wanted", done->wanted);
+    if (done->zones_wanted > 0)
+        br_pack_uint(out, "Zones", done->zones_held);
     if (done->full_member != 0) {
         (void)snprintf(
             why, sizeof why,
@@ -238,7 +255,8 @@ static const char *apply_write(struct br_request *request, bool is_delete, bool 
     prepare_writes(request->agent, kv, now);
     struct br_flag_records records;
     br_flag_records_find(engine, args->key, &records);
-    uint32_t *awaited = args->how.ack > 1 || br_options_has_data(&request->agent->options) ? &id : NULL;
+    bool needs_holders = args->how.ack > 1 || args->how.ack_zones > 0;
+    uint32_t *awaited = needs_holders || br_options_has_data(&request->agent->options) ? &id : NULL;
     int error = is_delete ? bruit_kv_delete(engine, args->key, &args->how, awaited, now)
                           : bruit_kv_put(engine, args->key, args->value, &args->how, awaited, now);
     if (error != 0)

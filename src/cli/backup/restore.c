@@ -35,14 +35,15 @@
 
 struct options {
     const char *prefix;
-    int64_t ack;
+    struct br_cli_ack ack;
     bool prune, dry_run, stale, keys_only, missing;
 };
 
 static const struct br_flag flags[] = {
-    {"ack", BR_FLAG_INT, offsetof(struct options, ack), "count", "1",
+    {"ack", BR_FLAG_INT, offsetof(struct options, ack.members), "count", "1",
      "Wait until this many members have each key, 1 to 64, the asked agent included. Above 1, equal keys are written "
      "again too, except with -missing. Default: 1."},
+    BR_CLI_ACK_ZONES_FLAG,
     {"dry-run", BR_FLAG_SWITCH, offsetof(struct options, dry_run), NULL, NULL,
      "Check the file and list every key that would change, but change nothing."},
     {"keys-only", BR_FLAG_SWITCH, offsetof(struct options, keys_only), NULL, NULL,
@@ -270,7 +271,7 @@ static bool needs_write(const struct restoring *r, enum change change)
 {
     if (r->options->missing)
         return change == CHANGE_ADD;
-    return change != CHANGE_NONE || r->options->ack > 1 || r->is_blind;
+    return change != CHANGE_NONE || r->options->ack.members > 1 || r->options->ack.zones > 0 || r->is_blind;
 }
 
 static uint64_t count_writes(const struct restoring *r)
@@ -412,13 +413,10 @@ static int make_plan(struct restoring *r)
     int error = br_backup_source_open(&r->source, r->cli);
     if (error == 0)
         error = check_before_writing(r, BR_CAVEAT_PATIENCE);
+    if (error == 0)
+        error = br_backup_check_ack(&r->source, r->options->ack);
     if (error != 0)
         return error;
-    if ((uint64_t)r->options->ack > r->source.store_count)
-        return br_why(r->source.why, BRUIT_ENOENT,
-                      "-ack is %" PRId64 ", but only %" PRIu64
-                      " alive members hold keys: wait for more, or lower it",
-                      r->options->ack, r->source.store_count);
     error = br_login_open(&r->cli->login, session, r->cli->rpc_addr, BRUIT_NEVER);
     if (error != 0)
         return br_backup_source_blame(&r->source, session, error);
@@ -587,15 +585,17 @@ static int restore_backup(struct br_cli *cli)
         return br_cli_error(cli, "-missing changes no key that exists, and -prune deletes some: give only one of them");
     if (options->prune && options->prefix == NULL)
         return br_cli_error(cli, "-prune deletes keys, so it needs -prefix: write -prefix= if you mean all keys");
-    if (options->ack < 1 || options->ack > BRUIT_KV_ACK_MAX)
+    if (options->ack.members < 1 || options->ack.members > BRUIT_KV_ACK_MAX)
         return br_cli_error(cli, "Invalid number for -ack: write 1 to %d", BRUIT_KV_ACK_MAX);
+    if (br_cli_ack_check_zones(cli, options->ack) != 0)
+        return 1;
     struct restoring *r = calloc(1, sizeof *r);
     if (r == NULL)
         return br_cli_error(cli, "out of memory");
     r->cli = cli;
     r->options = options;
     r->prefix = br_bytes_string(options->prefix == NULL ? "" : options->prefix);
-    r->writer.ack = (uint32_t)options->ack;
+    r->writer.ack = options->ack;
     r->writer.only_adds = options->missing;
     r->source.allows_full = true;
     int code = plan_and_restore(r);

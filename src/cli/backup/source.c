@@ -172,6 +172,7 @@ int br_backup_source_check(struct br_backup_source *source, const struct br_cli 
     uint64_t hidden = br_reply_type(stat, "hidden") == BR_MP_INVALID ? 0 : br_reply_uint(stat, "hidden");
     source->hidden_count = hidden > source->hidden_count ? hidden : source->hidden_count;
     source->store_count = 1 + br_reply_uint(stat, "peers");
+    source->zone_count = br_reply_type(stat, "zones") == BR_MP_INVALID ? 0 : br_reply_uint(stat, "zones");
     return 0;
 }
 

@@ -35,6 +35,7 @@ struct br_backup_source {
     uint64_t hidden_count;       /* values of absent owners, which no read shows; the most at any check */
     uint64_t merged_count;       /* writes of other members that the agent has stored, at the last check */
     uint64_t store_count;        /* alive members that hold keys, with this agent */
+    uint64_t zone_count;         /* their zones; 0 if not told */
     struct bruit_bytes key;      /* the current key; empty at the end */
     char why[BR_WHY_MAX];
 };

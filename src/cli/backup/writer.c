@@ -11,6 +11,20 @@
 /* Below BR_BACKUP_PATIENCE, so that the agent says what it waited for. */
 #define WRITE_TIMEOUT (30 * BRUIT_SECOND)
 
+int br_backup_check_ack(struct br_backup_source *source, struct br_cli_ack ack)
+{
+    if ((uint64_t)ack.members > source->store_count)
+        return br_why(source->why, BRUIT_ENOENT,
+                      "-ack is %" PRId64 ", but only %" PRIu64 " alive members hold keys: wait for more, or lower it",
+                      ack.members, source->store_count);
+    if ((uint64_t)ack.zones > source->zone_count)
+        return br_why(source->why, BRUIT_ENOENT, "-ack-zones is %" PRId64 ", but the agent counts %" PRIu64 ": %s",
+                      ack.zones, source->zone_count,
+                      source->zone_count > 0 ? "wait for members of more zones, or lower it"
+                                             : "give the members -tag zone=NAME, and ask one of release 0.6 or later");
+    return 0;
+}
+
 /* Adds the header of a request, and begins its body with the key. */
 static void begin_request(struct br_backup_writer *writer, const char *command, struct bruit_bytes key,
                           size_t more_fields)
@@ -26,7 +40,7 @@ static void begin_request(struct br_backup_writer *writer, const char *command, 
 static void begin_write(struct br_backup_writer *writer, const char *command, struct bruit_bytes key,
                         const struct bruit_bytes *seen, size_t more_fields)
 {
-    begin_request(writer, command, key, (seen != NULL || writer->only_adds ? 4 : 2) + more_fields);
+    begin_request(writer, command, key, BR_CLI_ACK_FIELDS + (seen != NULL || writer->only_adds ? 3 : 1) + more_fields);
     if (seen != NULL) {
         br_pack_string(&writer->requests, "Mode", "seen");
         br_pack_bin(&writer->requests, "Seen", *seen);
@@ -34,7 +48,7 @@ static void begin_write(struct br_backup_writer *writer, const char *command, st
         br_pack_string(&writer->requests, "Mode", "compare");
         br_pack_uint(&writer->requests, "Version", 0);
     }
-    br_pack_uint(&writer->requests, "Ack", writer->ack);
+    br_cli_ack_pack(&writer->requests, writer->ack);
     br_pack_uint(&writer->requests, "Timeout", WRITE_TIMEOUT);
 }
 
@@ -86,7 +100,8 @@ static int read_answer(struct br_backup_writer *writer)
         return 0;
     }
     if (refusal.size == 0 && (error = br_session_read_reply(session, &reply)) == 0) {
-        refusal = br_reply_text(reply, "Error");
+        if (br_reply_type(reply, "Entries") == BR_MP_INVALID) /* else a flagged value was read back */
+            refusal = br_cli_ack_shortfall(reply, writer->ack);
         struct bruit_bytes warning = br_reply_text(reply, "Warning");
         if (warning.size > 0)
             (void)snprintf(writer->warning, sizeof writer->warning, "%.*s", BR_PRINT_BYTES(warning));

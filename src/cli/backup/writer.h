@@ -7,13 +7,14 @@
 #define BR_CLI_BACKUP_WRITER_H
 
 #include "cli/backup/source.h"
+#include "cli/kv/ack.h"
 
 /* Half of what an agent lets one client have under way. */
 #define BR_BACKUP_BATCH_MAX 256
 
 struct br_backup_writer {
     struct br_session session;
-    uint32_t ack;            /* members that must hold each write */
+    struct br_cli_ack ack;   /* who must hold each write */
     bool only_adds;          /* a put without `seen` has no effect if its key exists by then */
     uint64_t overtaken;      /* such puts */
     struct br_blob requests; /* not sent yet */
@@ -30,6 +31,9 @@ struct br_backup_writer {
     size_t flagged_count;
     char warning[BR_WHY_MAX]; /* the latest that the agent gave with a write; or empty */
 };
+
+/* Fails if the agent lists too few members or zones for `ack`. The sentence is in the `why` of the checked source. */
+int br_backup_check_ack(struct br_backup_source *source, struct br_cli_ack ack);
 
 /* `ttl` is for a value that expires. It replaces the values that `seen` names (BRUIT_KV_SEEN), or with NULL all. */
 int br_backup_put(struct br_backup_writer *writer, const struct br_backup_record *record, bruit_time ttl,

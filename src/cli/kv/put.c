@@ -13,7 +13,7 @@
 
 struct options {
     const char *owner, *version;
-    int64_t ack;
+    struct br_cli_ack ack;
     bruit_time ttl, timeout;
     bool recurse;
 };
@@ -27,7 +27,7 @@ struct options {
 
 #define ACK_FLAG                                                                                     \
     {                                                                                                \
-        "ack", BR_FLAG_INT, offsetof(struct options, ack), "count", "1",                             \
+        "ack", BR_FLAG_INT, offsetof(struct options, ack.members), "count", "1",                     \
             "Wait until this many members have the write, 1 to 64, the asked agent included; those " \
             "with a disk have it on disk. Default: 1."                                               \
     }
@@ -51,9 +51,10 @@ struct options {
         "version", BR_FLAG_TEXT, offsetof(struct options, version), "digits", NULL, help \
     }
 
-static const struct br_flag put_flags[] = {ACK_FLAG, OWNER_FLAG, TIMEOUT_FLAG, TTL_FLAG};
+static const struct br_flag put_flags[] = {ACK_FLAG, BR_CLI_ACK_ZONES_FLAG, OWNER_FLAG, TIMEOUT_FLAG, TTL_FLAG};
 static const struct br_flag cas_flags[] = {
     ACK_FLAG,
+    BR_CLI_ACK_ZONES_FLAG,
     OWNER_FLAG,
     TIMEOUT_FLAG,
     TTL_FLAG,
@@ -62,6 +63,7 @@ static const struct br_flag cas_flags[] = {
 };
 static const struct br_flag delete_flags[] = {
     ACK_FLAG,
+    BR_CLI_ACK_ZONES_FLAG,
     {"recurse", BR_FLAG_SWITCH, offsetof(struct options, recurse), NULL, NULL,
      "Delete all keys that begin with the given text, and say how many. End a folder with /: app also takes apple."},
     TIMEOUT_FLAG,
@@ -114,7 +116,7 @@ static int check_write_options(struct br_cli *cli, const struct options *options
         return br_cli_error(cli, "Only one of -ttl and -owner is allowed: a value has one lifetime");
     if (options->owner != NULL && options->owner[0] == 0)
         return br_cli_error(cli, "The owner is empty: write the name of a member, or leave -owner out");
-    if (options->ack < 1 || options->ack > BRUIT_KV_ACK_MAX)
+    if (options->ack.members < 1 || options->ack.members > BRUIT_KV_ACK_MAX)
         return br_cli_error(cli, "Invalid number of members: write -ack=1 to -ack=%d", BRUIT_KV_ACK_MAX);
     if (options->version != NULL && !is_valid_version(options->version))
         return br_cli_error(
@@ -122,13 +124,14 @@ static int check_write_options(struct br_cli *cli, const struct options *options
             "Invalid version \"%s\": write the 16 digits that \"bruit kv get -all\" shows, or 0 for a key "
             "without a value",
             options->version);
-    return 0;
+    return br_cli_ack_check_zones(cli, options->ack);
 }
 
 /* Writes the key's new version, and how many members hold it. Returns the exit code. */
 static int write_confirmation(struct br_cli *cli, struct bruit_bytes key, struct br_reply reply)
 {
-    struct bruit_bytes error = br_reply_text(reply, "Error"), warning = br_reply_text(reply, "Warning");
+    const struct options *options = cli->options;
+    struct bruit_bytes error = br_cli_ack_shortfall(reply, options->ack), warning = br_reply_text(reply, "Warning");
     uint64_t version = br_reply_uint(reply, "Version");
     uint64_t held = br_reply_uint(reply, "Held"), wanted = br_reply_uint(reply, "Wanted");
     if (error.size > 0 && !cli->is_json)
@@ -145,6 +148,12 @@ static int write_confirmation(struct br_cli *cli, struct bruit_bytes key, struct
     }
     if (wanted > 1)
         br_blob_printf(&cli->text, ", held by %" PRIu64 " members", held);
+    if (options->ack.zones > 0) {
+        uint64_t zones = br_cli_ack_zones_held(reply);
+        br_blob_printf(&cli->text, "%s in %" PRIu64 " zone%s", wanted > 1 ? "" : ", held", zones,
+                       zones == 1 ? "" : "s");
+        br_json_uint(&cli->json, "zones", zones);
+    }
     br_blob_text(&cli->text, "\n");
     br_json_uint(&cli->json, "held", held);
     br_json_uint(&cli->json, "wanted", wanted);
@@ -166,9 +175,9 @@ static int change_key(struct br_cli *cli)
     if (check_write_options(cli, options) != 0)
         return 1;
     if (options->recurse)
-        return br_cli_delete_prefix(cli, key, (uint32_t)options->ack, options->timeout);
-    br_pack_map(&cli->request, NULL, 9);
-    br_pack_uint(&cli->request, "Ack", (uint64_t)options->ack);
+        return br_cli_delete_prefix(cli, key, options->ack, options->timeout);
+    br_pack_map(&cli->request, NULL, BR_CLI_ACK_FIELDS + 8);
+    br_cli_ack_pack(&cli->request, options->ack);
     br_pack_bin(&cli->request, "Key", key);
     br_pack_string(&cli->request, "Lifetime", options->owner != NULL ? "owned" : expires ? "expires" : "");
     br_pack_string(&cli->request, "Mode", options->version != NULL ? "compare" : "");

@@ -15,7 +15,7 @@
 struct deletion {
     struct br_session *session;
     struct bruit_bytes prefix;
-    uint32_t ack;
+    struct br_cli_ack ack;
     bruit_time timeout;
     struct br_blob last_key;
     uint64_t count;
@@ -27,8 +27,8 @@ static void pack_delete(struct deletion *d, struct br_blob *out, struct bruit_by
     br_pack_map(out, NULL, 2);
     br_pack_string(out, "Command", "kv-delete");
     br_pack_uint(out, "Seq", ++d->session->seq);
-    br_pack_map(out, NULL, 3);
-    br_pack_uint(out, "Ack", d->ack);
+    br_pack_map(out, NULL, BR_CLI_ACK_FIELDS + 2);
+    br_cli_ack_pack(out, d->ack);
     br_pack_bin(out, "Key", key);
     br_pack_uint(out, "Timeout", d->timeout);
 }
@@ -43,7 +43,7 @@ static int count_answers(struct deletion *d, size_t awaited)
         uint64_t seq;
         int error = br_session_read_header(d->session, &seq, &refusal);
         if (error == 0 && refusal.size == 0 && (error = br_session_read_reply(d->session, &reply)) == 0) {
-            refusal = br_reply_text(reply, "Error"); /* the key is deleted, but that is not confirmed */
+            refusal = br_cli_ack_shortfall(reply, d->ack); /* the key is deleted, but that is not confirmed */
             d->count++;
         }
         if (error != 0)
@@ -84,7 +84,7 @@ static int delete_page(struct deletion *d)
     return error != 0 ? error : count_answers(d, awaited);
 }
 
-int br_cli_delete_prefix(struct br_cli *cli, struct bruit_bytes prefix, uint32_t ack, bruit_time timeout)
+int br_cli_delete_prefix(struct br_cli *cli, struct bruit_bytes prefix, struct br_cli_ack ack, bruit_time timeout)
 {
     struct deletion d = {.session = &cli->session, .prefix = prefix, .ack = ack, .timeout = br_time_max(timeout, 1)};
     bruit_time patience = timeout + 2 * BR_GATE_PATIENCE, told_at = br_clock_now();

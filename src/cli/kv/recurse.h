@@ -2,9 +2,9 @@
 #ifndef BR_CLI_KV_RECURSE_H
 #define BR_CLI_KV_RECURSE_H
 
-#include "cli/command.h"
+#include "cli/kv/ack.h"
 
 /* Deletes all keys that begin with `prefix`. `ack` and `timeout` apply to each delete. Returns the exit code. */
-int br_cli_delete_prefix(struct br_cli *cli, struct bruit_bytes prefix, uint32_t ack, bruit_time timeout);
+int br_cli_delete_prefix(struct br_cli *cli, struct bruit_bytes prefix, struct br_cli_ack ack, bruit_time timeout);
 
 #endif
