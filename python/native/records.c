@@ -193,10 +193,11 @@ static void pack_written(struct br_blob *out, const struct bruit_event *event)
     struct bruit_kv_done done;
     int error = bruit_kv_done_read(event, &done);
     BR_ASSERT(error == 0);
-    br_py_pack_head(out, "written", 3);
+    br_py_pack_head(out, "written", 4);
     br_pack_uint(out, NULL, done.request);
     br_pack_uint(out, NULL, (uint64_t)-done.error);
     br_pack_uint(out, NULL, done.held);
+    br_pack_uint(out, NULL, done.zones_held);
 }
 
 static void pack_done(struct br_blob *out, const char *kind, uint32_t request)

@@ -54,6 +54,24 @@ async def test_the_last_member_stops_after_a_newcomer_was_closed(caplog):
     assert "keys, which it has only in memory: 1" in caplog.text
 
 
+async def test_a_write_waits_for_zones():
+    async with member("a", tags={"zone": "eu"}) as a, member("b", tags={"zone": "us"}, join=a.addr) as b:
+        await b.kv.put("k", "v", ack_zones=2, timeout=PATIENCE)
+        assert a.kv["k"] == b"v"
+        with pytest.raises(bruit.Timeout, match="of 3 zones"):
+            await b.kv.delete("k", ack_zones=3, timeout=0.01)
+        with pytest.raises(bruit.Invalid, match="ack_zones"):
+            await b.kv.put("k", "v", ack_zones=65)
+
+
+def test_a_blocking_member_without_the_tag_counts_for_no_zone():
+    with blocking_member("a") as a:
+        with pytest.raises(bruit.Timeout, match="only 0 of 1 zones"):
+            a.kv.put("k", "v", ack_zones=1, timeout=0.01)
+        with pytest.raises(bruit.Timeout, match="only 0 of 1 zones"):
+            a.kv.delete("k", ack_zones=1, timeout=0.01)
+
+
 async def test_a_write_counts_after_its_timeout():
     async with member("a") as a:
         with pytest.raises(bruit.Timeout, match="only 1 of 2"):

@@ -29,13 +29,16 @@ class BlockingStore(LocalStore):
         super().__init__(store._engine)
         self._store = store
 
-    def put(self, key: Data, value: Data, *, ack: int = 1, timeout: float = 5, ttl: float | None = None,
-            owned: bool = False, version: int | None = None, seen: bytes | None = None) -> None:
-        background.complete(
-            self._store.put(key, value, ack=ack, timeout=timeout, ttl=ttl, owned=owned, version=version, seen=seen))
+    def put(self, key: Data, value: Data, *, ack: int = 1, ack_zones: int = 0, timeout: float = 5,
+            ttl: float | None = None, owned: bool = False, version: int | None = None,
+            seen: bytes | None = None) -> None:
+        background.complete(self._store.put(key, value, ack=ack, ack_zones=ack_zones, timeout=timeout, ttl=ttl,
+                                            owned=owned, version=version, seen=seen))
 
-    def delete(self, key: Data, *, ack: int = 1, timeout: float = 5, version: int | None = None) -> bool:
-        return background.complete(self._store.delete(key, ack=ack, timeout=timeout, version=version))
+    def delete(self, key: Data, *, ack: int = 1, ack_zones: int = 0, timeout: float = 5,
+               version: int | None = None) -> bool:
+        return background.complete(
+            self._store.delete(key, ack=ack, ack_zones=ack_zones, timeout=timeout, version=version))
 
     def wait_synced(self, timeout: float | None = None) -> None:
         background.complete(self._store.wait_synced(timeout))

@@ -99,10 +99,11 @@ class LocalStore:
         return (key for key, _ in self.items())
 
 
-def write_options(ack: int, timeout: float, version: int | None) -> Any:
+def write_options(ack: int, ack_zones: int, timeout: float, version: int | None) -> Any:
     how = ffi.new("struct bruit_kv_write *")
     how.struct_size = ffi.sizeof(how[0])
     how.ack = to_count("ack", ack, 0, lib.BRUIT_KV_ACK_MAX)
+    how.ack_zones = to_count("ack_zones", ack_zones, 0, lib.BRUIT_KV_ACK_MAX)
     how.ack_timeout = max(1, to_nanoseconds("timeout", timeout))
     if version is not None:
         how.mode, how.version = lib.BRUIT_KV_COMPARE, to_count("version", version, 0, 2**64 - 1)
@@ -119,11 +120,13 @@ class Store(LocalStore):
         super().__init__(inbox.engine)
         self._inbox, self._has_disk = inbox, has_disk
 
-    async def put(self, key: Data, value: Data, *, ack: int = 1, timeout: float = 5, ttl: float | None = None,
-                  owned: bool = False, version: int | None = None, seen: bytes | None = None) -> None:
+    async def put(self, key: Data, value: Data, *, ack: int = 1, ack_zones: int = 0, timeout: float = 5,
+                  ttl: float | None = None, owned: bool = False, version: int | None = None,
+                  seen: bytes | None = None) -> None:
         """Writes, and waits until `ack` members hold the write, including us. After Timeout it still spreads.
 
-        With a data directory, the write is on our disk when this returns.
+        With a data directory, the write is on our disk when this returns. With `ack_zones`, members with that many
+        different values of the tag `zone` must hold it, on a disk in each zone that has a live one.
 
         The value ends after `ttl` seconds. With `owned` it is an ephemeral key: others hide it 30 s after this member
         has failed or left, or as soon as another process has its name, and show it again after a partition. With
@@ -137,7 +140,7 @@ class Store(LocalStore):
         if ttl is not None and (owned or ttl < 0.001):
             raise Invalid("ttl must be at least 0.001 seconds, and an owned value cannot have one")
         arena = Arena()
-        how = write_options(ack, timeout, version)
+        how = write_options(ack, ack_zones, timeout, version)
         if seen is not None:
             how.mode, how.seen = lib.BRUIT_KV_SEEN, arena.borrow(seen)
         if ttl is not None:
@@ -150,10 +153,11 @@ class Store(LocalStore):
                 await within(min(timeout, SYNC_PATIENCE), self._until_synced, str)
         await self._write("put", key, value, how)
 
-    async def delete(self, key: Data, *, ack: int = 1, timeout: float = 5, version: int | None = None) -> bool:
+    async def delete(self, key: Data, *, ack: int = 1, ack_zones: int = 0, timeout: float = 5,
+                     version: int | None = None) -> bool:
         """Deletes a key, with options as for put(). Returns whether the key had a value."""
         try:
-            await self._write("delete", key, b"", write_options(ack, timeout, version))
+            await self._write("delete", key, b"", write_options(ack, ack_zones, timeout, version))
         except Error as error:
             if error.code != "BRUIT_ENOENT":
                 raise
@@ -185,11 +189,14 @@ class Store(LocalStore):
             await within(how.ack_timeout / 1e9, self._until_synced,
                          lambda: f"{key!r} is unchanged: this member has not got the cluster's state yet")
             self.entries(key)  # raises Incomplete if we lack the key, and it may exist
-        is_awaited = how.ack > 1 or self._has_disk
+        is_awaited = how.ack > 1 or how.ack_zones > 0 or self._has_disk
         [request] = self._engine.call(operation, key, value, number=is_awaited, options=how)
         if not is_awaited:
             return await asyncio.sleep(0)  # a loop of writes must not starve other tasks
-        error, held = await self._inbox.result("written", request, cancel="forget write")
+        error, held, zones = await self._inbox.result("written", request, cancel="forget write")
+        if -error == lib.BRUIT_ETIMEOUT and zones < how.ack_zones:
+            raise Timeout(f"only {zones} of {how.ack_zones} zones hold the write of {key!r}; it continues to spread "
+                          "(a member counts only with the tag 'zone', and with a disk if its zone has a live one)")
         if -error == lib.BRUIT_ETIMEOUT:
             raise Timeout(f"only {held} of {how.ack} members hold the write of {key!r}; it continues to spread "
                           "(none counts in the place of a live member with a disk)")
