@@ -14,7 +14,8 @@ QUICK = ["library.Interface", "library.Wrappers", "library.Programs", "library.B
 LONG = ["library.OtherBinaries", "library.GrownStructs", "mixed.MixedCluster", "mixed.ServicesThroughTheFirstRelease",
         "mixed.CrlWithDistributionPoint", "mixed.ExternalServices", "mixed.ServicesAboveTheLimit",
         "rolling.RollingUpgrade", "rolling.ThereAndBack", "rolling.Rollback", "rolling.Backup",
-        "rolling.TiedServices", "rolling.LargeValues", "mixtures.Mixtures", "mixed.AckZones", "groups.Groups"]
+        "rolling.TiedServices", "rolling.LargeValues", "mixtures.Mixtures",
+        "signed_tokens.SignedTokens", "mixed.AckZones", "groups.Groups"]
 CANNOT_RUN = 77
 
 
