@@ -43,12 +43,37 @@ static void learn_from_sender(struct bruit_engine *engine, uint32_t slot, uint8_
     br_life_heard(engine, slot, BR_HEARD_MEMBER, life);
 }
 
+/*
+ * Acks go to the advertised port, so a member behind a NAT that changes ports gets none and cannot learn why. A nack to
+ * the port that the NAT has chosen does arrive. A member that our datagrams reach has a forwarded port, and needs none.
+ */
+static void tell_of_changed_port(struct bruit_engine *engine, const struct br_ping *ping)
+{
+    const struct br_core *core = &engine->core;
+    uint8_t space[16];
+    struct br_writer w;
+    if (engine->packet_from->port == ping->source_port || ping->capabilities == 0)
+        return;
+    uint32_t slot = br_view_find_text(&core->view, ping->source_node);
+    if (slot != 0 && core->view.state[slot] == BRUIT_ALIVE) {
+        struct bruit_addr home = br_core_addr(core, slot);
+        if (!br_path_is_silent(&engine->path, &home))
+            return;
+    }
+    BR_TRACE(&core->tracer, port_changed, .node = ping->source_node, .from = *engine->packet_from);
+    br_writer_init(&w, space, sizeof space);
+    br_nack_encode(&w, &(struct br_nack){BR_SEQ_PORT_CHANGED});
+    br_engine_send_raw(engine, engine->packet_from, br_heartbeat_id(ping->source_node), br_bytes(NULL, 0),
+                       br_writer_bytes(&w));
+}
+
 static int take_ping(struct bruit_engine *engine, struct bruit_bytes body)
 {
     struct br_ping ping;
     if (br_ping_decode(&ping, body) != 0)
         return malformed(engine);
-    (void)br_answer_ping(&engine->answer, &ping, engine->packet_from); /* counts what it does not answer */
+    if (br_answer_ping(&engine->answer, &ping, engine->packet_from) == BRUIT_DROP_NONE) /* else it has counted a drop */
+        tell_of_changed_port(engine, &ping);
     engine->is_address_lost = false; /* pings go to the address that we advertise */
     br_name_note_ping(engine, ping.node);
     br_attempts_note_caller(engine, &ping);

@@ -143,12 +143,13 @@ def test_an_address_that_nobody_reaches(lab, network):
 
 
 # Who: an agent behind a router that gives each flow a random port, and lets nothing else in. -advertise cannot help.
-@interop({"advertised": {"flags": ["-advertise=10.81.1.254"]}, "private": {"flags": []}},
+@interop({"advertised": {"flags": ["-advertise=10.81.1.254"]}, "private": {"flags": []},
+          "tcp_passes": {"flags": [], "closed": "meta l4proto udp"}},
          ours_only=True, needs_serf=False, long=True)
-def test_a_nat_that_changes_ports(lab, network, flags):
+def test_a_nat_that_changes_ports(lab, network, flags, closed=""):
     add_rules(network.router, """chain out { type nat hook postrouting priority 100;
               oifname side1 masquerade fully-random; }
-              chain through { type filter hook forward priority 0; iifname side1 ct state new drop; }""")
+              chain through { type filter hook forward priority 0; iifname side1 %s ct state new drop; }""" % closed)
     (first, _), _ = two_sides(lab, network, left=("ours", "ours"), right=())
     hidden = agent_on(lab, network, 2, 1, "ours", name="hidden", join=first, flags=flags)
     for agent in hidden, first:

@@ -73,6 +73,8 @@ void br_diagnosis_add_peer(struct br_diagnosis *diagnosis, enum br_fault fault, 
 {
     BR_ASSERT(peer != NULL);
     BR_ASSERT(fault <= BR_FAULT_SUSPENDED);
+    if (fault <= BR_FAULT_NO_LINK && diagnosis->self != NULL && is_explained_by_nat(fault, diagnosis->self))
+        peer = diagnosis->self;
     if (is_explained_by_nat(fault, peer))
         fault = BR_FAULT_NAT;
     if ((peer->faults & UINT64_C(1) << fault) == 0)

@@ -104,8 +104,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "Stop this agent. " GIVE_KEYS},
     [BR_FAULT_NAT] =
         {"nat", "it is behind a NAT that changes ports",
-         "Its datagrams arrive from another port than it advertises, and the answers do not reach it. So it fails and "
-         "returns, and may never sync. No setting of the agent mends that alone.",
+         "Its datagrams arrive from another port than it advertises, and the answers do not reach it. So it may fail "
+         "again and again, or never sync. No setting of the agent mends that alone.",
          "Connect its host by a VPN such as WireGuard. Or give it a fixed outer address and port, forwarded for UDP "
          "and TCP."},
     [BR_FAULT_ADVERTISE] =

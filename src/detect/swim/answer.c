@@ -106,23 +106,6 @@ static void find_asker(const struct br_core *core, const struct source *source, 
 
 /* ---- our own acks ---- */
 
-/*
- * Acks go to the advertised port, so a member behind a NAT that changes ports gets none and cannot learn why. A nack to
- * the port that the NAT has chosen does arrive. A member that counts as alive has a forwarded port, and needs no word.
- */
-static void tell_of_changed_port(struct br_answer *a, const struct br_ping *ping, const struct br_send *ack,
-                                 const struct bruit_addr *from)
-{
-    if (from->port == ack->to.port || ping->capabilities == 0 ||
-        (ack->slot != 0 && a->core->view.state[ack->slot] == BRUIT_ALIVE))
-        return;
-    BR_TRACE(&a->core->tracer, port_changed, .node = ping->source_node, .from = *from);
-    (void)owe(a, &(struct br_send){.kind = BR_SEND_NACK,
-                                   .seq = BR_SEQ_PORT_CHANGED,
-                                   .to = br_addr_unmapped(from),
-                                   .name_id = br_heartbeat_id(ping->source_node)}); /* or at the next ping */
-}
-
 enum bruit_drop br_answer_ping(struct br_answer *a, const struct br_ping *ping, const struct bruit_addr *from)
 {
     if (ping->node.size != 0 && !br_bytes_equal(ping->node, a->core->config.name))
@@ -130,7 +113,6 @@ enum bruit_drop br_answer_ping(struct br_answer *a, const struct br_ping *ping, 
     struct source source = {ping->source_addr, ping->source_port, ping->source_node};
     struct br_send send = {.kind = BR_SEND_ACK, .seq = ping->seq, .payload = true};
     find_asker(a->core, &source, from, &send.to, &send.slot, &send.name_id);
-    tell_of_changed_port(a, ping, &send, from);
     return owe(a, &send);
 }
 
