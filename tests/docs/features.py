@@ -94,7 +94,7 @@ def first_cells(page: str, head: str) -> Iterator[tuple[str, str]]:
 
 def documented_routes() -> set[str]:
     """The page writes a last part in capitals, such as NAME, where the source has a star."""
-    return {title.split("`")[1].removeprefix("/v1/") + re.sub(r"[A-Z]+$", "*", path)
+    return {title.split("`")[1].removeprefix("/v1/") + re.sub(r"[A-Z]+(/execute)?$", "*", path)
             for title, cell in first_cells("docs/reference/http.md", "| below `/v1/")
             for path in re.findall(r"`(.+?)`", cell)}
 
