@@ -60,7 +60,8 @@ static const struct br_tool_usage usage = {
         "  the cluster must recover; the rules are checked all the time (\"bruit sim run --language\" lists\n"
         "  them). The scenario of a failing seed is written to a file. The exit codes are those of bruit-sim\n"
         "  run. Half of the seeds run like agents, and all from 2000M on do. Every tenth is about topics, and\n"
-        "  so are all from 1000M up to there. From 3000M on, the agents have TLS, and some are revoked.\n",
+        "  so are all from 1000M up to there. From 3000M on, the agents have TLS, and some are revoked.\n"
+        "  From 5000M on, they stand in distant zones instead, and write with ack-zones.\n",
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],
     .tables = "checks|failures",
@@ -125,7 +126,8 @@ static bool judges_instants(size_t check)
     return check == br_check_id_departure || check == br_check_id_crashes || check == br_check_id_restarts ||
            check == br_check_id_handover || check == br_check_id_synced || check == br_check_id_evidence ||
            check == br_check_id_resurrection || check == br_check_id_replication || check == br_check_id_lifetimes ||
-           check == br_check_id_convergence || check == br_check_id_reunion || check == br_check_id_readmission;
+           check == br_check_id_convergence || check == br_check_id_reunion || check == br_check_id_readmission ||
+           check == br_check_id_acknowledged;
 }
 
 /* Fewer than one seed in six draws what these need. */
@@ -145,10 +147,15 @@ static bool has_fallen_idle(const struct br_coverage *coverage, size_t check)
 
 /*
  * The seeds about topics draw no services and no values, and few faults of members. Those that all run like agents
- * draw no second cluster. Those about TLS draw few other incidents, and no others draw TLS.
+ * draw no second cluster. Those about TLS draw few other incidents, and no others draw TLS. Only those about
+ * zones wait for acknowledgements.
  */
 static bool does_seed_aim_at(uint64_t seed, size_t check)
 {
+    if (seed >= BR_SWARM_ZONE_SEEDS)
+        return check == br_check_id_acknowledged || check == br_check_id_replication || check == br_check_id_topics;
+    if (check == br_check_id_acknowledged)
+        return false;
     if (seed >= BR_SWARM_TLS_SEEDS || br_checks[check]->needs_tls)
         return seed >= BR_SWARM_TLS_SEEDS && (br_checks[check]->needs_tls || check == br_check_id_accuracy);
     if (seed >= BR_SWARM_AGENT_SEEDS)

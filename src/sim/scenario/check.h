@@ -50,6 +50,7 @@
     X(replication) \
     X(synced) \
     X(complete) \
+    X(acknowledged) \
     X(secrecy) \
     X(rekeying) \
     X(exclusion) \

@@ -45,7 +45,7 @@ void br_run_note_start(struct br_run *run, uint32_t node)
     entry->started = run->changed = br_run_now(run);
     entry->stopped = BRUIT_NEVER;
     entry->has_left = entry->has_announced = entry->has_ended_in_order = entry->is_wiped = false;
-    entry->is_asking = entry->is_answered = false;
+    entry->is_asking = entry->is_answered = entry->is_acknowledged = false;
     entry->verdicts_at = BRUIT_NEVER;
     entry->retry_at = 0;
     entry->woken_from = br_run_fault_of(run, BR_ACT_SUSPEND, node);

@@ -171,6 +171,8 @@ static const char *hint_for_request(const struct br_run_statement *st, uint32_t 
         return ", whose present process has started no query, or was refused the last";
     if (st->statement->verb == BR_EXPECT_REFUSED)
         return ", whose engine has refused no request";
+    if (st->statement->verb == BR_EXPECT_ACKNOWLEDGED)
+        return ", whose process has made no put with ack, or lacks holders; only \"tagged\" nodes count for a zone";
     return "";
 }
 
@@ -191,9 +193,10 @@ static bool holds_of_requests(const struct br_run_statement *st, char why[WHY_MA
         const struct br_run_node *node = &run->nodes[o];
         if (!br_run_is_observer(st, o) || !br_run_is_member(run, o))
             continue;
-        bool is_so = st->statement->verb == BR_EXPECT_HEARD      ? st->subjects[o] == BR_RUN_HEARD_IN_TIME
-                     : st->statement->verb == BR_EXPECT_ANSWERED ? node->is_answered
-                                                                 : node->refused > 0;
+        bool is_so = st->statement->verb == BR_EXPECT_HEARD          ? st->subjects[o] == BR_RUN_HEARD_IN_TIME
+                     : st->statement->verb == BR_EXPECT_ANSWERED     ? node->is_answered
+                     : st->statement->verb == BR_EXPECT_ACKNOWLEDGED ? node->is_acknowledged
+                                                                     : node->refused > 0;
         if (is_so)
             continue;
         uint32_t silent = st->statement->verb == BR_EXPECT_ANSWERED ? first_awaited(run, o) : BRUIT_SIM_NOBODY;
@@ -242,6 +245,7 @@ static bool holds(const struct br_run_statement *st, char why[WHY_MAX])
     case BR_EXPECT_GAP: return br_run_topic_holds(st, why, WHY_MAX);
     case BR_EXPECT_HEARD:
     case BR_EXPECT_ANSWERED:
+    case BR_EXPECT_ACKNOWLEDGED:
     case BR_EXPECT_REFUSED: return holds_of_requests(st, why);
     case BR_EXPECT_DROP: (void)snprintf(why, WHY_MAX, "nobody did"); return count_drops(st) > 0;
     case BR_EXPECT_TRACE:

@@ -1,4 +1,5 @@
 /* Passes what happens in the world of a run to its truth, its checks, its observer and its recorder. */
+#include "codec/serf.h"
 #include "sim/scenario/hosts.h"
 #include "sim/scenario/older.h"
 #include "sim/scenario/record.h"
@@ -8,6 +9,17 @@
 #include <bruit/status.h>
 
 #include <inttypes.h>
+
+static struct bruit_bytes encode_zone_tag(struct br_run *run, uint32_t zone)
+{
+    char name[16];
+    (void)snprintf(name, sizeof name, "zone%u", (unsigned)zone);
+    struct br_serf_tag tag = {br_bytes_text("zone"), br_bytes_string(name)};
+    struct br_writer w;
+    br_writer_init(&w, run->tags, sizeof run->tags);
+    (void)br_serf_tags_encode(&w, &tag, 1); /* "zone63" fits */
+    return br_writer_bytes(&w);
+}
 
 static int on_configure(void *context, struct bruit_sim *sim, uint32_t node, struct bruit_config *engine)
 {
@@ -26,6 +38,8 @@ static int on_configure(void *context, struct bruit_sim *sim, uint32_t node, str
         engine->keys = run->nodes[node].keyring->keys;
         engine->key_count = run->nodes[node].keyring->count;
     }
+    if (br_scenario_has(scenario, &scenario->tagged, scenario->config.seed, node))
+        engine->meta = encode_zone_tag(run, bruit_sim_zone(sim, node));
     if (scenario->is_unwatched)
         engine->watch = BRUIT_WATCH_OFF;
     br_run_configure_older(run, node, engine);
@@ -123,6 +137,8 @@ static void on_event(void *context, struct bruit_sim *sim, uint32_t node, const 
     run->has_news |= event->type == BRUIT_EVENT_MEMBER;
     if (event->type == BRUIT_EVENT_KV_SYNCED)
         run->nodes[node].synced_at = br_run_now(run);
+    if (event->type == BRUIT_EVENT_KV_DONE)
+        br_run_put_done(run, node, event);
     if (event->type == BRUIT_EVENT_MEMBER)
         tell_change(run, node, event);
     if (event->type == BRUIT_EVENT_STATUS)

@@ -144,7 +144,8 @@ static bool check_sets(struct br_scenario *scenario, struct br_scenario_error *e
     for (uint32_t i = 0; i < scenario->older_count; i++)
         if (!check_set(scenario, &scenario->older[i].who, scenario->older[i].line, error))
             return false;
-    if (!check_set(scenario, &scenario->tied, scenario->tied_line, error))
+    if (!check_set(scenario, &scenario->tied, scenario->tied_line, error) ||
+        !check_set(scenario, &scenario->tagged, scenario->tagged_line, error))
         return false;
     for (uint32_t i = 0; i < scenario->statement_count; i++) {
         const struct br_statement *s = &scenario->statements[i];
@@ -205,6 +206,7 @@ static void find_idle_settings(struct br_words *w)
     for (uint32_t i = 0; i < scenario->node_setting_count; i++)
         if (!scenario->node_settings[i].is_of_restart)
             note_if_unused(scenario, &scenario->node_settings[i].who, scenario->node_settings[i].line, i, is_set_again);
+    note_if_unused(scenario, &scenario->tagged, scenario->tagged_line, 0, NULL);
     if (scenario->config.zones < 2) {
         br_note_idle(scenario, scenario->across_line, "there is only one zone; \"zones N\" sets how many");
         scenario->has_across = false; /* a link that does not exist must excuse nothing */

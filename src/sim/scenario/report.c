@@ -100,6 +100,8 @@ static void describe_own_settings(struct br_report *report, const struct br_scen
                 scenario->older[i].release == BR_RELEASE_SERF ? "serf" : "0.2");
     if (scenario->tied_line != 0)
         set_own(report, &count, scenario->tied_line, "tied", "service");
+    if (scenario->tagged_line != 0)
+        set_own(report, &count, scenario->tagged_line, "tagged", "zone");
 }
 
 static void describe_checks(struct br_report *report, const struct br_scenario *scenario)

@@ -88,6 +88,8 @@ struct br_run_node {
     bool has_asked_others;                           /* that query awaits somebody else than the asker */
     uint32_t query;                                  /* the request of that query */
     bool *awaited;                                   /* owned, or NULL; by node: it owes an answer to that query */
+    uint32_t write;                                  /* the request of its last put with `ack` */
+    bool is_acknowledged;                            /* that put, of its present process, has succeeded */
     uint64_t refused;                                /* events and queries that its engine did not take */
     uint64_t refused_read;                           /* the same, when an expectation last read it */
     bruit_time refused_at;                           /* when it then had risen */
@@ -202,6 +204,7 @@ struct br_run {
     bool has_cipher;
     const struct bruit_module **modules; /* what the world's configuration points to */
     const struct bruit_module *older_modules[16]; /* of the older member that is being started */
+    uint8_t tags[16];                             /* of the node that is being started */
     bruit_time end;                      /* when it is over, as far as that is known */
     bool was_decided_early;              /* `until decided` has ended it before its time */
     bool wants_stop;                     /* at the first finding */
@@ -414,6 +417,7 @@ void br_run_answered(struct br_run *run, uint32_t node, const struct bruit_event
 
 /* writes.c */
 void br_run_put(struct br_run_statement *st, uint32_t node);
+void br_run_put_done(struct br_run *run, uint32_t node, const struct bruit_event *event);
 
 /* effect.c */
 /* Whether it is a fault of a host with the size 0, which can at most take the place of another. */

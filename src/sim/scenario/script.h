@@ -123,6 +123,7 @@ enum br_verb {
     BR_EXPECT_MESSAGES,
     BR_EXPECT_GAP,
     BR_EXPECT_ANSWERED,
+    BR_EXPECT_ACKNOWLEDGED,
     BR_EXPECT_REFUSED,
     BR_NEVER_CHANGE,
     BR_NEVER_TRACE,
@@ -168,6 +169,7 @@ struct br_statement {
     bruit_time stall;
     int64_t jump; /* CLOCK; WALL: its error */
     int32_t drift;
+    uint8_t ack, ack_zones; /* PUT; `ack` 0: nobody waits for the result */
     uint32_t number; /* state, change bits, record id, drop reason, parts of a million, proxy, lifetime */
     uint64_t size;   /* bytes */
     uint8_t *text;   /* owned; `text_size` bytes */
@@ -223,6 +225,7 @@ struct br_scenario {
     struct br_older_nodes older[BR_SCENARIO_OLDER_MAX];
     uint32_t older_count;
     struct br_node_set tied; /* their services are tied to their processes */
+    struct br_node_set tagged; /* they have the tag `zone` */
     struct br_timeouts timeouts;
     char label[64];
     uint8_t keys[8][BRUIT_KEY_MAX];
@@ -238,7 +241,7 @@ struct br_scenario {
     uint32_t statement_capacity;
     uint64_t keys_set;      /* a bit for each key of the engine that a line sets for all nodes */
     uint32_t settings_line; /* the last one with a setting */
-    uint32_t tied_line, across_line, settle_line; /* the last of each; 0: none */
+    uint32_t tied_line, tagged_line, across_line, settle_line; /* the last of each; 0: none */
     uint32_t status_timeout_line, grace_line;     /* the same */
     bool is_like_agent;
     struct br_idle_setting idle_settings[BR_SCENARIO_IDLE_MAX]; /* the first ones */

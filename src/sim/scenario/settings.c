@@ -85,6 +85,12 @@ static void set_zones(struct br_words *w)
     w->scenario->config.zones = (uint32_t)br_words_number(w, "zones", 1, BRUIT_SIM_ZONES_MAX);
 }
 
+static void set_tagged(struct br_words *w)
+{
+    br_words_nodes(w, &w->scenario->tagged);
+    w->scenario->tagged_line = w->line;
+}
+
 static void set_across(struct br_words *w)
 {
     const char *names[16];
@@ -348,6 +354,7 @@ static const struct setting settings[] = {
     {"tls", "tls off|accept|send|require [lifetime D]",
      "each node has a certificate of ca1, and begins in this mode; D is of the datagram key", br_read_tls_setting},
     {"zones", "zones N", "the nodes are shared out to so many, in order", set_zones},
+    {"tagged", "tagged NODES", "they start with the tag \"zone\", which tells the engines their zone", set_tagged},
     {"across", "across LINK-SETTING", "the links between different zones; stands behind the settings of all links",
      set_across},
     {"bandwidth", "bandwidth BYTES", "what each node can send, and take, in a second", set_bandwidth},

@@ -167,7 +167,8 @@ static const char *const states[] = {"alive", "suspect", "dead", "left", "unknow
 static void expect_state(struct br_words *w, struct br_statement *s)
 {
     static const char *const firsts[] = {"one",     "trace",  "quiet",    "memory", "drop",   "heard",  "answered",
-                                         "refused", "values", "messages", "gap",    "listed", "service"};
+                                         "refused", "values", "messages", "gap",    "listed", "service",
+                                         "acknowledged"};
     s->verb = BR_EXPECT_STATE;
     if (br_words_more(w) && w->words[w->next].text[0] != 'n' && !br_words_peek(w, "all")) {
         uint32_t word = w->next;
@@ -250,6 +251,8 @@ void br_read_expect(struct br_words *w, struct br_statement *s)
         expect_of_topics(w, s, BR_EXPECT_GAP);
     else if (br_words_accept(w, "answered"))
         expect_at(w, s, BR_EXPECT_ANSWERED);
+    else if (br_words_accept(w, "acknowledged"))
+        expect_at(w, s, BR_EXPECT_ACKNOWLEDGED);
     else if (br_words_accept(w, "refused"))
         expect_at(w, s, BR_EXPECT_REFUSED);
     else
@@ -286,6 +289,8 @@ const struct br_form br_forms_want[] = {
      "each of their present processes has had a gap in a topic", NULL, 0},
     {"answered", "at T expect answered at NODES [within D]",
      "the last query of each present process was answered by all whom it listed as alive or suspect", NULL, 0},
+    {"acknowledged", "at T expect acknowledged at NODES [within D]",
+     "the last put with ack or ack-zones of each present process has succeeded", NULL, 0},
     {"refused", "at T expect refused at NODES [within D]",
      "each of them was refused an event, a query, a write, a message or a revocation record", NULL, 0},
     {"never", "never joined|failed|suspected|left|cleared|forgotten NODES [at NODES] [from T] [until T]",

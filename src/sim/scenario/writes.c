@@ -9,7 +9,7 @@
 
 void br_read_put(struct br_words *w, struct br_statement *s)
 {
-    static const char *const options[] = {"owned", "ttl", "if"};
+    static const char *const options[] = {"owned", "ttl", "if", "ack", "ack-zones"};
     uint8_t text[2 * 255];
     br_words_nodes(w, &s->who);
     size_t key_size = br_words_text(w, "a key", text, sizeof text / 2);
@@ -30,7 +30,13 @@ void br_read_put(struct br_words *w, struct br_statement *s)
     s->if_absent = br_words_accept(w, "if");
     if (s->if_absent)
         br_words_expect(w, "absent");
-    br_words_end(w, options, 3);
+    if (br_words_accept(w, "ack"))
+        s->ack = (uint8_t)br_words_number(w, "ack", 1, BRUIT_KV_ACK_MAX);
+    if (br_words_accept(w, "ack-zones"))
+        s->ack_zones = (uint8_t)br_words_number(w, "ack-zones", 1, BRUIT_KV_ACK_MAX);
+    if (s->ack == 0 && s->ack_zones > 0)
+        s->ack = 1;
+    br_words_end(w, options, 5);
 }
 
 static bool was_written(const struct br_run *run, struct bruit_bytes key)
@@ -50,8 +56,11 @@ void br_run_put(struct br_run_statement *st, uint32_t node)
     struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     struct bruit_bytes key = {s->text, (size_t)s->size},
                        value = {s->text + key.size, s->text_size - key.size};
-    struct bruit_kv_write how = {
-        .struct_size = sizeof how, .lifetime = (enum bruit_kv_lifetime)s->number, .ttl = s->time};
+    struct bruit_kv_write how = {.struct_size = sizeof how,
+                                 .lifetime = (enum bruit_kv_lifetime)s->number,
+                                 .ttl = s->time,
+                                 .ack = s->ack,
+                                 .ack_zones = s->ack_zones};
     uint32_t owner = s->has_whom ? br_run_first(run, &s->whom, BRUIT_SIM_NOBODY) : node;
     struct bruit_kv_entry present;
     bruit_time now = bruit_sim_clock(run->sim, node);
@@ -62,7 +71,11 @@ void br_run_put(struct br_run_statement *st, uint32_t node)
     br_run_tell_wall_time(run, node);
     if (run->recorder != NULL)
         br_recorder_put(run->recorder, node, key, value, &how, now);
-    if (bruit_kv_put(engine, key, value, &how, NULL, now) == 0) {
+    if (s->ack > 0) {
+        run->nodes[node].write = 0;
+        run->nodes[node].is_acknowledged = false;
+    }
+    if (bruit_kv_put(engine, key, value, &how, s->ack > 0 ? &run->nodes[node].write : NULL, now) == 0) {
         if (run->first_overwrite == NULL && was_written(run, key))
             run->first_overwrite = s;
         st->has_written = true;
@@ -71,4 +84,12 @@ void br_run_put(struct br_run_statement *st, uint32_t node)
         run->nodes[node].refused++;
     }
     bruit_sim_kick(run->sim, node);
+}
+
+void br_run_put_done(struct br_run *run, uint32_t node, const struct bruit_event *event)
+{
+    if (event->error != 0)
+        run->nodes[node].refused++;
+    else if (event->request == run->nodes[node].write)
+        run->nodes[node].is_acknowledged = true;
 }

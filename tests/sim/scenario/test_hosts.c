@@ -147,6 +147,7 @@ static void test_every_node_can_be_replayed(void **state)
 {
     static const char text[] = "nodes 6\nwatch on\nmodules status kv service\nhas_store yes\nfor 130s\n"
                                "node n1 like serf\nnode n2 like 0.2\nnode n3 watch off\n"
+                               "zones 2\ntagged all\nat 1s put n0 z v ack 2 ack-zones 2\n"
                                "at 0s wall n0 behind 1h\nat 2s put n0 k v\nat 3s firewall n4 for 20s\n"
                                "at 5s firewall n0 forgets\nat 9s suspend n3 for 20s\nat 30s replace n5\n"
                                "at 50s force-leave n5 by n0\nat 51s restart n2\nat 55s wall n3 ahead 1m";

@@ -1,5 +1,5 @@
 /*
- * Turns a seed into a scenario: a cluster, its network, and its faults. seed.c chooses one of five kinds, each of which
+ * Turns a seed into a scenario: a cluster, its network, and its faults. seed.c chooses one of six kinds, each of which
  * has a file.
  *
  * The scenario meets the conditions of the checks (run.c): links lose at most a tenth outside of faults, Serf's
@@ -38,6 +38,7 @@ void br_draw_engines(struct br_draw *d);
 void br_draw_tls(struct br_draw *d);
 void br_draw_topics(struct br_draw *d);
 void br_draw_two_clusters(struct br_draw *d);
+void br_draw_zones(struct br_draw *d);
 
 /* faults.c. These two write lines of settings. */
 void br_draw_watch(struct br_draw *d);

@@ -22,6 +22,7 @@
  *     EVENT      name: bytes; size of the payload u32     QUERY      name: bytes; timeout u64
  *     PUT        key: bytes; value: bytes          SEEDS      u8, and so many addresses
  *     PUT_ENDING as PUT; enum bruit_kv_lifetime u8; ttl u64; owner: bytes
+ *     PUT_AWAITED  as PUT_ENDING; ack u8; ack_zones u8
  *     OFFER      enum br_offer_flag, u8
  *     TOPIC      enum br_topic_request_kind u8; name: bytes; three values u64
  *     STOP       the view's checksum u64
@@ -64,6 +65,7 @@ enum br_record_type {
     BR_RECORD_TIMEOUTS,
     BR_RECORD_SEALED_END,
     BR_RECORD_BIRTH,
+    BR_RECORD_PUT_AWAITED,
 };
 
 /* FNV-1a, which can be continued. A file begins with BR_RECORD_CHECKSUM_BASIS. */

@@ -408,14 +408,19 @@ void br_recorder_put(struct br_recorder *r, uint32_t node, struct bruit_bytes ke
 {
     if (node != r->node)
         return;
-    put_head(r, how->lifetime == BRUIT_KV_PERMANENT ? BR_RECORD_PUT : BR_RECORD_PUT_ENDING, now);
+    bool is_plain = how->ack == 0 && how->lifetime == BRUIT_KV_PERMANENT;
+    put_head(r, is_plain ? BR_RECORD_PUT : how->ack == 0 ? BR_RECORD_PUT_ENDING : BR_RECORD_PUT_AWAITED, now);
     put_bytes(r, key);
     put_bytes(r, value);
-    if (how->lifetime == BRUIT_KV_PERMANENT)
+    if (is_plain)
         return;
     put_u8(r, (uint8_t)how->lifetime);
     put_u64(r, how->ttl);
     put_bytes(r, how->owner);
+    if (how->ack == 0)
+        return;
+    put_u8(r, (uint8_t)how->ack);
+    put_u8(r, (uint8_t)how->ack_zones);
 }
 
 void br_recorder_event(struct br_recorder *r, uint32_t node, struct bruit_bytes name, uint64_t size,

@@ -319,18 +319,23 @@ static void loaded(struct replay *p)
         p->mistake = "a module does not take what it had stored";
 }
 
-static void put_value(struct replay *p, bool has_lifetime, bruit_time now)
+static void put_value(struct replay *p, enum br_record_type type, bruit_time now)
 {
     struct br_reader *r = &p->reader;
     struct bruit_kv_write how = {.struct_size = sizeof how};
     struct bruit_bytes key = get_bytes(r), value = get_bytes(r);
-    if (has_lifetime) {
+    uint32_t request;
+    if (type != BR_RECORD_PUT) {
         how.lifetime = (enum bruit_kv_lifetime)br_read_u8(r);
         how.ttl = br_read_u64(r);
         how.owner = get_bytes(r);
     }
+    if (type == BR_RECORD_PUT_AWAITED) {
+        how.ack = br_read_u8(r);
+        how.ack_zones = br_read_u8(r);
+    }
     if (!r->failed)
-        (void)bruit_kv_put(p->engine, key, value, &how, NULL, now);
+        (void)bruit_kv_put(p->engine, key, value, &how, how.ack > 0 ? &request : NULL, now);
 }
 
 static void input(struct replay *p, bruit_time now)
@@ -514,7 +519,8 @@ static void replay_entry(struct replay *p)
             (void)bruit_force_leave(p->engine, bytes, type == BR_RECORD_FORGET, &request, now);
             break;
         case BR_RECORD_PUT:
-        case BR_RECORD_PUT_ENDING: put_value(p, type == BR_RECORD_PUT_ENDING, now); break;
+        case BR_RECORD_PUT_ENDING:
+        case BR_RECORD_PUT_AWAITED: put_value(p, type, now); break;
         case BR_RECORD_SEEDS: set_seeds(p, now); break;
         case BR_RECORD_OFFER: br_scenario_offer(p->engine, br_read_u8(r), now); break;
         case BR_RECORD_TOPIC: request_topic(p, now); break;
