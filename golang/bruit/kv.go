@@ -42,6 +42,10 @@ type WriteOptions struct {
 
 	// Replaces writes over exactly the values of an earlier read, for example with their merge. Newer ones remain.
 	Replaces *Entry
+
+	// AckZones is like Ack, but counts the different values of the holders' tag "zone". In a zone that has a live
+	// member with a disk, only such a member counts.
+	AckZones int
 }
 
 const unsynced = "this member has not got the cluster's state yet"
@@ -260,7 +264,8 @@ func writeParams(ctx context.Context, a *arena, options *WriteOptions) (*C.struc
 		options = &WriteOptions{}
 	}
 	how := &C.struct_bruit_kv_write{struct_size: C.sizeof_struct_bruit_kv_write, ack: C.uint32_t(options.Ack),
-		ack_timeout: nanoseconds(options.AckTimeout), ttl: nanoseconds(options.TTL)}
+		ack_zones: C.uint32_t(options.AckZones), ack_timeout: nanoseconds(options.AckTimeout),
+		ttl: nanoseconds(options.TTL)}
 	if how.ack_timeout == 0 {
 		how.ack_timeout = timeLeft(ctx, 0)
 	}
@@ -268,6 +273,8 @@ func writeParams(ctx context.Context, a *arena, options *WriteOptions) (*C.struc
 	switch {
 	case options.Ack < 0 || options.Ack > C.BRUIT_KV_ACK_MAX:
 		return nil, fail(ErrInvalid, "Ack is %d: write 0 to %d", options.Ack, C.BRUIT_KV_ACK_MAX)
+	case options.AckZones < 0 || options.AckZones > C.BRUIT_KV_ACK_MAX:
+		return nil, fail(ErrInvalid, "AckZones is %d: write 0 to %d", options.AckZones, C.BRUIT_KV_ACK_MAX)
 	case options.TTL != 0 && (options.TTL < time.Millisecond || options.TTL > 10*365*24*time.Hour):
 		return nil, fail(ErrInvalid, "TTL is %v: write 1 ms to 10 years", options.TTL)
 	case options.TTL != 0 && options.Owned:
@@ -312,6 +319,10 @@ func writeError(done C.struct_bruit_kv_done) error {
 	case 0:
 		return nil
 	case ErrTimeout:
+		if done.zones_held < done.zones_wanted {
+			return fail(code, "%d of %d zones hold the write; it goes on spreading (a member counts only with "+
+				`the tag "zone", and with a disk if its zone has a live one)`, done.zones_held, done.zones_wanted)
+		}
 		return fail(code, "%d of %d members hold the write; it goes on spreading "+
 			"(none counts in the place of a live member with a disk)", done.held, done.wanted)
 	case ErrBusy:

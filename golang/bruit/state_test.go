@@ -51,6 +51,18 @@ func TestConcurrentWritesAreSiblingsUntilTheyAreMerged(t *testing.T) {
 	expectError(t, a.Put(ctx, "k", make([]byte, 1<<20), nil), bruit.ErrTooBig, "value")
 }
 
+func TestWriteWaitsForZones(t *testing.T) {
+	ctx := begin(t)
+	a := start(t, bruit.Config{Name: "a", Tags: map[string]string{"zone": "eu"}})
+	b := start(t, bruit.Config{Name: "b", Tags: map[string]string{"zone": "us"}})
+	expect(t, b.Join(ctx, a.Addr().String()), nil)
+	expect(t, b.Put(ctx, "k", []byte("v"), &bruit.WriteOptions{AckZones: 2}), nil)
+	expect(t, string(must(a.Get(ctx, "k")).Value), "v")
+	expectError(t, b.Delete(ctx, "k", &bruit.WriteOptions{AckZones: 3, AckTimeout: time.Millisecond}), bruit.ErrTimeout,
+		"of 3 zones hold the write")
+	expectError(t, b.Put(ctx, "k", nil, &bruit.WriteOptions{AckZones: -1}), bruit.ErrInvalid, "AckZones")
+}
+
 func TestStateOutlivesItsMemberOnTheDisk(t *testing.T) {
 	ctx := begin(t)
 	config := bruit.Config{Name: "a", Bind: bind, DataDir: t.TempDir(), Logger: quiet}
