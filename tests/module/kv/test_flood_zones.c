@@ -170,6 +170,29 @@ static void test_a_long_line_carries_a_flood(void **state)
     }
 }
 
+static void test_a_line_becomes_long_during_a_flood(void **state)
+{
+    (void)state;
+    struct world *w = cluster_of(2, 1, 2, 0);
+    put(w, 0, 1, 100);
+    expect_all_within(w, S, NOBODY);
+    net.site[1] = 1;
+    w->latency = 50 * MS;
+    write_steadily(w, 1, 4, 5000, 3 * S, NOBODY);
+    world_free(w);
+}
+
+static void test_a_datagram_ends_the_wait_for_more(void **state)
+{
+    (void)state;
+    struct world *w = cluster_of(2, 1, 2, 0);
+    put(w, 0, 1, 40000);
+    put(w, 0, 1, 100);
+    expect_all_within(w, 200 * MS, NOBODY);
+    assert_int_equal(br_kv_of(w->nodes[1].engine)->flood.ahead, 0);
+    world_free(w);
+}
+
 static void test_a_thin_line_is_not_filled_with_copies(void **state)
 {
     (void)state;
@@ -286,6 +309,8 @@ int main(void)
         cmocka_unit_test(test_a_few_writes_at_once_wait_for_no_link),
         cmocka_unit_test(test_lost_datagrams_are_repeated),
         cmocka_unit_test(test_a_long_line_carries_a_flood),
+        cmocka_unit_test(test_a_line_becomes_long_during_a_flood),
+        cmocka_unit_test(test_a_datagram_ends_the_wait_for_more),
         cmocka_unit_test(test_a_thin_line_is_not_filled_with_copies),
         cmocka_unit_test(test_a_slow_member_delays_only_itself),
         cmocka_unit_test(test_writes_go_round_a_line_that_is_down),

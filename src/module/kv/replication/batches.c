@@ -306,6 +306,8 @@ static void note_answer_time(struct br_kv *kv, struct br_kv_target *target, brui
     target->answer_time = br_time_min(took + 1, BRUIT_SECOND); /* never 0, which means unknown */
     if (target->round_trip == 0 || target->answer_time < target->round_trip)
         target->round_trip = target->answer_time;
+    else if (target->source != 0 && target->flight_count == 0) /* the route to that zone may have become longer */
+        target->round_trip += (target->answer_time - target->round_trip) / 4;
     if (late != NULL)
         late->allowance = br_time_since(br_time_min(late->round_trip, target->round_trip), target->answer_time);
 }

@@ -212,7 +212,7 @@ void br_kv_on_flood(struct br_kv *kv, bruit_node from, bool is_on_link, uint64_t
         return;
     (void)keep_flooding(kv); /* without memory we only merge */
     note_stranded(kv, from, stranded);
-    if (has_more || (from == f->ahead && is_on_link)) { /* a datagram may be older than the announcement */
+    if (has_more || (from == f->ahead && end != 0)) {
         f->ahead = has_more ? from : 0;
         f->ahead_until = has_more ? br_time_add(br_kv_now(kv), BRUIT_SECOND) : BRUIT_NEVER;
     }

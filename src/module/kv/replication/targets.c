@@ -58,6 +58,7 @@ static struct br_kv_target *choose_target(struct br_kv *kv, struct target_choice
                                  .owed_since = BRUIT_NEVER};
     struct br_kv_target *target = &choice->items[choice->count++];
     *target = known != NULL ? *known : fresh;
+    target->allowance -= target->allowance / 16; /* else one congestion would excuse a slow target for ever */
     target->spare = 0;
     target->stands_for = late != NULL ? late->node : 0;
     target->source = late != NULL ? late->source : 0;
