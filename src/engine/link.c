@@ -195,6 +195,12 @@ bool bruit_host_link_is_up(const struct bruit_host *host, bruit_node node)
     return link_of(host, node) != NULL;
 }
 
+bruit_time bruit_host_link_round_trip(const struct bruit_host *host, bruit_node node)
+{
+    const struct br_link *link = link_of(host, node);
+    return link == NULL ? 0 : link->round_trip;
+}
+
 /* On a fast line no message takes this long. */
 #define ARRIVAL_SLOW (100 * BRUIT_MILLISECOND)
 /* A message that has made no progress for this long may have lost its sender. */

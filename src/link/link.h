@@ -89,7 +89,8 @@ struct br_link {
     const struct br_wire *wire; /* that of the links, or inside TLS one without keys */
     struct bruit_addr peer;
     bruit_time deadline;
-    bruit_time since; /* when it came up */
+    bruit_time since; /* when it came up; before that, when its stage began */
+    bruit_time round_trip; /* from our hello to their answer */
     bruit_time heard_at; /* when its latest bytes came */
     bruit_time receipt_at; /* when we send a receipt; this and the next three are BRUIT_NEVER if unused */
     bruit_time stall_at;   /* when silence makes us probe, or dial a replacement */

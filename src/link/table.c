@@ -154,6 +154,10 @@ void br_link_enter(struct br_links *links, struct br_link *link, enum br_link_st
     BR_ASSERT(stage >= link->stage);
     bool is_hurried =
         link->purpose == BR_LINK_WATCH && stage == BR_LINK_OPENING && config->probe_interval > 0;
+    if (link->stage == BR_LINK_GREETING)
+        link->round_trip = br_time_since(link->since, links->core->now);
+    if (stage < BR_LINK_UP)
+        link->since = links->core->now;
     link->stage = (uint8_t)stage;
     if (stage >= BR_LINK_CONFIRMING) {
         link->receipt_at = link->stall_at = link->invite_at = link->stagger_at = BRUIT_NEVER;
@@ -207,6 +211,8 @@ void br_link_confirm(struct br_links *links, struct br_link *link, const struct 
         return;
     if (link->is_invited)
         BR_TRACE(&links->core->tracer, link_invited, .node = br_core_name(links->core, link->slot));
+    if (!link->is_dialled)
+        link->round_trip = br_time_since(link->since, links->core->now);
     link->stage = BR_LINK_UP;
     link->since = links->core->now;
     links->may_owe = true;

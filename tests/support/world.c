@@ -297,6 +297,8 @@ static struct world_flight *launch_on(struct world *w, const struct world_line *
         return NULL;
     /* No jitter: bytes must not overtake each other. */
     struct world_flight *f = launch(w, kind, to, kind == SENT ? 0 : w->latency + travel_time(w, from, to, size));
+    if (w->queues != NULL && from != WORLD_OUTSIDE)
+        f->at += kind == SENT ? w->queues(to, from, 0) : w->queues(from, to, size);
     f->line = (size_t)(line - w->lines);
     f->side = side;
     return f;

@@ -107,6 +107,8 @@ struct world {
     uint8_t cut[WORLD_NODES_MAX][WORLD_NODES_MAX];
     /* Or NULL: how much longer than `latency` do `size` bytes take? On one connection they must stay in order. */
     bruit_time (*travels)(const struct world *world, uint32_t from, uint32_t to, size_t size);
+    /* Or NULL: how long until a thin line has taken `size` bytes of a connection? The writer waits as long. */
+    bruit_time (*queues)(uint32_t from, uint32_t to, size_t size);
     /* Or NULL: may this datagram pass? */
     bool (*passes)(const struct world *world, uint32_t from, uint32_t to, struct bruit_bytes packet);
     /* Or NULL: sees each event before it is noted, with all that it carries. */

@@ -77,6 +77,7 @@ package engine
 // #include "module/topic/receive.c"
 // #include "module/topic/report.c"
 // #include "module/topic/rings.c"
+// #include "module/topic/route.c"
 // #include "module/topic/send.c"
 // #include "module/topic/session.c"
 // #include "module/topic/shutdown.c"

@@ -168,6 +168,15 @@ static void topic_on_member(void *self, bruit_node node, uint32_t changes)
     br_topic_member_changed(self, node, changes);
 }
 
+/* A link that opened on a busy host has measured too much. */
+static void topic_on_ack(void *self, bruit_node node, bruit_time rtt, struct bruit_bytes payload)
+{
+    struct br_topic_peer *peer = br_topic_peer_find(self, node);
+    (void)payload;
+    if (peer != NULL)
+        peer->round_trip = br_topic_earlier(peer->round_trip, (int64_t)rtt);
+}
+
 /* ---- start and end ---- */
 
 static void *resize_for_topics(void *host, void *old, size_t old_size, size_t new_size)
@@ -226,6 +235,7 @@ static int topic_init(void *self, struct bruit_host *host)
                                                         .on_stop = br_topic_on_stop,
                                                         .hand_over = br_topic_hand_over,
                                                         .on_stall = br_topic_on_stall,
+                                                        .on_process = br_topic_on_process,
                                                         .on_link_up = topic_on_link_up,
                                                         .on_link_down = topic_on_link_down,
                                                         .on_link_writable = topic_on_link_writable,
@@ -264,6 +274,7 @@ const struct bruit_module bruit_topic_module = {
     .fini = topic_fini,
     .on_member = topic_on_member,
     .on_message = br_topic_take_counts,
+    .on_ack = topic_on_ack,
     .deadline = topic_deadline,
     .on_time = topic_on_time,
     .on_leave = topic_on_leave,

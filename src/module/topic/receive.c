@@ -1,6 +1,6 @@
 /* The frames about feeds that come from neighbours. We take a piece from any neighbour, if it is the next one. */
 #include "base/check.h"
-#include "module/topic/state.h"
+#include "module/topic/route.h"
 
 /*
  * Takes an estimate of when a message was born. An age omits the transit time, so the earliest estimate is the
@@ -42,6 +42,7 @@ static void take_topic_ask(struct br_topic *t, struct br_topic_feed *feed, uint8
         edge->owes_have = edge->owes_decline = true;
     } else {
         edge->mode = (uint8_t)have->mode;
+        edge->owes_have |= is_new_child && br_topic_cost(t, feed) > 0;
     }
     br_topic_wake(t, feed, peer);
 }
@@ -58,6 +59,7 @@ static void take_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint
     edge->offer = have->offer;
     edge->floor = br_topic_position(br_topic_messages_at(have->offer) - have->kept, 0);
     edge->lost_born = now - have->lost_age;
+    edge->cost = have->cost;
     edge->has_failed = have->declines;
     edge->is_refused = have->is_refused;
     edge->has_missed = have->has_missed;
@@ -73,6 +75,8 @@ static void take_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint
     br_topic_note_held(t, feed, peer);
     if (t->peers[peer].is_stopping) /* or an old have could withdraw a count whose datagram has overtaken it */
         br_topic_note_last(t, feed, t->peers[peer].node, have);
+    if (br_topic_has_cheaper_route(t, feed, peer))
+        br_topic_adopt(t, feed, peer);
     br_topic_join_round(t);
     br_topic_review(t, feed);
 }
@@ -145,7 +149,7 @@ static void take_topic_piece(struct br_topic *t, struct br_topic_feed *feed, uin
 {
     struct br_topic_edge *edge = &feed->edges[peer];
     uint64_t start = br_topic_position(piece->number - 1, 0), end = br_topic_piece_end(piece);
-    t->peers[peer].piece_at = br_topic_now(t);
+    br_topic_note_piece(t, feed, peer);
     if (edge->offer == 0 || edge->floor > start) {
         edge->floor = start;
         edge->is_refused = false;
@@ -164,6 +168,8 @@ static void take_topic_piece(struct br_topic *t, struct br_topic_feed *feed, uin
     if (is_next && (feed->partial != NULL || begin_partial(t, feed, piece))) {
         if (feed->parent == BR_TOPIC_NO_PARENT)
             br_topic_adopt(t, feed, peer);
+        if (br_topic_pass_cost_on(t, feed))
+            br_topic_note_new_route(t, feed);
         add_topic_piece(t, feed, peer, piece);
     }
     br_topic_review(t, feed);

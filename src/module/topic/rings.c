@@ -3,6 +3,8 @@
  * names, and one in the order of their addresses, because near addresses are often near machines. Each member wants
  * the next one on both sides of each ring. So the graph is connected without any negotiation.
  *
+ * The members of a zone stand together on each ring. So at most eight links leave a zone, however large it is.
+ *
  * A member that turns out to lack this module is stepped over. If a neighbour cannot be reached, or has no room for a
  * feed that we miss, we also want the member behind it. A member without feeds wants nobody, unless those with feeds
  * may be unable to reach it.
@@ -26,29 +28,53 @@ static uint64_t ring_mix(uint64_t x)
     return x ^ x >> 31;
 }
 
-static void ring_keys_of(const struct bruit_member *member, uint64_t *keys)
+static uint64_t ring_hash(struct bruit_bytes name)
+{
+    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+    for (size_t i = 0; i < name.size; i++)
+        hash = (hash ^ name.data[i]) * UINT64_C(0x100000001b3);
+    return hash;
+}
+
+uint64_t br_topic_zone_of(const struct br_topic *t, bruit_node node)
+{
+    struct bruit_bytes zone = bruit_member_zone(bruit_host_engine(t->host), node);
+    return zone.size == 0 ? 0 : ring_hash(zone);
+}
+
+static void ring_keys_of(const struct bruit_member *member, uint64_t zone, struct br_topic_key *keys)
 {
     static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
     const struct bruit_addr *addr = &member->addr;
-    uint64_t hash = UINT64_C(0xcbf29ce484222325);
-    for (size_t i = 0; i < member->name.size; i++)
-        hash = (hash ^ member->name.data[i]) * UINT64_C(0x100000001b3);
-    for (uint64_t ring = 1; ring < BR_TOPIC_SIDES / 2; ring++)
-        keys[ring] = ring_mix(hash + ring * UINT64_C(0x9e3779b97f4a7c15));
+    uint64_t hash = ring_hash(member->name);
+    for (uint64_t ring = 0; ring < BR_TOPIC_SIDES / 2; ring++) {
+        uint64_t salt = ring * UINT64_C(0x9e3779b97f4a7c15);
+        keys[ring] = (struct br_topic_key){ring_mix(zone + salt), ring_mix(hash + salt)};
+    }
     bool is_mapped = addr->size == 16 && memcmp(addr->ip, mapped, sizeof mapped) == 0;
     if (addr->size == 4 || is_mapped)
-        keys[0] = (uint64_t)br_load_u32(addr->ip + (is_mapped ? 12 : 0)) << 32 | (uint64_t)addr->port << 16;
+        keys[0].member = (uint64_t)br_load_u32(addr->ip + (is_mapped ? 12 : 0)) << 32 | (uint64_t)addr->port << 16;
     else /* the site and the subnet */
-        keys[0] = br_load_u64(addr->ip) << 16;
-    keys[0] |= keys[1] & 0xffff;
+        keys[0].member = br_load_u64(addr->ip) << 16;
+    keys[0].member |= keys[1].member & 0xffff;
 }
 
 /* ---- the nearest members ---- */
 
-static bool insert_near(struct br_topic_near *near, uint64_t distance, bruit_node node)
+static struct br_topic_key ring_distance(struct br_topic_key from, struct br_topic_key to)
+{
+    return (struct br_topic_key){to.zone - from.zone - (to.member < from.member), to.member - from.member};
+}
+
+static bool is_longer_distance(struct br_topic_key a, struct br_topic_key b)
+{
+    return a.zone != b.zone ? a.zone > b.zone : a.member > b.member;
+}
+
+static bool insert_near(struct br_topic_near *near, struct br_topic_key distance, bruit_node node)
 {
     unsigned at = BR_TOPIC_NEAR;
-    for (; at > 0 && (near[at - 1].node == 0 || near[at - 1].distance > distance); at--)
+    for (; at > 0 && (near[at - 1].node == 0 || is_longer_distance(near[at - 1].distance, distance)); at--)
         if (at < BR_TOPIC_NEAR)
             near[at] = near[at - 1];
     if (at < BR_TOPIC_NEAR)
@@ -63,18 +89,26 @@ static bool stands_on_rings(const struct br_topic *t, bruit_node node)
     return bruit_host_can_link(t->host, node) && !(node < t->lacks_capacity && t->lacks[node]);
 }
 
+/* Members must agree on the rings, or some member might be nobody's neighbour. So `lacks`, which differs from member
+ * to member, has no say here. */
+static bool ignores_zones(const struct br_topic *t, bruit_node node)
+{
+    return bruit_host_can_link(t->host, node) &&
+           !bruit_member_has_trait(bruit_host_engine(t->host), node, BRUIT_TRAIT_ZONES);
+}
+
 /* Returns whether the member is among the nearest. */
 static bool consider_member(struct br_topic *t, bruit_node node)
 {
     struct bruit_member member;
-    uint64_t keys[BR_TOPIC_SIDES / 2];
+    struct br_topic_key keys[BR_TOPIC_SIDES / 2];
     bool is_near = false;
     if (!stands_on_rings(t, node) || bruit_member_get(bruit_host_engine(t->host), node, &member) != 0)
         return false;
-    ring_keys_of(&member, keys);
+    ring_keys_of(&member, t->older == 0 ? br_topic_zone_of(t, node) : 0, keys);
     for (size_t ring = 0; ring < BR_TOPIC_SIDES / 2; ring++) {
-        is_near |= insert_near(t->near[2 * ring], keys[ring] - t->own_keys[ring], node);
-        is_near |= insert_near(t->near[2 * ring + 1], t->own_keys[ring] - keys[ring], node);
+        is_near |= insert_near(t->near[2 * ring], ring_distance(t->own_keys[ring], keys[ring]), node);
+        is_near |= insert_near(t->near[2 * ring + 1], ring_distance(keys[ring], t->own_keys[ring]), node);
     }
     return is_near;
 }
@@ -85,7 +119,11 @@ static void search_rings(struct br_topic *t)
     struct bruit_member self;
     int status = bruit_member_get(engine, bruit_member_self(engine), &self);
     BR_ASSERT(status == 0);
-    ring_keys_of(&self, t->own_keys);
+    t->older = bruit_member_next(engine, 0);
+    while (t->older != 0 && !ignores_zones(t, t->older))
+        t->older = bruit_member_next(engine, t->older);
+    t->zone = br_topic_zone_of(t, bruit_member_self(engine));
+    ring_keys_of(&self, t->older == 0 ? t->zone : 0, t->own_keys);
     memset(t->near, 0, sizeof t->near);
     for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
         (void)consider_member(t, node);
@@ -102,11 +140,19 @@ static bool is_among_nearest(const struct br_topic *t, bruit_node node)
     return false;
 }
 
+/* Is this the first older member, or perhaps the last one? Or have we ourselves moved to another zone? */
+static bool reorders_rings(const struct br_topic *t, bruit_node node)
+{
+    if (node == bruit_member_self(bruit_host_engine(t->host)))
+        return br_topic_zone_of(t, node) != t->zone;
+    return t->older == (ignores_zones(t, node) ? 0 : node);
+}
+
 static void place_member(struct br_topic *t, bruit_node node)
 {
     if (!t->has_rings)
         return;
-    t->are_rings_stale |= is_among_nearest(t, node);
+    t->are_rings_stale |= is_among_nearest(t, node) || reorders_rings(t, node);
     if (t->are_rings_stale || consider_member(t, node))
         br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, br_topic_now(t) + RINGS_DELAY);
 }
@@ -117,11 +163,21 @@ void br_topic_member_changed(struct br_topic *t, bruit_node node, uint32_t chang
     if (!(changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_UPDATED | BRUIT_CHANGE_PEER | BRUIT_CHANGE_FAILED |
                      BRUIT_CHANGE_LEFT | BRUIT_CHANGE_FORGOTTEN)))
         return;
+    struct br_topic_peer *peer = br_topic_peer_find(t, node);
+    if (peer != NULL)
+        peer->zone = br_topic_zone_of(t, node);
     if (node < t->lacks_capacity)
         t->lacks[node] = false;
     if (!t->has_rings && bruit_host_must_dial(t->host))
         br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, br_topic_now(t) + RINGS_RETRY);
     place_member(t, node);
+}
+
+void br_topic_on_process(void *self, bruit_node node)
+{
+    struct br_topic *t = self;
+    if (t->has_rings && reorders_rings(t, node))
+        place_member(t, node);
 }
 
 void br_topic_set_lacks(struct br_topic *t, bruit_node node, bool lacks)

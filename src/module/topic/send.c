@@ -3,7 +3,7 @@
  * frame, so a large message delays another feed by one piece. An edge changes only after the link has taken its frame.
  */
 #include "base/check.h"
-#include "module/topic/state.h"
+#include "module/topic/route.h"
 
 /* To a neighbour without a parent, we send a message up to this size instead of announcing it. That saves a round
  * trip. */
@@ -25,6 +25,7 @@
  * Each child costs the whole message on our uplink, while each level of the tree costs only a piece. So for a large
  * message a member first takes few children, and the others find their parent further down. The limit rises by one in
  * each step, or slow children would hold up the rest. A run of large messages keeps the tree that the first has made.
+ * A child in another zone is exempt, because several members of that zone might take its place.
  */
 #define SEND_BULK_SIZE 262144
 #define SEND_BULK_CHILDREN 2
@@ -68,7 +69,8 @@ bool br_topic_is_crowded(const struct br_topic *t, const struct br_topic_feed *f
     if (limit > t->peer_end)
         return false;
     for (uint8_t i = 0; i < t->peer_end; i++)
-        busy += feed->edges[i].mode == BR_TOPIC_PUSH && feed->edges[i].from < feed->bulk_end;
+        busy += feed->edges[i].mode == BR_TOPIC_PUSH && feed->edges[i].from < feed->bulk_end &&
+                !br_topic_is_across(t, i);
     return busy >= limit;
 }
 
@@ -77,7 +79,7 @@ void br_topic_dismiss(struct br_topic *t, struct br_topic_feed *feed, unsigned k
     unsigned children = 0;
     for (uint8_t i = 0; i < t->peer_end; i++) {
         struct br_topic_edge *edge = &feed->edges[i];
-        if (edge->mode != BR_TOPIC_PUSH || ++children <= keep)
+        if (edge->mode != BR_TOPIC_PUSH || br_topic_is_across(t, i) || ++children <= keep)
             continue;
         edge->mode = BR_TOPIC_NEXT;
         edge->owes_have = edge->owes_decline = true;
@@ -122,7 +124,8 @@ void br_topic_announce(struct br_topic *t)
         br_list_remove(link);
         for (uint8_t i = 0; i < t->peer_end; i++) {
             struct br_topic_edge *edge = &feed->edges[i];
-            if (!t->peers[i].is_open || edge->mode == BR_TOPIC_PUSH || edge->offer >= offer)
+            if (!t->peers[i].is_open || edge->mode == BR_TOPIC_PUSH ||
+                (edge->offer >= offer && !br_topic_has_dearer_route(t, feed, i)))
                 continue;
             edge->owes_have |= edge->told < offer;
             br_topic_wake(t, feed, i);
@@ -205,6 +208,7 @@ static int send_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint8
                                    .have = {.offer = br_topic_offer(feed),
                                             .kept = feed->kept.count,
                                             .lost_age = now - feed->lost_born,
+                                            .cost = br_topic_cost(t, feed),
                                             .declines = edge->mode != BR_TOPIC_PUSH &&
                                                         (edge->owes_decline || br_topic_is_crowded(t, feed)),
                                             .is_refused = feed->skipped_as_refused &&

@@ -41,6 +41,7 @@ struct br_topic_peer *br_topic_peer_new(struct br_topic *t, bruit_node node)
         t->peer_end++;
     t->peers[i] = (struct br_topic_peer){
         .node = node, .is_up = bruit_host_link_is_up(t->host, node), .owes_hello = true};
+    t->peers[i].zone = br_topic_zone_of(t, node);
     br_list_init(&t->peers[i].turns);
     return &t->peers[i];
 }
@@ -70,6 +71,7 @@ static void open_session(struct br_topic *t, struct br_topic_peer *peer)
     BR_ASSERT(peer->is_up);
     uint8_t index = (uint8_t)(peer - t->peers);
     peer->is_open = true;
+    peer->round_trip = (int64_t)bruit_host_link_round_trip(t->host, peer->node);
     peer->greet_at = 0;
     peer->owes_hello |= t->stop.is_on; /* our greeting may be from before the stop */
     for (uint32_t i = 0; i < t->feeds.count; i++) {

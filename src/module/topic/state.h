@@ -18,6 +18,7 @@
  *     log.c            kept messages and back-pressure
  *     read.c           readers
  *     tree.c           chooses parents; gaps
+ *     route.c          near and far neighbours; one entry into each zone
  *     send.c           what each neighbour is owed
  *     shutdown.c       graceful shutdown: flushes our messages
  *     final_counts.c   graceful shutdown: our final counts, in datagrams
@@ -95,6 +96,7 @@ struct br_topic_edge {
     int64_t lost_born;   /* when the message before `floor` was born */
     uint64_t from;       /* PUSH: the position up to which we have sent. NEXT: the one in its request */
     uint64_t told;       /* the position that we have announced */
+    uint32_t cost;       /* of the neighbour's route */
     uint8_t mode;        /* enum br_topic_mode: what it has asked of us */
     bool is_named;       /* it knows the feed's names */
     bool owes_have;
@@ -166,6 +168,11 @@ struct br_topic_feed {
     uint64_t rejected_hash;
     uint64_t dropped;   /* the last whole message that we dropped together with a rejected one */
 
+    int64_t adopted_at;   /* when we took the parent */
+    int64_t toll;         /* what a far parent adds to the cost of our route; see route.h */
+    uint32_t cost;        /* of the route by which the last piece came */
+    uint64_t dearer_from; /* our position when that cost last rose */
+
     uint64_t skipped; /* the head behind our last gap */
     uint64_t held;    /* the messages that some neighbour is known to have had */
     uint64_t owed;    /* we stop, and no heir has the messages up to this one; or 0 */
@@ -209,6 +216,9 @@ struct br_topic_peer {
     struct br_list turns; /* of edges */
     int64_t piece_at;     /* when a piece of any feed last came */
     int64_t greet_at;     /* when we greet again, unless its hello has come; 0: never */
+    int64_t round_trip;   /* the shortest that we have seen since the session opened */
+    int64_t slow_until;   /* until then, a cheaper route does not make the member our parent */
+    uint64_t zone;        /* br_topic_zone_of() */
     bool we_want;
     bool they_want;
     bool is_up;       /* the link */
@@ -246,8 +256,14 @@ struct br_topic_stop {
     struct br_topic_counts counts;
 };
 
+/* A place on a ring, or a distance: one number of 128 bits. */
+struct br_topic_key {
+    uint64_t zone;
+    uint64_t member;
+};
+
 struct br_topic_near {
-    uint64_t distance;
+    struct br_topic_key distance;
     bruit_node node; /* 0: none */
 };
 
@@ -348,7 +364,9 @@ struct br_topic {
     /* rings.c */
     struct br_topic_near near[BR_TOPIC_SIDES][BR_TOPIC_NEAR];
     bruit_node nearest[BR_TOPIC_SIDES]; /* when we last chose neighbours */
-    uint64_t own_keys[BR_TOPIC_SIDES / 2];
+    struct br_topic_key own_keys[BR_TOPIC_SIDES / 2];
+    uint64_t zone;    /* our own */
+    bruit_node older; /* a member on the rings that knows no zones, so that the rings ignore them; or 0 */
     bool has_rings;
     bool are_rings_stale;
     int64_t awake_until; /* we keep our sessions until then, even without feeds */
@@ -528,6 +546,8 @@ void br_topic_receive_count(struct br_topic *t, bruit_node sender, const struct 
 void br_topic_review(struct br_topic *t, struct br_topic_feed *feed);
 void br_topic_review_due(struct br_topic *t);
 void br_topic_adopt(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer);
+/* The pieces come through another entry now, which gets as much time as a new parent would. */
+void br_topic_note_new_route(struct br_topic *t, struct br_topic_feed *feed);
 /* Gives up the parent, and asks all neighbours for the next message. */
 void br_topic_orphan(struct br_topic *t, struct br_topic_feed *feed);
 /* Gives up the parent until a message of `size` bytes fits. */
@@ -580,6 +600,10 @@ void br_topic_report_notice(struct br_topic *t);
 /* Wants the right neighbours, and no others. */
 void br_topic_choose_neighbours(struct br_topic *t);
 void br_topic_member_changed(struct br_topic *t, bruit_node node, uint32_t changes);
+/* The hook. */
+void br_topic_on_process(void *self, bruit_node node);
+/* A hash of the member's zone; 0 if it has none. */
+uint64_t br_topic_zone_of(const struct br_topic *t, bruit_node node);
 void br_topic_set_lacks(struct br_topic *t, bruit_node node, bool lacks);
 
 /* ---- shutdown.c ---- */

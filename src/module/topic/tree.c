@@ -6,11 +6,14 @@
  * is most ahead replaces it. So a stopped parent is left behind long before anybody suspects it. If no neighbour keeps
  * the next message, we skip to the first one that is kept, and report the gap.
  *
+ * A far neighbour (route.h) gets more time as a parent, and waits longer to become one. On a thin line its haves
+ * overtake the pieces, so it is always ahead, and a second copy would only make the line slower.
+ *
  * A neighbour with little memory can be the first to have a message and the first to drop it. So we do not follow its
  * gap while another neighbour may still bring the message.
  */
 #include "base/check.h"
-#include "module/topic/state.h"
+#include "module/topic/route.h"
 
 /*
  * How long we wait for a goal: from a parent that sends nothing at all, and from one that is slow. With the delay of
@@ -45,11 +48,19 @@ void br_topic_adopt(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer
     BR_ASSERT(!feed->is_own);
     ask_neighbour(t, feed, feed->parent);
     feed->parent = peer;
-    feed->wait_since = br_topic_now(t);
+    feed->wait_since = feed->adopted_at = br_topic_now(t);
     feed->held_until = 0;
     feed->room_due = 0;
     feed->follows_gap = false;
+    br_topic_set_toll(t, feed);
     ask_neighbour(t, feed, peer);
+}
+
+void br_topic_note_new_route(struct br_topic *t, struct br_topic_feed *feed)
+{
+    feed->wait_since = br_topic_now(t);
+    if (feed->switches < TREE_DOUBLINGS_MAX)
+        feed->switches++;
 }
 
 void br_topic_orphan(struct br_topic *t, struct br_topic_feed *feed)
@@ -93,12 +104,28 @@ bool br_topic_skip(struct br_topic *t, struct br_topic_feed *feed, uint64_t head
 /* What the neighbours offer beyond our position. */
 struct tree_choice {
     uint8_t best;    /* the one that is most ahead */
-    uint8_t server;  /* the same among those that keep our next piece and may become the parent */
+    uint8_t server;  /* the best among those that keep our next piece and may become the parent */
     uint8_t skipper; /* among those that have dropped it, the one that keeps the oldest message */
     bool has_spoiled;
     bool has_keeper;  /* one keeps our next piece, though it may be slow or busy */
     bool has_hopeful; /* one that is not our child may still get that piece */
 };
+
+/* Near neighbours come first, and far ones in their turn. But a near one that lacks our goal, as our near parent
+ * does, probably waits for the same entry. */
+static int64_t server_rank(const struct br_topic *t, const struct br_topic_feed *feed, uint8_t peer)
+{
+    if (br_topic_is_far(t, peer))
+        return br_topic_entry_delay(t, peer);
+    bool has_near_parent = feed->parent != BR_TOPIC_NO_PARENT && !br_topic_is_far(t, feed->parent);
+    return has_near_parent && feed->edges[peer].offer < feed->goal ? INT64_MAX : -1;
+}
+
+static bool is_better_server(const struct br_topic *t, const struct br_topic_feed *feed, uint8_t a, uint8_t b)
+{
+    int64_t rank_a = server_rank(t, feed, a), rank_b = server_rank(t, feed, b);
+    return rank_a != rank_b ? rank_a < rank_b : feed->edges[a].offer > feed->edges[b].offer;
+}
 
 static struct tree_choice survey_edges(const struct br_topic *t, const struct br_topic_feed *feed)
 {
@@ -121,7 +148,7 @@ static struct tree_choice survey_edges(const struct br_topic *t, const struct br
         } else if (edges[i].is_spoiled && feed->rejected == br_topic_messages_at(got) + 1) {
             c.has_spoiled = true;
         } else if (!edges[i].has_failed && i != feed->parent &&
-                   (c.server == BR_TOPIC_NO_PARENT || edges[i].offer > edges[c.server].offer)) {
+                   (c.server == BR_TOPIC_NO_PARENT || is_better_server(t, feed, i, c.server))) {
             c.server = i;
         }
     }
@@ -236,6 +263,9 @@ static int64_t seek_parent(struct br_topic *t, struct br_topic_feed *feed, const
 {
     int64_t now = br_topic_now(t);
     if (c->server != BR_TOPIC_NO_PARENT) {
+        int64_t due = feed->wait_since + br_topic_entry_delay(t, c->server);
+        if (now < due && br_topic_is_across(t, c->server) && !t->peers[c->server].is_stopping)
+            return due;
         br_topic_adopt(t, feed, c->server);
         return now;
     }
@@ -262,21 +292,25 @@ static int64_t judge_parent(struct br_topic *t, struct br_topic_feed *feed, cons
     BR_ASSERT(feed->parent < t->peer_end);
     int64_t now = br_topic_now(t), factor = INT64_C(1) << feed->switches;
     int64_t heard = br_topic_later(feed->wait_since, t->peers[feed->parent].piece_at);
-    int64_t due = heard + TREE_SILENT_PATIENCE * factor;
+    int64_t trip = br_topic_later(br_topic_far_trip(t, feed->parent), br_topic_far_trip(t, c->server));
+    int64_t allowance = 2 * trip + br_topic_entry_delay(t, c->server); /* two trips repair a lost packet */
+    int64_t due = br_topic_earlier(heard + (TREE_SILENT_PATIENCE + allowance) * factor,
+                                   feed->wait_since + (TREE_SLOW_PATIENCE + 2 * allowance) * factor);
+    uint32_t slow_cost = br_topic_cost(t, feed);
     if (c->server == BR_TOPIC_NO_PARENT) /* no other candidate: we ask all again, and answers clear `has_failed` */
-        due = heard + TREE_SKIP_PATIENCE * factor;
-    else if (due > feed->wait_since + TREE_SLOW_PATIENCE * factor)
-        due = feed->wait_since + TREE_SLOW_PATIENCE * factor;
+        due = heard + (TREE_SKIP_PATIENCE + allowance) * factor;
     if (now < due)
         return due;
     t->stats.parent_changes++;
     if (feed->switches < TREE_DOUBLINGS_MAX)
         feed->switches++;
     feed->edges[feed->parent].has_failed = true;
-    if (c->server == BR_TOPIC_NO_PARENT)
+    if (c->server == BR_TOPIC_NO_PARENT) {
         br_topic_orphan(t, feed);
-    else
-        br_topic_adopt(t, feed, c->server);
+        return now;
+    }
+    br_topic_adopt(t, feed, c->server);
+    br_topic_undercut(t, feed, slow_cost);
     return now;
 }
 
@@ -299,7 +333,8 @@ static int64_t review_feed(struct br_topic *t, struct br_topic_feed *feed)
         feed->behind_since = feed->goal == 0 ? now : feed->wait_since;
         feed->goal = feed->edges[c.best].offer;
         feed->wait_since = now;
-        feed->switches = 0;
+        /* A thin line on our route stays full until we have caught up, so there the patience shrinks in steps. */
+        feed->switches = (uint8_t)(feed->cost > 0 && feed->switches > 0 ? feed->switches - 1 : 0);
     }
     if (feed->partial == NULL && !br_topic_feed_admit(t, feed))
         return refuse_messages(t, feed, feed->edges[c.best].offer);

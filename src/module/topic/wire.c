@@ -9,7 +9,7 @@
 enum { HELLO_FIRST = 1, HELLO_WANTS = 2, HELLO_FULL = 4, HELLO_FORGOTTEN = 8, HELLO_NOTICE = 16 };
 enum { HELLO_HEIR = 32, HELLO_STOPPING = 64, HELLO_HANDS_OVER = 128 };
 enum { HAVE_MODE = 3 }; /* the mode + 1, or 0 without an ask */
-enum { HAVE_DECLINES = 4, HAVE_STALLED = 16, HAVE_REFUSED = 32, HAVE_MISSED = 64, HAVE_LAST = 128 };
+enum { HAVE_DECLINES = 4, HAVE_COST = 8, HAVE_STALLED = 16, HAVE_REFUSED = 32, HAVE_MISSED = 64, HAVE_LAST = 128 };
 
 /* Fails above `max`. */
 static uint64_t read_leb128(struct br_reader *r, uint64_t max)
@@ -117,6 +117,8 @@ static void read_topic_have(struct br_reader *r, struct br_topic_have *out)
     }
     if (flags & HAVE_STALLED)
         out->stalled = read_topic_age(r);
+    if (flags & HAVE_COST)
+        out->cost = (uint32_t)read_leb128(r, UINT32_MAX);
     if (out->stalled > out->age)
         br_reader_fail(r);
 }
@@ -126,7 +128,8 @@ static void write_topic_have(struct br_writer *w, const struct br_topic_have *ha
     BR_ASSERT(have->kept <= br_topic_messages_at(have->offer));
     br_write_u8(w, (uint8_t)((have->asks ? (int)have->mode + 1 : 0) | have->declines * HAVE_DECLINES |
                              have->is_refused * HAVE_REFUSED | have->has_missed * HAVE_MISSED |
-                             have->is_last * HAVE_LAST | (have->stalled > 0) * HAVE_STALLED));
+                             have->is_last * HAVE_LAST | (have->stalled > 0) * HAVE_STALLED |
+                             (have->cost > 0) * HAVE_COST));
     write_leb128(w, have->offer);
     write_leb128(w, have->kept);
     write_topic_age(w, have->age);
@@ -135,6 +138,8 @@ static void write_topic_have(struct br_writer *w, const struct br_topic_have *ha
         write_leb128(w, have->from);
     if (have->stalled > 0)
         write_topic_age(w, have->stalled);
+    if (have->cost > 0)
+        write_leb128(w, have->cost);
 }
 
 /* On the wire, the size is 1 more; 0 stands for an ignored message. */

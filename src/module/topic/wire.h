@@ -4,7 +4,7 @@
  *
  *     hello    0  flags:u8  [mark]  [notice_age:n]
  *     what     1  feed:u64
- *     have     2  feed:u64  [names]  flags:u8  offer:n  kept:n  age:n  lost_age:n  [from:n]  [stalled:n]
+ *     have     2  feed:u64  [names]  flags:u8  offer:n  kept:n  age:n  lost_age:n  [from:n]  [stalled:n]  [cost:n]
  *     piece    3  feed:u64  [names]  number:n  age:n  size:n  [index:n]  bytes
  *     marks    4  mark...
  *     mark     age:n  feed:u64  head:n
@@ -75,6 +75,7 @@ struct br_topic_have {
     int64_t age;      /* of the newest message */
     int64_t stalled;  /* the part of `age` that members were paused; it may really be a jump of a clock */
     int64_t lost_age; /* the age of the newest message that is not kept */
+    uint32_t cost;    /* of the route by which the sender gets the feed; see route.h */
     bool declines;    /* the sender takes no further child at present */
     bool is_refused;  /* the newest one that is not kept was refused, by the sender or on the way to it */
     bool has_missed;  /* the sender has a gap in the place of the newest message */

@@ -102,6 +102,64 @@ static void test_a_member_that_lacks_the_module_stays_stepped_over_while_the_clu
     assert_true(hear(1).hellos == 0 && hear(2).hello.wants);
 }
 
+static void say_tagged(const char *name, uint8_t host, const char *meta, uint32_t more, uint32_t incarnation)
+{
+    struct peer *peer = peer_new(w, 0, "p", 1);
+    struct br_alive alive = peer_other(peer, name, 1, 1);
+    struct bruit_addr addr = world_addr(8, host, 7946);
+    alive.addr = br_bytes(addr.ip, addr.size);
+    alive.port = addr.port;
+    alive.meta = bruit_text(meta);
+    alive.incarnation = incarnation;
+    alive.life = (6 + incarnation) << 8 | BR_TRAIT_LINKS;
+    alive.more = BR_MORE_RELEASE_0_4 | more;
+    peer_add_alive(peer, &alive);
+    assert_int_equal(peer_send(peer), 0);
+    peer_free(peer);
+    world_run(w, 20 * MS);
+}
+
+static bool is_wanted(const char *name)
+{
+    return br_topic_peer_find(bruit_engine_module(engine, &bruit_topic_module),
+                              bruit_member_find(engine, bruit_text(name))) != NULL;
+}
+
+/* Only "mate" shares n0's zone, that of the members without the tag. */
+static void test_the_rings_ignore_zones_while_an_older_member_runs(void **state)
+{
+    const char *far = "\xff\x81\xa4zone\xa1z";
+    char name[8];
+    (void)state;
+    begin_alone();
+    for (uint8_t i = 1; i < 100; i++) {
+        (void)snprintf(name, sizeof name, "m%u", i);
+        say_tagged(name, (uint8_t)(2 * i), far, BR_MORE_ZONES, 1);
+    }
+    say_tagged("mate", 101, "", BR_MORE_ZONES, 1);
+    publish(10);
+    assert_true(is_wanted("mate"));
+    say_tagged("old", 103, far, 0, 1);
+    assert_false(is_wanted("mate"));
+    say_tagged("old", 103, far, BR_MORE_ZONES, 2);
+    assert_true(is_wanted("mate"));
+}
+
+static void test_a_neighbour_with_a_cheaper_route_becomes_the_parent_unless_it_may_be_below_us(void **state)
+{
+    (void)state;
+    begin_with_a_parent(3);
+    ASK(3, BR_TOPIC_PUSH, AT(1));
+    HAVE(1, .offer = AT(1), .kept = 1, .cost = UINT32_MAX);
+    send_piece(1, 2, 10, 0);
+    assert_int_equal(hear(3).have.cost, UINT32_MAX);
+    HAVE(2, .offer = AT(1), .kept = 1); /* from before the rise */
+    HAVE(3, .offer = AT(2), .kept = 2); /* our child */
+    assert_int_equal(parent(), 1);
+    HAVE(2, .offer = AT(2), .kept = 2, .cost = 5);
+    assert_int_equal(parent(), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -109,6 +167,8 @@ int main(void)
         TEST(test_a_member_without_feeds_wants_neighbours_only_if_older_ones_may_not_reach_it),
         TEST(test_behind_a_neighbour_that_has_refused_the_feed_the_next_one_is_wanted_too),
         TEST(test_a_member_that_lacks_the_module_stays_stepped_over_while_the_cluster_grows),
+        TEST(test_the_rings_ignore_zones_while_an_older_member_runs),
+        TEST(test_a_neighbour_with_a_cheaper_route_becomes_the_parent_unless_it_may_be_below_us),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
