@@ -25,7 +25,7 @@ static struct note record_of(uint8_t authority, uint32_t token, const char *righ
 
 static int add_quietly(uint32_t node, struct note note)
 {
-    return br_tls_token_add(w->nodes[node].engine, br_bytes(note.bytes, note.size), w->now);
+    return br_tls_token_add(w->nodes[node].engine, br_bytes(note.bytes, note.size), false, w->now);
 }
 
 static void add(uint32_t node, struct note note)
@@ -98,6 +98,46 @@ static void test_a_removal_outlasts_its_ca_and_a_failing_disk(void **state)
     assert_true(state_of(0, 1) == BR_TOKEN_REMOVED && state_of(0, 2) == BR_TOKEN_UNTRUSTED);
 }
 
+static void test_a_new_host_gets_no_token_that_a_dropped_ca_has_removed(void **state)
+{
+    (void)state;
+    cluster(1);
+    trust(0, ROOT, OTHER_ROOT);
+    add(0, record_of(ROOT, 1, "write"));
+    add(0, record_of(OTHER_ROOT, 1, REMOVAL));
+    add(0, record_of(OTHER_ROOT, 2, REMOVAL));
+    add(0, record_of(ROOT, 2, "write"));
+    add(0, record_of(ROOT, 3, "write"));
+    trust(0, ROOT, 0);
+    configure(add_member(), BRUIT_TLS_REQUIRE, PATTERN);
+    assert_int_equal(world_join(w, 1, 0), 0);
+    world_run(w, S);
+    assert_true(state_of(1, 1) == BR_TOKEN_UNKNOWN && state_of(1, 2) == BR_TOKEN_UNKNOWN);
+    assert_int_equal(state_of(1, 3), BR_TOKEN_LIVE);
+}
+
+static uint64_t remains_after_removal(uint32_t node, char text[64])
+{
+    add(node, record_of(ROOT, node, REMOVAL));
+    struct bruit_engine *engine = w->nodes[node].engine;
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 30 * BRUIT_SECOND, BRUIT_SECOND, w->now), 0);
+    world_run(w, 12 * BRUIT_SECOND);
+    return bruit_stop_remains(engine, text, 64);
+}
+
+static void test_a_stop_hands_a_removal_over_or_reports_it(void **state)
+{
+    char text[64];
+    (void)state;
+    w->config.watch = BRUIT_WATCH_OFF;
+    cluster(4);
+    assert_int_equal(remains_after_removal(3, text), 0);
+    assert_int_equal(state_of(1, 3), BR_TOKEN_REMOVED);
+    world_partition(w, 1, true);
+    assert_int_equal(remains_after_removal(0, text), 1);
+    assert_string_equal(text, "changes of tokens or revocations: 1");
+}
+
 static void test_a_full_table_refuses_tokens_but_neither_removals_nor_revocations(void **state)
 {
     enum { FIRST = 256, BEYOND = FIRST + BR_TOKENS_MAX, END = FIRST + BR_TOKEN_RECORDS_MAX };
@@ -107,6 +147,8 @@ static void test_a_full_table_refuses_tokens_but_neither_removals_nor_revocation
     for (uint32_t token = FIRST; token < BEYOND; token++)
         assert_int_equal(add_quietly(0, record_of(OTHER_ROOT, token, "read")), 0);
     assert_int_equal(add_quietly(0, record_of(OTHER_ROOT, BEYOND, "read")), BRUIT_EFULL);
+    struct note restored = record_of(OTHER_ROOT, BEYOND, "read");
+    assert_int_equal(br_tls_token_add(w->nodes[0].engine, br_bytes(restored.bytes, restored.size), true, w->now), 0);
     for (uint32_t token = BEYOND; token < END; token++)
         assert_int_equal(add_quietly(0, record_of(OTHER_ROOT, token, REMOVAL)), 0);
     add(0, record_of(OTHER_ROOT, FIRST, REMOVAL));
@@ -235,6 +277,8 @@ int main(void)
         TEST(test_a_token_spreads_at_once_without_a_new_key_and_is_no_revocation),
         TEST(test_a_peer_forges_nothing_and_an_older_one_is_sent_nothing),
         TEST(test_a_removal_outlasts_its_ca_and_a_failing_disk),
+        TEST(test_a_new_host_gets_no_token_that_a_dropped_ca_has_removed),
+        TEST(test_a_stop_hands_a_removal_over_or_reports_it),
         TEST(test_a_full_table_refuses_tokens_but_neither_removals_nor_revocations),
         TEST(test_a_handshake_carries_only_the_part_that_differs),
         TEST(test_no_partition_restart_or_restore_brings_a_removed_token_back),

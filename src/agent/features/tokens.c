@@ -164,7 +164,7 @@ static const char *give_record(struct br_request *request, struct bruit_bytes by
     if (wrong != NULL)
         return wrong;
     enum br_token_state before = br_tls_token_find(agent->engine, record.hash, NULL);
-    int error = br_tls_token_add(agent->engine, bytes, br_agent_now(agent));
+    int error = br_tls_token_add(agent->engine, bytes, is_restored, br_agent_now(agent));
     if (error == BRUIT_EFULL)
         return "This CA has signed as many tokens as it can: 16,384, with the removed ones. Use token files for more";
     if (br_tls_token_find(agent->engine, record.hash, NULL) != before)

@@ -352,7 +352,7 @@ static void log_held(struct bruit_engine *engine)
         else
             write_remains(&t, host);
     }
-    write_amount(&t, "revocations", engine->stop.notes);
+    write_amount(&t, br_tls_word_for_notes(engine->tls), engine->stop.notes);
     (void)br_text_end(&t); /* cut is fine: it is for people */
     if (t.size > 0)
         BR_TRACE(&engine->core.tracer, stops_holding, .what = br_bytes_string(buffer));
@@ -385,7 +385,7 @@ uint64_t bruit_stop_remains(const struct bruit_engine *engine, char *text, size_
     br_text_init(&t, text, size);
     for (size_t i = 0; i < engine->host_count; i++)
         write_remains(&t, &engine->hosts[i]);
-    write_amount(&t, "revocations", engine->stop.notes);
+    write_amount(&t, br_tls_word_for_notes(engine->tls), engine->stop.notes);
     if (br_unjoined_would_fail(engine))
         br_text_string(&t, "; this member could not join any of its seeds");
     (void)br_text_end(&t); /* cut is fine: it is for people */

@@ -194,6 +194,7 @@ static void take_tls_hello(struct br_tunnel *tunnel, struct bruit_bytes body)
         return;
     }
     br_notes_confirm(tunnel->tls, br_buf_bytes(tunnel->ledger));
+    br_token_table_confirm(tunnel->tls, br_buf_bytes(tunnel->token_sums));
     if (!tunnel->is_dialled) {
         send_tls_hello(tunnel);
         br_opening_send_update(tunnel);

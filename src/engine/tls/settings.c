@@ -371,7 +371,7 @@ void br_tls_synced(struct br_tls *tls, const struct bruit_addr *peer, bool is_jo
 /* One visit gives the notes to a member, and the hello of the next shows that it has them. */
 uint32_t br_tls_hand_over(struct br_tls *tls)
 {
-    uint32_t count = 0, slot;
+    uint32_t count = tls->mode != BRUIT_TLS_OFF ? tls->tokens.only_here : 0, slot;
     for (uint32_t i = 0; i < tls->note_count && tls->mode != BRUIT_TLS_OFF; i++)
         count += tls->notes[i].is_only_here && tls->notes[i].arrival != 0;
     if (count > 0 && tls->hand_over_at <= tls->core->now &&
@@ -380,6 +380,11 @@ uint32_t br_tls_hand_over(struct br_tls *tls)
         br_tunnel_visit(tls, slot);
     }
     return count;
+}
+
+const char *br_tls_word_for_notes(const struct br_tls *tls)
+{
+    return tls != NULL && tls->tokens.only_here > 0 ? "changes of tokens or revocations" : "revocations";
 }
 
 bool br_tls_are_notes_on_disk(const struct br_tls *tls)

@@ -82,6 +82,7 @@ struct br_token_table {
     struct br_kept_token *items; /* sorted by key */
     uint32_t count, capacity;
     uint32_t arrivals;
+    uint32_t only_here;                                /* given by the program since a peer last had our sums */
     uint32_t saved_arrivals;                           /* the disk has the records up to this one */
     uint8_t sums[BR_TOKEN_BUCKETS][BR_TOKEN_SUM_SIZE]; /* of the records of trusted CAs */
     void (*changed)(void *context);
@@ -262,6 +263,8 @@ void br_token_table_review(struct br_tls *tls);
 /* For a hello, and for a report. */
 struct bruit_bytes br_token_table_sums(const struct br_tls *tls);
 uint64_t br_token_table_sum_of(const struct br_tls *tls, const uint8_t *authority);
+/* A peer has shown these sums. If they equal ours, a stop has no tokens to hand over. */
+void br_token_table_confirm(struct br_tls *tls, struct bruit_bytes sums);
 /* Sends the records that the peer may lack. */
 void br_token_table_tell(struct br_tunnel *tunnel);
 

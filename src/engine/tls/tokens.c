@@ -1,8 +1,8 @@
 /*
  * The table of signed tokens (docs/internals/decisions/0131-signed-tokens.md).
  *
- * A member keeps one record for each token and CA. A removal replaces the token's record, and nothing replaces a
- * removal by a token, so members that unite their tables in any order end with the same one.
+ * A member keeps one record for each token and CA. A removal replaces the token's records under all CAs, and nothing
+ * replaces a removal by a token, so members that unite their tables in any order end with the same one.
  */
 #include "engine/tls/tokens.h"
 
@@ -122,6 +122,29 @@ static bool is_token_news(const struct br_token_record *record, struct br_token_
     return br_bytes_compare(record->proof.text, known.proof.text) > 0;
 }
 
+static void delete_token_record(struct br_tls *tls, uint32_t place)
+{
+    struct br_kept_token *kept = &tls->tokens.items[place];
+    toggle_token_sum(tls, kept);
+    store_token_record(tls, &kept->key, NULL);
+    br_buf_drop(&tls->core->alloc, kept->bytes);
+    memmove(kept, kept + 1, (--tls->tokens.count - place) * sizeof *kept);
+}
+
+/* Once the CA of a removal is dropped, we could give a new host the token under another CA, but not its removal. */
+static void delete_live_records(struct br_tls *tls, const uint8_t *hash)
+{
+    const struct br_token_table *table = &tls->tokens;
+    uint32_t place = place_of_token(table, hash, BRUIT_TLS_MARK_SIZE);
+    while (has_token_at(table, place, hash, BRUIT_TLS_MARK_SIZE)) {
+        struct br_token_record record = record_of_token(&table->items[place]);
+        if (br_token_record_removes(&record))
+            place++;
+        else
+            delete_token_record(tls, place);
+    }
+}
+
 /* Deletes a record of a CA that was dropped. The only removal of a token stays, or the token could return. */
 static bool evict_token_record(struct br_tls *tls)
 {
@@ -133,9 +156,7 @@ static bool evict_token_record(struct br_tls *tls)
             (br_tls_token_find(tls->engine, kept->key.hash, &deciding) == BR_TOKEN_REMOVED &&
              deciding.bytes.data == kept->bytes->data))
             continue;
-        store_token_record(tls, &kept->key, NULL);
-        br_buf_drop(&tls->core->alloc, kept->bytes);
-        memmove(kept, kept + 1, (--table->count - i) * sizeof *kept);
+        delete_token_record(tls, i);
         return true;
     }
     return false;
@@ -181,12 +202,16 @@ int br_token_table_take(struct br_tls *tls, struct bruit_bytes bytes)
     bool is_known = has_token_at(table, place, &kept.key, sizeof kept.key);
     if (is_known && !is_token_news(&record, record_of_token(&table->items[place])))
         return 0;
+    if (!br_token_record_removes(&record) && br_tls_token_find(tls->engine, record.hash, NULL) == BR_TOKEN_REMOVED)
+        return 0;
     int status = tls->provider->verify(tls->provider->context, &record.proof, &(struct bruit_tls_crl){0});
     if (status == 0 && !is_known && table->count >= BR_TOKEN_RECORDS_MAX && !evict_token_record(tls))
         status = BRUIT_EFULL;
     if (status != 0 || (status = put_token_record(tls, &kept, bytes)) != 0)
         return status;
     store_token_record(tls, &kept.key, kept.bytes);
+    if (br_token_record_removes(&record))
+        delete_live_records(tls, kept.key.hash);
     tls->version++;
     if (tls->newest != NULL) /* the visits of a new key carry tokens too */
         tls->spread_at = tls->core->now;
@@ -209,6 +234,12 @@ int br_token_table_load(struct br_tls *tls, struct bruit_bytes key, struct bruit
 }
 
 /* ---- telling ---- */
+
+void br_token_table_confirm(struct br_tls *tls, struct bruit_bytes sums)
+{
+    if (br_bytes_equal(sums, br_token_table_sums(tls)))
+        tls->tokens.only_here = 0;
+}
 
 void br_token_table_tell(struct br_tunnel *tunnel)
 {
@@ -270,7 +301,7 @@ static uint32_t count_tokens_under(const struct br_token_table *table, const uin
     return count;
 }
 
-int br_tls_token_add(struct bruit_engine *engine, struct bruit_bytes bytes, bruit_time now)
+int br_tls_token_add(struct bruit_engine *engine, struct bruit_bytes bytes, bool is_restored, bruit_time now)
 {
     struct br_tls *tls = engine->tls;
     struct br_token_record record;
@@ -279,12 +310,15 @@ int br_tls_token_add(struct bruit_engine *engine, struct bruit_bytes bytes, brui
         return BRUIT_ENOSYS;
     if (bruit_is_stopping(engine))
         return BRUIT_ECLOSED;
-    if (tls->tokens.count >= BR_TOKENS_MAX && br_token_record_decode(&record, bytes) == 0 &&
+    if (!is_restored && tls->tokens.count >= BR_TOKENS_MAX && br_token_record_decode(&record, bytes) == 0 &&
         !br_token_record_removes(&record) && br_tls_token_find(engine, record.hash, NULL) == BR_TOKEN_UNKNOWN &&
         count_tokens_under(&tls->tokens, record.proof.authority) >= BR_TOKENS_MAX)
         return BRUIT_EFULL;
     br_keys_ensure(tls, 0);
-    return br_token_table_take(tls, bytes);
+    uint32_t arrivals = tls->tokens.arrivals;
+    int status = br_token_table_take(tls, bytes);
+    tls->tokens.only_here += tls->tokens.arrivals - arrivals;
+    return status;
 }
 
 void br_tls_tokens_listen(struct bruit_engine *engine, void (*changed)(void *context), void *context)

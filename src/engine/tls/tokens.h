@@ -14,8 +14,9 @@ enum br_token_state { BR_TOKEN_UNKNOWN, BR_TOKEN_UNTRUSTED, BR_TOKEN_LIVE, BR_TO
 enum br_token_state br_tls_token_find(const struct bruit_engine *engine, const uint8_t *hash,
                                       struct br_token_record *out);
 
-/* Like bruit_tls_add_note(), and with its errors. BRUIT_EFULL also refuses a new token beyond BR_TOKENS_MAX. */
-int br_tls_token_add(struct bruit_engine *engine, struct bruit_bytes bytes, bruit_time now);
+/* Like bruit_tls_add_note(), and with its errors. BRUIT_EFULL also refuses a new token beyond BR_TOKENS_MAX. A backup
+ * may have more, because removals are never refused. */
+int br_tls_token_add(struct bruit_engine *engine, struct bruit_bytes bytes, bool is_restored, bruit_time now);
 
 /* The engine calls `changed`, which must not call the engine, after each change. TLS must be on. */
 void br_tls_tokens_listen(struct bruit_engine *engine, void (*changed)(void *context), void *context);
