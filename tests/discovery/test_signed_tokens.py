@@ -1,12 +1,14 @@
 """`bruit token add`, `remove`, `list` and `sign` among real agents (docs/spec/tokens.md)."""
 import json
 import os
+import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from hashlib import sha256
 from typing import Any
 
 from harness import SECONDS, becomes, discovery, folder, same, write_file
+from processes import Wrapped
 from rig.rpc import Rpc
 from support import until
 from test_tokens import error_of, is_closed, login
@@ -140,7 +142,8 @@ def test_mistakes_and_other_signers_change_nothing(lab: Any) -> None:
         assert "neither an authority" in alpha.token("remove", "legacy", signer=signer)["error"]
     for scope in "", "#key:a", "\u00a0", "key:", "name=b", "keys:a", "key:" + "a" * 5000:
         assert "error" in alpha.token("add", "a", "write", scope), scope
-    for words in ("write", "key:a"), ("a #", "write"), ("", "write"), ("a", "write", "read", "key:a"):
+    for words in ("write", "key:a"), ("a #", "write"), ("", "write"), ("a", "write", "read", "key:a"), \
+            ("a", "read", "write", "key:a"):
         assert "error" in alpha.token("add", *words), words
     assert "argument 3 is no scope" in alpha.token("add", "a", "write", "keys:a")["error"]
     assert "lock you out" in alpha.token("remove", "admin")["error"]
@@ -162,8 +165,43 @@ def test_signed_tokens_count_only_where_an_agent_asks_for_one(lab: Any) -> None:
     beta = Host(lab, "beta", root, alpha, rpc_auth="serf")
     assert "Permission denied" in error_of(login(beta, token), "stats")
     rpc = login(beta, "serf")
-    beta.token("remove", "sha256:" + sha256(b"serf").hexdigest())
+    web = Wrapped(lab, beta, "-rpc-auth=serf", "-drain=10ms")
+    web.await_log("is registered")
+    serf = "sha256:" + sha256(b"serf").hexdigest()
+    assert "lock you out" in beta.token("remove", "-rpc-auth=serf", serf)["error"]
+    beta.token("remove", serf)
     same(is_closed(rpc), True)
+    web.await_log("token")
+
+
+@discovery()
+def test_beside_http_token_file_the_rpc_takes_only_signed_tokens_with_scopes(lab: Any) -> None:
+    alpha, = cluster(lab, 1)
+    beta = Peer(lab, "beta", [alpha.root], alpha.root.issue("beta"), alpha, rpc_auth="serf",
+                http_token_file=write_file(lab, "tokens", FILE))
+    becomes(lambda: "beta" in alpha.run("members")[1], True)
+    rpc = login(beta, alpha.add())
+    assert "Invalid" in error_of(rpc, "auth", {"AuthKey": alpha.token("add", "all", "write")["token"]})
+
+
+@discovery()
+def test_a_removal_may_come_between_the_head_and_the_body_of_a_request(lab: Any) -> None:
+    alpha, = cluster(lab, 1)
+    token = alpha.token("add", "web", "write", "service:web")["token"]
+    apart = Host(lab, "beta", alpha.root)
+    apart.token("remove", "sha256:" + sha256(token.encode()).hexdigest())
+    record, = login(apart, "adm1n").call("token-records", None, True)["Records"]
+    rpc, body = login(alpha, "adm1n"), b'{"Name": "web"}'
+    request = alpha.send("PUT", "agent/service/register", None,
+                         {"X-Consul-Token": token, "Content-Length": str(len(body))}).connection
+    becomes(lambda: "last_used" in alpha.listed()[id_of(token)], True)
+    alpha.process.send_signal(signal.SIGSTOP)       # so that one turn of the agent's loop reads both
+    os.waitpid(alpha.process.pid, os.WUNTRACED)
+    rpc.send("token-give", {"Records": len(record).to_bytes(4, "big") + record})
+    request.send(body)
+    alpha.process.send_signal(signal.SIGCONT)
+    assert request.getresponse().status in (200, 403)
+    same(alpha.request("PUT", "agent/service/register", body, {"X-Consul-Token": token}).status, 403)
 
 
 @discovery(long=True)
@@ -204,7 +242,7 @@ def test_a_removal_by_name_tells_of_a_token_that_got_the_name_meanwhile(lab: Any
     with ThreadPoolExecutor() as pool:      # the removal waits until beta trusts its signer
         removal = pool.submit(alpha.says, 2, "added meanwhile", "token remove", "-signer=" + other.certificate, "shop")
         alpha.logs("removed the token 'shop'")
-        second = beta.add()
+        second = beta.token("add", "-timeout=500ms", "shop", "write")["token"]     # the two differ until then
         beta.trust(alpha.root, other)
         beta.reload()
         removal.result()

@@ -42,8 +42,7 @@ struct br_rule {
 struct br_access {
     struct br_tokens tokens;      /* of the file */
     struct br_blob signed_tokens; /* a struct br_tokens for each, in the order of their hashes */
-    bool (*is_removed)(void *context, const struct br_sha256 *hash); /* by a signed removal; may be NULL */
-    void *context;
+    struct br_blob removed;       /* the hashes of signed removals, in order. If `failed`, no token counts */
     struct br_log *log;
     struct br_token_bucket refusals; /* lines for the log */
     struct br_token_bucket strangers; /* those about unknown tokens, which must not crowd the others out */

@@ -40,10 +40,12 @@ int br_tokens_parse_signed(struct br_tokens *one, const uint8_t *hash, struct br
         found += one->items->grants[i].kind != BR_SCOPE_NONE;
         is_exact &= br_bytes_equal(one->items->grants[i].name, name);
     }
-    if (is_exact && found == scope_count && !(one->items->writes_all && found > 0))
+    if (is_exact && found == scope_count && !(one->items->reads_all && found > 0))
         return 0;
     br_tokens_release(one);
-    return br_why(why, BRUIT_EINVAL, "the name and each scope must be one word, and \"write\" needs its own scopes");
+    return br_why(why, BRUIT_EINVAL,
+                  "the name and each scope must be one word, and each \"read\" or \"write\" needs its own scopes. "
+                  "\"write\" includes reading");
 }
 
 static int compare_with_signed(const void *hash, const void *one)
@@ -64,9 +66,16 @@ struct br_token *br_access_find(const struct br_access *access, const struct br_
     return one != NULL ? one->items : NULL;
 }
 
+static int compare_with_removed(const void *hash, const void *removed)
+{
+    return memcmp(hash, removed, sizeof(struct br_sha256));
+}
+
 bool br_access_is_removed(const struct br_access *access, const struct br_sha256 *hash)
 {
-    return access->is_removed != NULL && access->is_removed(access->context, hash);
+    size_t count = access->removed.size / sizeof *hash;
+    return access->removed.failed ||
+           (count > 0 && bsearch(hash, access->removed.data, count, sizeof *hash, compare_with_removed) != NULL);
 }
 
 const struct br_token *br_access_use(struct br_access *access, const struct br_sha256 *hash)

@@ -424,14 +424,6 @@ bool br_secret_is_placeholder(struct bruit_bytes secret)
                                    "null|none|undefined|metrics");
 }
 
-bool br_secret_matches(struct bruit_bytes secret, struct bruit_bytes offered)
-{
-    size_t difference = secret.size ^ offered.size;
-    for (size_t i = 0; i < secret.size && offered.size > 0; i++)
-        difference |= (size_t)(secret.data[i] ^ offered.data[i % offered.size]);
-    return difference == 0;
-}
-
 const struct br_token *br_tokens_find_hash(const struct br_tokens *tokens, const struct br_sha256 *hash)
 {
     for (size_t low = 0, high = tokens->count; low < high;) {

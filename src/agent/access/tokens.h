@@ -90,9 +90,6 @@ void br_tokens_release(struct br_tokens *tokens);
 /* Whether it looks like what a template leaves when nobody fills it in, such as ${ADMIN_TOKEN}. */
 bool br_secret_is_placeholder(struct bruit_bytes secret);
 
-/* Takes a time that does not reveal how much of `offered` was right. */
-bool br_secret_matches(struct bruit_bytes secret, struct bruit_bytes offered);
-
 /* Finds a token, or returns NULL. A client must give the secret, and never the `hash`. */
 const struct br_token *br_tokens_find_hash(const struct br_tokens *tokens, const struct br_sha256 *hash);
 

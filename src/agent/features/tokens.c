@@ -1,7 +1,7 @@
 /*
  * Puts the cluster's signed tokens in force at this agent, and serves `bruit token`.
  *
- *     token-list                     -> {Asks, Tokens: [{Hash, Name, Own, Rights, State, Used}]}
+ *     token-list                     -> {Asks, Login, Tokens: [{Hash, Name, Rights, State, Used}]}
  *     token-records                  -> {Authorities, Records: [the bytes of each]}
  *     token-give {Records, Restored}    each record follows its size, a u32
  */
@@ -51,24 +51,30 @@ static void review_clients(struct br_agent *agent)
 
 static void on_timer(uv_timer_t *timer);
 
-/* A token whose scopes only a later release knows is left out. Without memory the old tokens stay for a second. */
+/*
+ * The tokens change in the same step in which the servers review their clients. Otherwise a handler would run for a
+ * request whose token is gone. A token whose scopes only a later release knows is left out.
+ */
 static void apply_signed(struct br_agent *agent)
 {
     struct br_blob fresh = BR_BLOB_EMPTY, old = agent->access.signed_tokens;
     struct br_token_record record;
     enum br_token_state state;
     char why[BR_WHY_MAX];
+    br_blob_release(&agent->access.removed);
     for (size_t i = 0; (state = next_token(agent, &i, &record)) != BR_TOKEN_UNKNOWN;) {
         struct br_tokens one = {.count = 0};
+        if (state == BR_TOKEN_REMOVED)
+            br_blob_add(&agent->access.removed, br_bytes(record.hash, sizeof(struct br_sha256)));
         if (state != BR_TOKEN_LIVE || br_blob_reserve(&fresh, sizeof one) == NULL)
             continue;
         fresh.failed = br_tokens_parse_signed(&one, record.hash, record.name, record.rights, why) == BRUIT_ENOMEM;
         br_access_inherit_uses(&agent->access, &one);
         br_blob_add(&fresh, br_bytes(&one, one.count * sizeof one));
     }
-    if (fresh.failed)
+    if (fresh.failed || agent->access.removed.failed)
         br_agent_start_timer(agent, br_feature_state(agent, &br_feature_tokens), on_timer, BRUIT_SECOND);
-    else
+    if (!fresh.failed)
         agent->access.signed_tokens = fresh;
     review_clients(agent);
     release_signed(fresh.failed ? &fresh : &old);
@@ -85,12 +91,6 @@ static void on_change(void *agent)
     br_agent_start_timer(agent, br_feature_state(agent, &br_feature_tokens), on_timer, 0);
 }
 
-static bool is_removed(void *context, const struct br_sha256 *hash)
-{
-    const struct br_agent *agent = context;
-    return agent->engine == NULL || br_tls_token_find(agent->engine, hash->bytes, NULL) == BR_TOKEN_REMOVED;
-}
-
 /* ---- commands ---- */
 
 static void write_token(struct br_request *request, const struct br_token_record *record, const char *state)
@@ -98,10 +98,9 @@ static void write_token(struct br_request *request, const struct br_token_record
     struct br_sha256 hash;
     memcpy(&hash, record->hash, sizeof hash);
     const struct br_token *token = br_access_find(&request->agent->access, &hash);
-    br_pack_map(request->out, NULL, 6);
+    br_pack_map(request->out, NULL, 5);
     br_rpc_write_bytes(request->out, "Hash", br_bytes(&hash, sizeof hash));
     br_pack_text(request->out, "Name", record->name);
-    br_pack_bool(request->out, "Own", token == request->client->token);
     br_pack_text(request->out, "Rights", record->rights);
     br_pack_string(request->out, "State", state);
     br_pack_uint(request->out, "Used", token != NULL ? token->used_at : 0);
@@ -124,15 +123,15 @@ static const char *execute_token_list(struct br_request *request)
     const struct br_tokens *file = &agent->access.tokens;
     struct br_token_record record;
     enum br_token_state state;
-    if (!uv_is_active(br_feature_state(agent, &br_feature_tokens))) /* else the review could close this client */
-        review_clients(agent);                                      /* which counts an open stream as a use */
-    br_pack_map(request->out, NULL, 2);
+    review_clients(agent); /* which counts an open stream as a use */
+    br_pack_map(request->out, NULL, 3);
     br_pack_bool(request->out, "Asks", file->count > 0 || br_options_guards_rpc(&agent->options));
+    br_rpc_write_bytes(request->out, "Login", br_bytes(&request->client->login, sizeof request->client->login));
     size_t list = br_rpc_begin(request->out, "Tokens");
     for (size_t i = 0; (state = next_token(agent, &i, &record)) != BR_TOKEN_UNKNOWN;)
         write_token(request, &record, words[state]);
     for (size_t i = 0; i < file->count; i++)
-        if (!is_removed(agent, &file->items[i].hash))
+        if (!br_access_is_removed(&agent->access, &file->items[i].hash))
             write_token_of_file(request, &file->items[i]);
     br_rpc_end_array(request->out, list);
     return NULL;
@@ -188,8 +187,6 @@ static const char *execute_token_give(struct br_request *request)
 
 static int open_tokens(struct br_agent *agent)
 {
-    agent->access.is_removed = is_removed;
-    agent->access.context = agent;
     br_trust_listen_for_tokens(agent, on_change);
     apply_signed(agent);
     return 0;
@@ -198,6 +195,7 @@ static int open_tokens(struct br_agent *agent)
 static void fini_tokens(struct br_agent *agent)
 {
     release_signed(&agent->access.signed_tokens);
+    br_blob_release(&agent->access.removed);
 }
 
 /* The list is for administrators alone, because a weak token of the file can be guessed from its hash. */

@@ -26,6 +26,7 @@ struct br_caller {
     struct br_agent *agent;
     /* NULL before a client has shown one. An HTTP request has it only while its command executes. */
     const struct br_token *token;
+    struct br_sha256 login; /* the hash of the secret with which an RPC client got `token` */
     char peer[BRUIT_ADDR_TEXT_MAX];
     bool is_expelled;     /* a reload has taken its token or a scope; it may come back with another token */
     uint64_t deleted_keys; /* for the log */

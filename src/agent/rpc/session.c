@@ -31,7 +31,7 @@ static const struct br_token token_of_rpc_auth = {
 
 /*
  * An agent that needs no token takes any, so that its clients can get theirs before it begins to ask. A token without
- * scopes from http_token_file would get around http_writers and client certificates here, and read the gossip keys.
+ * scopes beside http_token_file would get around http_writers and client certificates here, and read the gossip keys.
  */
 static const struct br_token *find_hash(const struct br_rpc *rpc, struct br_sha256 hash)
 {
@@ -39,9 +39,9 @@ static const struct br_token *find_hash(const struct br_rpc *rpc, struct br_sha2
     bool is_of_file = br_tokens_find_hash(&access->tokens, &hash) != NULL;
     const struct br_token *token = is_of_file || rpc->options.needs_token ? br_access_use(access, &hash) : NULL;
     struct br_sha256 auth = br_sha256_of(br_blob_bytes(&rpc->auth));
-    if (rpc->auth.size > 0 && br_secret_matches(br_bytes(&auth, sizeof auth), br_bytes(&hash, sizeof hash)))
+    if (rpc->auth.size > 0 && memcmp(&auth, &hash, sizeof hash) == 0)
         return br_access_is_removed(access, &hash) ? NULL : &token_of_rpc_auth;
-    if (token != NULL && is_of_file && token->reads_all && rpc->options.are_tokens_for_http)
+    if (token != NULL && token->reads_all && rpc->options.are_tokens_for_http)
         token = NULL;
     return token != NULL || rpc->options.needs_token ? token : &br_token_unasked;
 }
@@ -80,6 +80,7 @@ static const char *execute_auth(struct br_request *request)
     if (!allows_streams(client, token, request->why))
         return br_request_deny(request, client->rpc->options.access);
     request->client->token = token;
+    request->client->login = br_sha256_of(args->token);
     return NULL;
 }
 
@@ -112,15 +113,15 @@ static void retire_client(struct br_client *client)
     client->caller.token = &br_token_retired;
 }
 
-static void review_client(struct br_client *client, struct bruit_bytes old_auth)
+static void review_client(struct br_client *client)
 {
     const struct br_token *old = client->caller.token;
     char why[BR_WHY_MAX];
-    const struct br_token *token =
-        old->grant_count > 0 ? find_hash(client->rpc, old->hash)
-                             : find_token(client->rpc, old == &token_of_rpc_auth ? old_auth : br_bytes(NULL, 0));
-    bool had_rpc_auth = old == &token_of_rpc_auth || old == &br_token_retired;
-    if (token == NULL && had_rpc_auth && client->rpc->auth.size > 0 && is_only_wrapper(client)) {
+    const struct br_token *token = old == &br_token_unasked ? find_token(client->rpc, br_bytes(NULL, 0))
+                                                            : find_hash(client->rpc, client->caller.login);
+    bool may_retire = (old == &token_of_rpc_auth || old == &br_token_retired) &&
+                      !br_access_is_removed(client->rpc->options.access, &client->caller.login);
+    if (token == NULL && may_retire && client->rpc->auth.size > 0 && is_only_wrapper(client)) {
         retire_client(client);
         return;
     }
@@ -137,18 +138,17 @@ static void review_client(struct br_client *client, struct bruit_bytes old_auth)
 
 void br_rpc_review_clients(struct br_rpc *rpc, struct br_blob *auth)
 {
-    struct br_blob old_auth = rpc->auth;
     BR_ASSERT(auth == NULL || !auth->failed);
-    if (auth != NULL)
+    if (auth != NULL) {
+        br_blob_release(&rpc->auth);
         rpc->auth = *auth;
+    }
     BR_LIST_EACH(link, &rpc->clients)
     {
         struct br_client *client = BR_LIST_OF(link, struct br_client, link);
         if (client->caller.token != NULL && client->caller.token != &br_token_of_child)
-            review_client(client, br_blob_bytes(&old_auth));
+            review_client(client);
     }
-    if (auth != NULL)
-        br_blob_release(&old_auth);
 }
 
 void br_client_refuse(struct br_client *client, uint64_t seq, const char *error)

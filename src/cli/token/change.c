@@ -62,6 +62,13 @@ static int offer_record(struct br_revoke *job, const void *record)
     return error != 0 ? error : br_token_batch_give(&batch, &job->cli->session, false);
 }
 
+static int confirm_record(struct br_revoke *job)
+{
+    if (br_reply_text(job->state, "Authorities").size > BRUIT_TLS_MARK_SIZE)
+        br_cli_line(job->cli, "Before you drop the signer's CA, run \"bruit token sign\", or new hosts miss this.");
+    return br_revoke_confirm_tokens(job);
+}
+
 static int finish(struct br_cli *cli, int code)
 {
     if (code != 1)
@@ -143,7 +150,7 @@ static int add_token(struct br_revoke *job)
         br_cli_print_progress(cli);
     }
     br_cli_line(cli, "Added the token %s with the ID %s.", cli->words[0], BR_MARK_TEXT(hash.bytes));
-    int code = br_revoke_confirm_tokens(job);
+    int code = confirm_record(job);
     if (!cli->is_json) /* stdout has the secret alone */
         br_blob_flush(&cli->text, stderr);
     return finish(cli, code);
@@ -188,14 +195,16 @@ static bool choose_token(struct br_cli *cli, struct br_sha256 *hash, char name[B
     if (count > 1)
         return !br_cli_error(cli, "Error: %zu tokens are named %s. Give the ID of one, from \"bruit token list\"",
                              count, word);
-    if (found.decoder == NULL)
-        return is_hash || !br_cli_error(cli, "Error: this agent knows no token with that name or ID: see \"bruit token "
-                                             "list\". For a token of another host's file, give " HASH_PREFIX "HEX");
-    if (br_reply_bool(found, "Own"))
+    if (found.decoder != NULL) {
+        memcpy(hash, br_reply_text(found, "Hash").data, sizeof *hash);
+        (void)snprintf(name, BR_TOKEN_NAME_MAX + 1, "%.*s", BR_PRINT_BYTES(br_reply_text(found, "Name")));
+    } else if (!is_hash) {
+        return !br_cli_error(cli, "Error: this agent knows no token with that name or ID: see \"bruit token list\". "
+                                  "For a token of another host's file, give " HASH_PREFIX "HEX");
+    }
+    if (br_bytes_equal(br_reply_text(known, "Login"), br_bytes(hash, sizeof *hash)))
         return !br_cli_error(cli, "Error: this command has logged in with that token, and would lock you out. Add "
                                   "another write token, and repeat this with it in -token-file");
-    memcpy(hash, br_reply_text(found, "Hash").data, sizeof *hash);
-    (void)snprintf(name, BR_TOKEN_NAME_MAX + 1, "%.*s", BR_PRINT_BYTES(br_reply_text(found, "Name")));
     return true;
 }
 
@@ -213,7 +222,7 @@ static int remove_token(struct br_revoke *job)
     br_json_string(&cli->json, "id", BR_MARK_TEXT(hash.bytes));
     br_cli_line(cli, "The token with the ID %s is removed for good.", BR_MARK_TEXT(hash.bytes));
     br_cli_print_progress(cli);
-    int code = br_revoke_confirm_tokens(job);
+    int code = confirm_record(job);
     if (code == 1 || !br_cli_call(cli, "token-list", &known))
         return 1;
     if (find_meant(known, cli->words[0], &found) == 0)
