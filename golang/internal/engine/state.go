@@ -41,6 +41,7 @@ package engine
 // #include "module/kv/replication/parallel_fetch.c"
 // #include "module/kv/replication/ping.c"
 // #include "module/kv/replication/publish.c"
+// #include "module/kv/replication/questions.c"
 // #include "module/kv/replication/schedule.c"
 // #include "module/kv/replication/serve.c"
 // #include "module/kv/replication/shutdown.c"

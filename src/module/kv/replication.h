@@ -12,7 +12,8 @@
  *     replication/schedule.c        comparison with a peer: when, and with which one
  *     replication/ping.c            comparison with a peer: finds one that answers
  *     replication/gossip_loss.c     repairs soon after a partition too short to fail a member (gossip_loss.h)
- *     replication/sync.c            comparison with a peer: asks the questions
+ *     replication/sync.c            comparison with a peer: its course
+ *     replication/questions.c       comparison with a peer: asks and repeats the questions (questions.h)
  *     replication/sync_reply.c      comparison with a peer: handles the answers, and pushes what the peer lacks
  *     replication/sync_archive.c    comparison with a peer: the archives
  *     replication/parallel_fetch.c  comparison with a peer: fetches a part of the missing keys from other peers
@@ -29,6 +30,7 @@
 #include "base/ring.h"
 #include "module/broadcast_log.h"
 #include "module/kv/actor_forks.h"
+#include "module/kv/questions.h"
 #include "module/kv/store/map.h"
 
 #include <bruit/kv.h>
@@ -263,6 +265,12 @@ void br_kv_on_batch(struct br_kv *kv, bruit_node from, struct br_reader *r);
 #define BR_KV_PATHS_MAX 128
 #define BR_KV_WANTS_MAX 256
 
+/* Up to so many keys, a list (10 bytes a key) is shorter than a branch (70 bytes). */
+#define BR_KV_LEAF_KEYS 8
+/* With BR_KV_BULK: a peer that lacks many keys needs the lists anyway, and saves a level of the tree. Older releases
+ * remember 16,384 keys, which the lists of one answer must not exceed. */
+#define BR_KV_BULK_LEAF_KEYS 120
+
 #define BR_KV_MIRRORS_MAX 3
 
 /* The tag of an item of BR_KV_LEAVES. Keys that a half leaf omits do not count as deleted. */
@@ -271,11 +279,8 @@ enum { BR_KV_IS_BRANCH, BR_KV_IS_LEAF, BR_KV_IS_HALF_LEAF };
 /* sync.c has the transitions. */
 enum br_kv_sync_state {
     BR_KV_SYNC_IDLE,
-    BR_KV_SYNC_DIGEST,   /* asked for the peer's digest and context */
-    BR_KV_SYNC_READY,    /* has the peer's context, and no open question */
-    BR_KV_SYNC_ARCHIVE,  /* asked for parts of the archive */
-    BR_KV_SYNC_BRANCHES, /* asked for branches or leaves */
-    BR_KV_SYNC_WANT,     /* asked for keys */
+    BR_KV_SYNC_DIGEST, /* asked for the peer's digest and context */
+    BR_KV_SYNC_WALK,   /* has the peer's context, and asks for what differs */
 };
 
 /* How the peer of a comparison was chosen. */
@@ -283,14 +288,6 @@ enum br_kv_sync_cause {
     BR_KV_SYNC_DRAWN, /* at random */
     BR_KV_SYNC_NAMED, /* it has joined, or has what we lack */
     BR_KV_SYNC_TURN,  /* it asked for the comparison, so we do not ask for one in return */
-};
-
-/* Keys of one hash that differ between the two stores. */
-struct br_kv_wanted {
-    uint64_t hash;
-    uint64_t state; /* the peer's short hash of a key that we lack; 0: do not ask a mirror */
-    bool is_asked;
-    bool by_hash; /* the peer may have keys of this hash whose names we do not know */
 };
 
 /*
@@ -324,7 +321,7 @@ struct br_kv_sync {
     /* Both sides at its beginning. */
     uint32_t life;               /* the peer's */
     uint8_t peer_flags;          /* of its first answer */
-    struct br_kv_context theirs; /* from BR_KV_SYNC_READY on */
+    struct br_kv_context theirs; /* from BR_KV_SYNC_WALK on */
     struct br_kv_digest digest;  /* the peer's */
     struct br_kv_digest ours;
     bool has_archive;                    /* the peer is of release 0.3 or later */
@@ -336,26 +333,24 @@ struct br_kv_sync {
     struct br_kv_path *paths; /* a stack of paths that differ */
     uint32_t path_count;
     uint32_t path_capacity;
-    struct br_kv_path *asked; /* the paths of the open question */
-    uint32_t asked_count;
     struct br_kv_wanted *wanted;
     uint32_t wanted_count;
     uint32_t wanted_capacity;
-    struct br_kv_mirror *mirrors[BR_KV_MIRRORS_MAX];
-    uint32_t mirror_count;
     uint8_t *push; /* an unfinished message with keys that the peer lacks */
     size_t push_size;
     size_t push_capacity;
     size_t pushed;    /* bytes sent so far */
     uint32_t refused; /* keys that did not fit into the store */
 
-    /* The open question. */
-    uint32_t id;
-    struct br_buf *question; /* held, to be repeated */
-    uint32_t attempts;
+    /* Its questions. */
+    struct br_kv_question *questions;                       /* owned; the open ones, the oldest first */
+    struct br_kv_supplier suppliers[1 + BR_KV_MIRRORS_MAX]; /* the peer, then the mirrors */
+    uint32_t mirror_count;
+    uint32_t id; /* of the newest question */
     bruit_time asked_at;
-    bruit_time repeat_at;
-    uint8_t bulk; /* BR_KV_BULK while answers are large and quick, else 0 */
+    bruit_time resume_at;  /* BRUIT_NEVER: only an answer allows a further question */
+    bruit_time round_trip; /* of the peer's quickest answer */
+    uint64_t fetched_keys, fetched_bytes;
 
     /* The next comparison. */
     bruit_time at;   /* BRUIT_NEVER: none is planned */
@@ -424,12 +419,12 @@ void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_k
 
 void br_kv_sync_queue_path(struct br_kv *kv, struct br_kv_path path);
 void br_kv_sync_queue_key(struct br_kv *kv, struct br_kv_wanted wanted);
-/* Drops the next wanted keys if gossip or a burst has brought them meanwhile. It stops at the first key that is
- * still missing: a large value fills a whole answer, so the keys behind it can be checked later. */
-void br_kv_sync_drop_arrived_keys(struct br_kv *kv);
-/* These handle the items of BR_KV_LEAVES and BR_KV_KEYS. They count malformed input and return false. */
-bool br_kv_sync_read_paths(struct br_kv *kv, struct br_reader *r);
-bool br_kv_sync_read_keys(struct br_kv *kv, struct br_reader *r, bool is_answer, bool forward);
+/* Has gossip, a burst or a push brought this key since the peer listed it? */
+bool br_kv_sync_has_arrived(const struct br_kv *kv, const struct br_kv_wanted *wanted);
+/* These handle the items of BR_KV_LEAVES and BR_KV_KEYS. They count malformed input and return false. They remove
+ * what is answered from `question`, which is NULL for keys that come outside a comparison. */
+bool br_kv_sync_read_paths(struct br_kv *kv, struct br_reader *r, struct br_kv_question *question);
+bool br_kv_sync_read_keys(struct br_kv *kv, struct br_reader *r, struct br_kv_question *question, bool forward);
 bool br_kv_read_keys(struct br_kv *kv, struct br_reader *r,
                      void (*on_key)(struct br_kv *kv, struct br_kv_state *key, void *context), void *context);
 /* Sends `push`. */
@@ -441,7 +436,7 @@ void br_kv_push_flush(struct br_kv *kv);
 void br_kv_archive_answer(const struct br_kv *kv, struct br_reader *r, struct br_writer *w);
 void br_kv_archive_write_question(const struct br_kv *kv, struct br_writer *w, struct br_kv_path path);
 /* Counts malformed input and returns false. */
-bool br_kv_archive_read_answer(struct br_kv *kv, struct br_reader *r);
+bool br_kv_archive_read_answer(struct br_kv *kv, struct br_reader *r, struct br_kv_question *question);
 /* Should the comparison go on to the keys now? */
 bool br_kv_archive_is_late(const struct br_kv *kv);
 
@@ -459,17 +454,17 @@ void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, struct br_r
 
 /* ---- parallel_fetch.c ---- */
 
-/* Chooses mirrors for the current comparison, if we lack many of the peer's keys. */
+/* Do both members have the same tag `zone`, or both none? */
+bool br_kv_share_zone(const struct br_kv *kv, bruit_node a, bruit_node b);
+/* Draws up to `most` peers from the zone of `member` (0: from all zones), but not the peer of the comparison. */
+uint32_t br_kv_draw_from_zone(struct br_kv *kv, bruit_node member, bruit_node *drawn, uint32_t most);
+/* Does the comparison have more to fetch than one answer brings? */
+bool br_kv_lacks_much(const struct br_kv *kv);
+/* Chooses mirrors for the current comparison, if it has none and we lack many of the peer's keys. */
 void br_kv_mirrors_choose(struct br_kv *kv);
-void br_kv_mirrors_release(struct br_kv *kv);
-/* Gives each idle mirror a share of the wanted keys. */
-void br_kv_mirrors_ask(struct br_kv *kv);
-/* Returns false if the message is no answer of a mirror. */
-bool br_kv_mirrors_on_keys(struct br_kv *kv, bruit_node from, uint64_t id, struct br_reader *r);
-/* BRUIT_NEVER: no mirror has a share. */
-bruit_time br_kv_mirrors_deadline(const struct br_kv *kv);
-/* Dismisses the mirrors that are late, and takes their shares back. */
-void br_kv_mirrors_expire(struct br_kv *kv);
+/* Asks each mirror that has room for up to `share` of the wanted keys. Returns whether it has asked any. */
+bool br_kv_mirrors_ask(struct br_kv *kv, uint32_t share);
+void br_kv_mirrors_on_keys(struct br_kv *kv, struct br_reader *r, struct br_kv_question *question);
 
 /* ---- serve.c ---- */
 

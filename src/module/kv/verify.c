@@ -80,23 +80,26 @@ static void verify_kv_sync(const struct br_kv *kv)
 {
     const struct br_kv_sync *sync = &kv->sync;
     bool is_idle = sync->state == BR_KV_SYNC_IDLE, has_context = !is_idle && sync->state != BR_KV_SYNC_DIGEST;
-    BR_ASSERT((sync->question == NULL) == (is_idle || sync->state == BR_KV_SYNC_READY));
-    BR_ASSERT(sync->question == NULL || sync->repeat_at != BRUIT_NEVER);
-    BR_ASSERT(sync->question == NULL || sync->asked_at >= sync->began_at);
+    BR_ASSERT(has_context || (sync->questions == NULL) == is_idle);
+    BR_ASSERT(is_idle || sync->questions != NULL || sync->resume_at != BRUIT_NEVER);
     BR_ASSERT(is_idle || kv->is_started);
-    BR_ASSERT(has_context || sync->path_capacity + sync->wanted_capacity + sync->asked_count == 0);
+    BR_ASSERT(has_context || sync->path_capacity + sync->wanted_capacity == 0);
     BR_ASSERT(has_context || sync->push_capacity + sync->mirror_count == 0);
     BR_ASSERT(sync->state != BR_KV_SYNC_DIGEST || !(sync->is_in_archive || sync->lacks_archive));
     BR_ASSERT(sync->state != BR_KV_SYNC_DIGEST || !sync->has_brought_keys);
-    BR_ASSERT(sync->state != BR_KV_SYNC_DIGEST || sync->pushed + sync->peer_flags + sync->bulk == 0);
+    BR_ASSERT(sync->state != BR_KV_SYNC_DIGEST || sync->pushed + sync->peer_flags == 0);
     BR_ASSERT(!has_context || sync->differed_at >= sync->began_at);
     BR_ASSERT(sync->next != 0 || !sync->next_is_turn);
     BR_ASSERT(sync->is_in_use || kv->writes + kv->merged == 0);
     BR_ASSERT(sync->fresh_since <= sync->equal_at);
     BR_ASSERT(sync->count == 0 || sync->equal_at != 0);
     BR_ASSERT((sync->result == BRUIT_KV_EQUAL) == (sync->count > 0 && sync->failures == 0));
-    for (uint32_t i = 0; i < sync->wanted_count; i++)
-        BR_ASSERT(!sync->wanted[i].is_asked || sync->state == BR_KV_SYNC_WANT);
+    for (const struct br_kv_question *question = sync->questions; question != NULL; question = question->next) {
+        BR_ASSERT(question->repeat_at != BRUIT_NEVER);
+        BR_ASSERT(question->asked_at >= sync->began_at);
+        BR_ASSERT(question->supplier->node != 0);
+        BR_ASSERT((question->kind != BR_KV_DIGEST) == has_context);
+    }
     /* Anti-entropy repairs whatever else fails, so a comparison must always be running or planned. */
     BR_ASSERT(!is_idle || sync->at != BRUIT_NEVER || kv->options.sync_interval == 0 || br_kv_next_peer(kv, 0) == 0);
 }
@@ -161,5 +164,5 @@ size_t br_kv_verify(const struct br_kv *kv)
     br_kv_feeds_verify(kv);
     br_kv_log_verify(kv);
     return (size_t)kv->store.keys.used + kv->store.context.actor_count +
-           br_ring_count(&kv->waits.ring) + kv->requests.count + kv->sync.wanted_count;
+           br_ring_count(&kv->waits.ring) + kv->requests.count;
 }

@@ -454,7 +454,7 @@ static int by_hash(const void *a, const void *b)
 static void test_a_tombstone_of_a_mirror_does_not_pass_for_the_value_of_the_peer(void **state)
 {
     struct br_kv_leaf leaves[BR_KV_LEAVES_MAX];
-    uint64_t lowest = 1;
+    uint64_t highest = 1;
     (void)state;
     begin(2);
     give_turn();
@@ -463,16 +463,16 @@ static void test_a_tombstone_of_a_mirror_does_not_pass_for_the_value_of_the_peer
     for (uint64_t number = 1; number <= BR_KV_LEAVES_MAX; number++) {
         uint64_t hash = br_kv_hash(bruit_text(key_name(number))), sum = br_kv_sibling_hash(hash, their_dot(number), 1);
         leaves[number - 1] = (struct br_kv_leaf){hash, br_kv_short(sum, br_kv_of(engine)->sync.salt)};
-        lowest = hash < leaves[lowest - 1].hash ? number : lowest;
+        highest = hash > leaves[highest - 1].hash ? number : highest;
     }
     qsort(leaves, BR_KV_LEAVES_MAX, sizeof *leaves, by_hash);
     begin_leaves(leaves, BR_KV_LEAVES_MAX);
     say(1);
     begin_session(2, BR_KV_KEYS, EXPECT_ONE(2, BR_KV_WANT)->session.id, ANSWER);
-    br_kv_write_key_head(&out, &(struct br_kv_key_head){.key = bruit_text(key_name(lowest)), .sibling_count = 1});
-    br_kv_write_item(&out, &(struct br_kv_write){.dot = their_dot(lowest), .hlc = 1, .is_delete = true}, false);
+    br_kv_write_key_head(&out, &(struct br_kv_key_head){.key = bruit_text(key_name(highest)), .sibling_count = 1});
+    br_kv_write_item(&out, &(struct br_kv_write){.dot = their_dot(highest), .hlc = 1, .is_delete = true}, false);
     say(2);
-    assert_true(!has_seen(their_dot(lowest)) && br_kv_of(engine)->sync.wanted_count == BR_KV_LEAVES_MAX);
+    assert_true(!has_seen(their_dot(highest)) && br_kv_of(engine)->sync.wanted_count == BR_KV_LEAVES_MAX / 2);
 }
 
 /* Two keys with one hash, found by a search over 2^32 keys. The first sorts before the second. */
@@ -526,8 +526,8 @@ static void test_a_comparison_remembers_16384_keys_that_differ(void **state)
     answer_context(their_dot(1));
     for (unsigned depth = 0; depth <= 2; depth++) {
         begin_answer(1, BR_KV_LEAVES, 0);
-        for (uint32_t i = 0; i < sync->asked_count; i++) {
-            struct br_kv_path path = sync->asked[i];
+        for (uint32_t i = 0; i < sync->questions->count; i++) {
+            struct br_kv_path path = sync->questions->items[i].path;
             br_write_u8(&out, depth < 2 ? BR_KV_IS_BRANCH : BR_KV_IS_LEAF);
             if (depth < 2)
                 br_kv_write_branch(&out, &(struct br_kv_branch){path, 20000, 0xff, {0}});
@@ -538,7 +538,7 @@ static void test_a_comparison_remembers_16384_keys_that_differ(void **state)
         }
         hand(1);
     }
-    assert_true(sync->wanted_count == 16384 && !sync->is_incomplete);
+    assert_true(sync->wanted_count + sync->questions->count == 16384 && !sync->is_incomplete);
 }
 
 int main(void)

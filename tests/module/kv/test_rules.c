@@ -515,7 +515,7 @@ static uint8_t ask_root(uint8_t flags)
     return br_read_u8(&EXPECT_ONE(1, BR_KV_LEAVES)->body);
 }
 
-static void test_up_to_eight_keys_are_listed_or_48_in_bulk(void **state)
+static void test_up_to_eight_keys_are_listed_or_120_in_bulk(void **state)
 {
     struct br_kv_branch branch;
     (void)state;
@@ -529,9 +529,9 @@ static void test_up_to_eight_keys_are_listed_or_48_in_bulk(void **state)
     for (uint64_t i = 0; i < 9; i++)
         present |= (uint16_t)(1u << (br_kv_hash(bruit_text(key_name(i))) >> 60));
     assert_true(branch.key_count == 9 && branch.present == present);
-    kv_put_many(w, 0, 9, 39, 10);
+    kv_put_many(w, 0, 9, 111, 10);
     assert_int_equal(ask_root(BR_KV_BULK), BR_KV_IS_LEAF);
-    kv_put_many(w, 0, 48, 1, 10);
+    kv_put_many(w, 0, 120, 1, 10);
     assert_int_equal(ask_root(BR_KV_BULK), BR_KV_IS_BRANCH);
 }
 
@@ -1260,7 +1260,7 @@ int main(void)
         TEST(test_another_peer_replaces_a_source_that_is_silent_or_lags),
         TEST(test_a_batch_with_other_writes_than_were_pulled_ends_the_pulling),
         TEST(test_a_digest_is_answered_with_the_context_unless_it_is_equal),
-        TEST(test_up_to_eight_keys_are_listed_or_48_in_bulk),
+        TEST(test_up_to_eight_keys_are_listed_or_120_in_bulk),
         TEST(test_an_answer_has_the_keys_that_fit_and_says_if_that_is_all),
         TEST(test_an_answer_omits_what_the_asker_holds_and_names_what_is_gone),
         TEST(test_no_answer_shows_a_write_before_it_is_durable),

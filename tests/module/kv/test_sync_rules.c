@@ -259,7 +259,7 @@ static void test_questions_have_256_keys_and_more_only_while_large_answers_come_
     assert_int_equal(answer_wants(1, 0, 100), THEIR_KEYS - 512);
     expect_complete(THEIR_KEYS);
     compare(THEIR_KEYS, 4 * THEIR_KEYS, 0);
-    assert_int_equal(EXPECT_ONE(1, BR_KV_BRANCHES)->session.flags, 0);
+    assert_int_equal(EXPECT_ONE(1, BR_KV_BRANCHES)->session.flags, BR_KV_BULK);
 }
 
 static void test_keys_that_arrive_during_a_comparison_are_not_asked_for(void **state)
@@ -489,7 +489,7 @@ static void test_a_silent_mirror_loses_its_share_after_a_second(void **state)
     begin_session(2, BR_KV_KEYS, EXPECT_ONE(2, BR_KV_WANT)->session.id + 2, ANSWER); /* not its answer */
     say(2);
     assert_int_equal(answer_all_wants(1), 128);
-    assert_in_range(time_until(BR_KV_WANT, 2 * S), 980 * MS, 995 * MS);
+    assert_in_range(time_until(BR_KV_WANT, 2 * S), 1020 * MS, 1035 * MS); /* and eight round trips */
     assert_int_equal(answer_wants(1, 0, 3), 128);
     expect_complete(256);
 }

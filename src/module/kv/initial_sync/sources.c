@@ -3,6 +3,7 @@
  *
  * It compares at once with the first synced peer that answers a ping (contacts.c), so dead members cost no time. A
  * source that does not begin to answer makes way for the next, which gets twice the time: the links may just be slow.
+ * A source in another zone makes way for one in ours, if there is much to fetch.
  */
 #include "base/check.h"
 #include "module/kv/initial_sync/contacts.h"
@@ -14,6 +15,11 @@
 #define FIRST_COMPARISON (10 * BRUIT_SECOND)
 /* A source then has 6.4 s for its first answer. With more, few sources could be tried within BR_KV_GIVE_UP. */
 #define DOUBLINGS_MAX 5
+/* A member of our zone answers only after gossip has told it of us. A far copy waits so long for that. */
+#define NEAR_WAIT (2 * BRUIT_SECOND)
+#define NEAR_PINGS 8
+/* A member of our zone that answers pings, but delivers no keys, must not interrupt the far copy for ever. */
+#define NEAR_SWITCHES_MAX 3
 
 /*
  * May this member hold keys that we lack? A complete peer always may. If our store is empty or has found a source,
@@ -65,6 +71,40 @@ void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted)
         kv->catchup->round_at = br_kv_now(kv);
 }
 
+static bool is_in_own_zone(const struct br_kv *kv, bruit_node node)
+{
+    return br_kv_share_zone(kv, bruit_member_self(bruit_host_engine(kv->host)), node);
+}
+
+/* A member without the tag does not know which peers are near. */
+static bool wants_near_source(const struct br_kv *kv)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    return br_kv_catchup_is_active(kv) && kv->sync.state == BR_KV_SYNC_WALK && br_kv_lacks_much(kv) &&
+           !(kv->sync.peer_flags & BR_KV_UNSYNCED) && kv->catchup->near_switches < NEAR_SWITCHES_MAX &&
+           bruit_member_zone(engine, bruit_member_self(engine)).size > 0 && !is_in_own_zone(kv, kv->sync.node);
+}
+
+/* The pings go on during a far copy, because a member of our zone that began earlier may finish first. */
+bool br_kv_catchup_seek_near_source(struct br_kv *kv)
+{
+    bruit_node drawn[NEAR_PINGS];
+    bool is_round = kv->catchup->round_at <= br_kv_now(kv), may_be_synced = false;
+    bool may_wait = br_time_since(kv->sync.began_at, br_kv_now(kv)) < NEAR_WAIT + 4 * kv->sync.round_trip;
+    if (!(is_round || may_wait) || !wants_near_source(kv))
+        return false;
+    if (is_round)
+        kv->catchup->round_at = br_time_add(br_kv_now(kv), BR_KV_ROUND);
+    uint32_t count = br_kv_draw_from_zone(kv, bruit_member_self(bruit_host_engine(kv->host)), drawn, NEAR_PINGS);
+    for (uint32_t i = 0; i < count; i++) {
+        struct br_kv_contact contact = br_kv_contact_peek(kv, drawn[i]);
+        may_be_synced |= !contact.has_failed && (!contact.has_answered || contact.is_synced);
+        if (is_round)
+            br_kv_ping(kv, drawn[i]);
+    }
+    return may_be_synced && may_wait;
+}
+
 /* May we abandon the present comparison for one with the synced peer `node`? Yes if its peer is not synced, or has
  * not answered yet; but a source first gets some time for its answer. */
 static bool may_interrupt(const struct br_kv *kv, bruit_node node)
@@ -103,8 +143,10 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
         br_kv_obstacle_note_acceptance(kv, from, contact->is_compared && (flags & BR_KV_ACCEPTS));
     if (!contact->is_synced && kv->catchup->source == from) /* it has restarted */
         kv->catchup->source = 0;
-    if (!contact->is_synced || !may_interrupt(kv, from))
+    bool is_nearer = wants_near_source(kv) && is_in_own_zone(kv, from) && !contact->has_failed;
+    if (!contact->is_synced || !(is_nearer || may_interrupt(kv, from)))
         return;
+    kv->catchup->near_switches += is_nearer;
     bool is_passed_over = kv->sync.state == BR_KV_SYNC_DIGEST && kv->sync.node == kv->catchup->source;
     if (is_passed_over && kv->catchup->doublings < DOUBLINGS_MAX)
         kv->catchup->doublings++;

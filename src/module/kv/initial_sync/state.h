@@ -47,6 +47,7 @@ struct br_kv_catchup {
     /* The comparisons. */
     bruit_node source;         /* the synced peer that we have found, or 0 */
     uint32_t doublings;        /* of a source's time for its first answer; one for each that missed it */
+    uint32_t near_switches;    /* from a source in another zone to one in ours */
     bool wants_next;           /* a comparison has ended: look for the next peer at once */
     bool has_required_list;    /* we have required the member list of a source */
     uint32_t members_required; /* how many members that source listed then */

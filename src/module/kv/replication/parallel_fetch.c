@@ -5,6 +5,8 @@
  * of these keys as an ordinary question. We take its answer for a key only if that has exactly the peer's state. The
  * key is then equal to the peer's, as the comparison requires, so a mirror that is behind or stale does no harm. All
  * other keys go back to the comparison, which asks the peer.
+ *
+ * Mirrors come from the peer's zone, so they are as near as the peer, and their bytes cost no more.
  */
 #include "base/check.h"
 #include "module/kv/core.h"
@@ -12,87 +14,77 @@
 /* With fewer missing keys, one answer of the peer usually brings them all. */
 #define MISSING_KEYS_MIN 256
 #define SHARE_MAX 1024
-#define MIRROR_TIMEOUT BRUIT_SECOND
 
-struct br_kv_mirror {
-    bruit_node node; /* 0: dismissed */
-    uint32_t id;     /* of the open question, which exists while `count` is above 0 */
-    bruit_time deadline;
-    uint32_t count;
-    struct br_kv_wanted share[SHARE_MAX];
-};
-
-static bool is_mirror_or_peer(const struct br_kv_sync *sync, bruit_node node)
+bool br_kv_share_zone(const struct br_kv *kv, bruit_node a, bruit_node b)
 {
-    for (uint32_t i = 0; i < sync->mirror_count; i++)
-        if (sync->mirrors[i]->node == node)
-            return true;
-    return node == sync->node;
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    return br_bytes_equal(bruit_member_zone(engine, a), bruit_member_zone(engine, b));
+}
+
+uint32_t br_kv_draw_from_zone(struct br_kv *kv, bruit_node member, bruit_node *drawn, uint32_t most)
+{
+    uint32_t count = 0;
+    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
+        if (node == kv->sync.node || (member != 0 && !br_kv_share_zone(kv, member, node)))
+            continue;
+        uint64_t place = count < most ? count : bruit_host_random_below(kv->host, count + 1);
+        count++;
+        if (place < most)
+            drawn[place] = node;
+    }
+    return count < most ? count : most;
+}
+
+static bool lacks_many_keys(const struct br_kv_sync *sync)
+{
+    return sync->digest.key_count >= sync->ours.key_count + MISSING_KEYS_MIN || sync->wanted_count >= MISSING_KEYS_MIN;
+}
+
+bool br_kv_lacks_much(const struct br_kv *kv)
+{
+    return lacks_many_keys(&kv->sync) || kv->sync.fetched_bytes > BR_KV_CHUNK / 2;
 }
 
 void br_kv_mirrors_choose(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
-    BR_ASSERT(sync->mirror_count == 0);
-    if (sync->digest.key_count < sync->ours.key_count + MISSING_KEYS_MIN)
+    bruit_node drawn[BR_KV_MIRRORS_MAX], self = bruit_member_self(bruit_host_engine(kv->host));
+    if (sync->mirror_count > 0 || !lacks_many_keys(sync))
         return;
-    for (uint32_t draw = 0; draw < 4 * BR_KV_MIRRORS_MAX && sync->mirror_count < BR_KV_MIRRORS_MAX; draw++) {
-        bruit_node node = br_kv_random_peer(kv);
-        struct br_kv_mirror *mirror =
-            is_mirror_or_peer(sync, node) ? NULL : br_alloc_new(kv->alloc, sizeof *mirror);
-        if (mirror == NULL)
+    sync->mirror_count = br_kv_draw_from_zone(kv, sync->node, drawn, BR_KV_MIRRORS_MAX);
+    if (sync->mirror_count == 0 && !br_kv_share_zone(kv, self, sync->node)) /* each host may be a zone */
+        sync->mirror_count = br_kv_draw_from_zone(kv, 0, drawn, BR_KV_MIRRORS_MAX);
+    for (uint32_t i = 0; i < sync->mirror_count; i++)
+        sync->suppliers[1 + i] = (struct br_kv_supplier){.node = drawn[i], .window = BR_KV_CHUNK};
+    for (uint32_t i = 0; i <= sync->mirror_count; i++)
+        br_kv_expect_large(kv, sync->suppliers[i].node, SIZE_MAX); /* the links open while we walk down the tree */
+}
+
+/* Moves up to `most` keys that a mirror may bring to the top of the stack, and returns their number. */
+static uint32_t raise_share(struct br_kv_sync *sync, uint32_t most)
+{
+    uint32_t count = 0;
+    for (uint32_t depth = 0; depth < sync->wanted_count && depth < 4 * SHARE_MAX && count < most; depth++) {
+        struct br_kv_wanted *top = &sync->wanted[sync->wanted_count - 1], wanted = *(top - depth);
+        if (wanted.state == 0)
             continue;
-        mirror->node = node;
-        sync->mirrors[sync->mirror_count++] = mirror;
+        *(top - depth) = *(top - count);
+        *(top - count++) = wanted;
     }
+    return count;
 }
 
-void br_kv_mirrors_release(struct br_kv *kv)
+bool br_kv_mirrors_ask(struct br_kv *kv, uint32_t share)
 {
-    while (kv->sync.mirror_count > 0)
-        br_alloc_free(kv->alloc, kv->sync.mirrors[--kv->sync.mirror_count], sizeof(struct br_kv_mirror));
-}
-
-static void return_share(struct br_kv *kv, struct br_kv_mirror *mirror)
-{
-    while (mirror->count > 0)
-        br_kv_sync_queue_key(kv, mirror->share[--mirror->count]);
-}
-
-/* Moves up to `most` keys from the comparison to the mirror, and asks it for them. */
-static void ask_mirror(struct br_kv *kv, struct br_kv_mirror *mirror, uint32_t most)
-{
-    BR_ASSERT(most <= SHARE_MAX);
-    struct br_kv_sync *sync = &kv->sync;
-    struct br_writer w = br_kv_scratch_writer(kv, BR_KV_CHUNK);
-    uint32_t kept = 0;
-    mirror->id = (uint32_t)bruit_host_random(kv->host) | 1; /* 0 would mean a fetch after an announcement */
-    mirror->deadline = br_time_add(br_kv_now(kv), MIRROR_TIMEOUT);
-    br_kv_begin_session(kv, &w, BR_KV_WANT, mirror->id, sync->bulk);
-    for (uint32_t i = 0; i < sync->wanted_count; i++) {
-        struct br_kv_wanted wanted = sync->wanted[i];
-        if (mirror->count < most && wanted.state != 0 && !wanted.is_asked) {
-            mirror->share[mirror->count++] = wanted;
-            br_kv_write_want(&w, &(struct br_kv_want){.hash = wanted.hash});
-        } else {
-            sync->wanted[kept++] = wanted;
-        }
+    bool has_asked = false;
+    for (uint32_t i = 1; i <= kv->sync.mirror_count; i++) {
+        struct br_kv_supplier *mirror = &kv->sync.suppliers[i];
+        if (mirror->received == 0 && !br_kv_is_line_long(kv)) /* a slow start is too short to matter */
+            mirror->window = kv->sync.suppliers[0].window;
+        uint32_t count = br_kv_may_ask(kv, mirror) ? raise_share(&kv->sync, share < SHARE_MAX ? share : SHARE_MAX) : 0;
+        has_asked |= count > 0 && br_kv_ask_keys(kv, mirror, count);
     }
-    sync->wanted_count = kept;
-    if (mirror->count > 0 && !w.failed && br_kv_send(kv, mirror->node, br_writer_bytes(&w)) == 0)
-        br_kv_budget_take(&kv->budget, br_writer_size(&w));
-    else
-        return_share(kv, mirror);
-}
-
-void br_kv_mirrors_ask(struct br_kv *kv)
-{
-    struct br_kv_sync *sync = &kv->sync;
-    uint32_t share = sync->wanted_count / (sync->mirror_count + 1);
-    uint32_t most = sync->bulk != 0 ? SHARE_MAX : BR_KV_WANTS_MAX;
-    for (uint32_t i = 0; i < sync->mirror_count && share > 0; i++)
-        if (sync->mirrors[i]->node != 0 && sync->mirrors[i]->count == 0)
-            ask_mirror(kv, sync->mirrors[i], share < most ? share : most);
+    return has_asked;
 }
 
 /* Merges a key if we lack it, and the mirror holds exactly the values that the peer has listed. */
@@ -115,8 +107,7 @@ static bool merge_mirrored_key(struct br_kv *kv, const struct br_kv_wanted *want
 
 /* An answer has its keys in the order of the question. */
 struct mirror_answer {
-    struct br_kv_mirror *mirror;
-    uint32_t next; /* the keys of the share before this one are merged, or back in the comparison */
+    struct br_kv_question *question;
     uint32_t merged;
 };
 
@@ -124,50 +115,19 @@ static void on_mirrored_key(struct br_kv *kv, struct br_kv_state *key, void *con
 {
     struct mirror_answer *answer = context;
     uint64_t hash = br_kv_hash(key->key);
-    for (bool is_found = false; !is_found && answer->next < answer->mirror->count;) {
-        const struct br_kv_wanted *wanted = &answer->mirror->share[answer->next++];
+    for (bool is_found = false; !is_found && answer->question->count > 0;) {
+        const struct br_kv_wanted *wanted = &answer->question->items[--answer->question->count].key;
         is_found = wanted->hash == hash;
-        if (is_found && merge_mirrored_key(kv, wanted, key))
+        if (is_found && (merge_mirrored_key(kv, wanted, key) || br_kv_sync_has_arrived(kv, wanted)))
             answer->merged++;
         else
             br_kv_sync_queue_key(kv, (struct br_kv_wanted){.hash = wanted->hash, .by_hash = true});
     }
 }
 
-bool br_kv_mirrors_on_keys(struct br_kv *kv, bruit_node from, uint64_t id, struct br_reader *r)
+void br_kv_mirrors_on_keys(struct br_kv *kv, struct br_reader *r, struct br_kv_question *question)
 {
-    for (uint32_t i = 0; i < kv->sync.mirror_count; i++) {
-        struct br_kv_mirror *mirror = kv->sync.mirrors[i];
-        struct mirror_answer answer = {.mirror = mirror};
-        if (mirror->node != from || mirror->id != id || mirror->count == 0)
-            continue;
-        br_kv_expect_large(kv, from, br_reader_left(r));
-        if (!br_kv_read_keys(kv, r, on_mirrored_key, &answer) || 2 * answer.merged <= answer.next)
-            mirror->node = 0; /* it costs more than it brings */
-        mirror->count -= answer.next;
-        memmove(mirror->share, mirror->share + answer.next, mirror->count * sizeof *mirror->share);
-        return_share(kv, mirror);
-        return true;
-    }
-    return false;
-}
-
-bruit_time br_kv_mirrors_deadline(const struct br_kv *kv)
-{
-    bruit_time deadline = BRUIT_NEVER;
-    for (uint32_t i = 0; i < kv->sync.mirror_count; i++)
-        if (kv->sync.mirrors[i]->count > 0)
-            deadline = br_time_min(deadline, kv->sync.mirrors[i]->deadline);
-    return deadline;
-}
-
-void br_kv_mirrors_expire(struct br_kv *kv)
-{
-    for (uint32_t i = 0; i < kv->sync.mirror_count; i++) {
-        struct br_kv_mirror *mirror = kv->sync.mirrors[i];
-        if (mirror->count > 0 && mirror->deadline <= br_kv_now(kv)) {
-            mirror->node = 0;
-            return_share(kv, mirror);
-        }
-    }
+    struct mirror_answer answer = {.question = question};
+    if (!br_kv_read_keys(kv, r, on_mirrored_key, &answer) || 2 * answer.merged <= question->capacity - question->count)
+        br_kv_questions_dismiss(kv, question->supplier); /* it costs more than it brings */
 }

@@ -85,16 +85,8 @@ void br_kv_on_relay(struct br_kv *kv, bruit_node from, struct br_reader *r)
 void br_kv_search_peer(struct br_kv *kv)
 {
     bruit_node chosen[SEARCH_WIDTH];
-    uint64_t count = 0;
-    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
-        if (node == kv->sync.node)
-            continue;
-        uint64_t place = count < SEARCH_WIDTH ? count : bruit_host_random_below(kv->host, count + 1);
-        count++;
-        if (place < SEARCH_WIDTH)
-            chosen[place] = node;
-    }
-    for (uint64_t i = 0; i < count && i < SEARCH_WIDTH; i++)
+    uint32_t count = br_kv_draw_from_zone(kv, 0, chosen, SEARCH_WIDTH);
+    for (uint32_t i = 0; i < count; i++)
         br_kv_ping(kv, chosen[i]);
 }
 

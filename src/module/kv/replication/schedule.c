@@ -236,8 +236,8 @@ void br_kv_sync_on_first_answer(struct br_kv *kv, bruit_node node)
     bool is_misdirected = kv->sync.state == BR_KV_SYNC_DIGEST && br_host_is_name_held(kv->host);
     if (!(br_kv_sync_is_unanswered(kv) || is_misdirected) || kv->sync.node != node)
         return;
-    kv->sync.attempts = 0;
-    kv->sync.repeat_at = br_kv_now(kv);
+    kv->sync.questions->attempts = 0;
+    kv->sync.questions->repeat_at = br_kv_now(kv);
 }
 
 void br_kv_sync_choose_peer(struct br_kv *kv)

@@ -19,11 +19,6 @@
 #include "base/check.h"
 #include "module/kv/core.h"
 
-/* Up to so many keys, a list (10 bytes a key) is shorter than a branch (70 bytes). */
-#define LEAF_KEYS 8
-/* A peer that lacks most keys needs the lists anyway, and saves a level of the tree. */
-#define BULK_LEAF_KEYS 48
-
 /* Questions that wait for the disk are looked at again after this. */
 #define DISK_WAIT (20 * BRUIT_MILLISECOND)
 
@@ -167,7 +162,7 @@ static void write_branch(const struct br_kv *kv, struct br_writer *w, struct br_
 /* Each question repeats the salt, because this side keeps no state. */
 static void answer_branches(struct br_kv *kv, bruit_node from, uint32_t id, bool is_bulk, struct br_reader *r)
 {
-    uint32_t leaf_keys = is_bulk ? BULK_LEAF_KEYS : LEAF_KEYS;
+    uint32_t leaf_keys = is_bulk ? BR_KV_BULK_LEAF_KEYS : BR_KV_LEAF_KEYS;
     size_t paths = br_reader_left(r) > 8 ? BR_KV_PATHS_MAX : 0; /* a ping has only the salt */
     size_t size = BR_KV_BEGIN_MAX + 5 + paths * (80 + 14 * (size_t)leaf_keys);
     struct br_writer w = br_kv_scratch_writer(kv, size);

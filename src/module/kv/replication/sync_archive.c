@@ -102,28 +102,25 @@ static void read_archive_ranges(struct br_kv *kv, struct br_reader *r, struct br
         kv->sync.lacks_archive = true;
 }
 
-bool br_kv_archive_read_answer(struct br_kv *kv, struct br_reader *r)
+bool br_kv_archive_read_answer(struct br_kv *kv, struct br_reader *r, struct br_kv_question *question)
 {
-    struct br_kv_sync *sync = &kv->sync;
-    BR_ASSERT(sync->state == BR_KV_SYNC_ARCHIVE);
-    uint32_t answered = 0;
-    for (; answered < sync->asked_count && br_reader_left(r) > 0; answered++) {
-        struct br_kv_path path;
+    BR_ASSERT(question->kind == BR_KV_ARCHIVE);
+    while (question->count > 0 && br_reader_left(r) > 0) {
+        struct br_kv_path path, asked = question->items[--question->count].path;
         br_kv_read_path(r, &path);
         uint8_t tag = br_read_u8(r);
-        if (r->failed || tag > IS_RANGES || path.prefix != sync->asked[answered].prefix ||
-            path.depth != sync->asked[answered].depth)
+        if (r->failed || tag > IS_RANGES || path.prefix != asked.prefix || path.depth != asked.depth)
             br_reader_fail(r);
         else if (tag == IS_BRANCH)
             read_archive_branch(kv, r, path);
         else
             read_archive_ranges(kv, r, path);
     }
-    if (r->failed || answered == 0 || br_reader_left(r) > 0) {
+    if (r->failed || question->count == question->capacity || br_reader_left(r) > 0) {
         bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         return false;
     }
-    while (sync->asked_count > answered)
-        br_kv_sync_queue_path(kv, sync->asked[--sync->asked_count]);
+    for (uint32_t i = 0; i < question->count; i++)
+        br_kv_sync_queue_path(kv, question->items[i].path);
     return true;
 }

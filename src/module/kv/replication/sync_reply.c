@@ -9,9 +9,9 @@
 #include "base/check.h"
 #include "module/kv/core.h"
 
-/* Sixteen levels of sixteen children for each path of a question. An honest peer causes no more. */
-#define PATHS_WAIT_MAX 32768
-#define WANTED_MAX 16384
+/* More than the answers of an honest peer to a whole window of questions bring. */
+#define PATHS_WAIT_MAX 262144
+#define WANTED_MAX 262144
 
 /* Pushes have no back-pressure, and many members may push the same keys. The peer fetches the rest in its turn. */
 #define PUSHED_MAX (BR_KV_CHUNK / 2)
@@ -153,7 +153,7 @@ void br_kv_sync_queue_key(struct br_kv *kv, struct br_kv_wanted wanted)
     sync->wanted[sync->wanted_count++] = wanted;
 }
 
-static bool has_arrived(const struct br_kv *kv, const struct br_kv_wanted *wanted)
+bool br_kv_sync_has_arrived(const struct br_kv *kv, const struct br_kv_wanted *wanted)
 {
     uint32_t key;
     struct br_kv_path path = {.prefix = wanted->hash, .depth = 16};
@@ -161,22 +161,14 @@ static bool has_arrived(const struct br_kv *kv, const struct br_kv_wanted *wante
            br_kv_short(br_kv_store_version(&kv->store, key), kv->sync.salt) == wanted->state;
 }
 
-void br_kv_sync_drop_arrived_keys(struct br_kv *kv)
-{
-    struct br_kv_sync *sync = &kv->sync;
-    while (sync->wanted_count > 0 && has_arrived(kv, &sync->wanted[sync->wanted_count - 1]))
-        sync->wanted_count--;
-}
-
 /* ------------------------------------------------------------------ branches and leaves */
 
-static bool take_asked(struct br_kv *kv, struct br_kv_path path)
+static bool take_asked(struct br_kv_question *question, struct br_kv_path path)
 {
-    struct br_kv_sync *sync = &kv->sync;
-    for (uint32_t i = 0; i < sync->asked_count; i++) {
-        if (sync->asked[i].prefix != path.prefix || sync->asked[i].depth != path.depth)
+    for (uint32_t i = question->count; i-- > 0;) {
+        if (question->items[i].path.prefix != path.prefix || question->items[i].path.depth != path.depth)
             continue;
-        sync->asked[i] = sync->asked[--sync->asked_count];
+        question->items[i] = question->items[--question->count];
         return true;
     }
     return false;
@@ -258,7 +250,7 @@ static void on_leaves(struct br_kv *kv, struct br_kv_path path, const struct br_
             on_missing(kv, keys[at], is_half);
 }
 
-static bool read_leaves(struct br_kv *kv, struct br_reader *r, bool is_half)
+static bool read_leaves(struct br_kv *kv, struct br_reader *r, struct br_kv_question *question, bool is_half)
 {
     struct br_kv_leaf leaves[BR_KV_LEAVES_MAX];
     struct br_kv_leaf_head head;
@@ -268,37 +260,37 @@ static bool read_leaves(struct br_kv *kv, struct br_reader *r, bool is_half)
         if (i > 0 && leaves[i].hash < leaves[i - 1].hash)
             br_reader_fail(r);
     }
-    if (r->failed || !take_asked(kv, head.path))
+    if (r->failed || !take_asked(question, head.path))
         return false;
     on_leaves(kv, head.path, leaves, head.key_count, is_half);
     return true;
 }
 
-static bool read_branch(struct br_kv *kv, struct br_reader *r)
+static bool read_branch(struct br_kv *kv, struct br_reader *r, struct br_kv_question *question)
 {
     struct br_kv_branch branch;
     br_kv_read_branch(r, &branch);
-    if (r->failed || !take_asked(kv, branch.path))
+    if (r->failed || !take_asked(question, branch.path))
         return false;
     on_branch(kv, &branch);
     return true;
 }
 
-static bool read_path(struct br_kv *kv, struct br_reader *r)
+static bool read_path(struct br_kv *kv, struct br_reader *r, struct br_kv_question *question)
 {
     switch (br_read_u8(r)) {
-    case BR_KV_IS_BRANCH: return read_branch(kv, r);
-    case BR_KV_IS_LEAF: return read_leaves(kv, r, false);
-    case BR_KV_IS_HALF_LEAF: return read_leaves(kv, r, true);
+    case BR_KV_IS_BRANCH: return read_branch(kv, r, question);
+    case BR_KV_IS_LEAF: return read_leaves(kv, r, question, false);
+    case BR_KV_IS_HALF_LEAF: return read_leaves(kv, r, question, true);
     default: return false;
     }
 }
 
-bool br_kv_sync_read_paths(struct br_kv *kv, struct br_reader *r)
+bool br_kv_sync_read_paths(struct br_kv *kv, struct br_reader *r, struct br_kv_question *question)
 {
-    BR_ASSERT(kv->sync.state == BR_KV_SYNC_BRANCHES);
+    BR_ASSERT(question->kind == BR_KV_BRANCHES);
     while (br_reader_left(r) > 0)
-        if (!read_path(kv, r)) {
+        if (!read_path(kv, r, question)) {
             bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
             return false;
         }
@@ -307,14 +299,12 @@ bool br_kv_sync_read_paths(struct br_kv *kv, struct br_reader *r)
 
 /* ------------------------------------------------------------------ keys */
 
-static void forget_wanted(struct br_kv *kv, uint64_t hash)
+static void forget_wanted(struct br_kv_question *question, uint64_t hash)
 {
-    struct br_kv_sync *sync = &kv->sync;
-    for (uint32_t i = sync->wanted_count; i-- > 0;)
-        if (sync->wanted[i].hash == hash && sync->wanted[i].is_asked) {
-            memmove(&sync->wanted[i], &sync->wanted[i + 1],
-                    (sync->wanted_count - i - 1) * sizeof *sync->wanted);
-            sync->wanted_count--;
+    for (uint32_t i = question->count; i-- > 0;)
+        if (question->items[i].key.hash == hash) {
+            question->count--;
+            memmove(&question->items[i], &question->items[i + 1], (question->count - i) * sizeof *question->items);
             return;
         }
 }
@@ -375,7 +365,8 @@ bool br_kv_read_keys(struct br_kv *kv, struct br_reader *r,
 }
 
 struct keys_message {
-    bool is_answer, forward;
+    struct br_kv_question *question;
+    bool forward;
 };
 
 /* A push must not delete values of our own actor. It comes without the peer's context, which would show whether
@@ -393,21 +384,22 @@ static void keep_own_values(const struct br_kv *kv, struct br_kv_state *key, str
 static void on_peer_key(struct br_kv *kv, struct br_kv_state *key, void *context)
 {
     const struct keys_message *message = context;
+    bool is_answer = message->question != NULL;
     struct br_kv_dot gone[BR_KV_SIBLINGS_MAX];
-    if (!message->is_answer)
+    if (!is_answer)
         keep_own_values(kv, key, gone);
-    key->joining = message->is_answer ? &kv->sync.theirs : NULL;
-    if (!merge_item(kv, key, message->is_answer, message->forward)) {
+    key->joining = is_answer ? &kv->sync.theirs : NULL;
+    if (!merge_item(kv, key, is_answer, message->forward)) {
         kv->sync.is_incomplete = true;
         kv->sync.refused +=
             kv->health.limit == BRUIT_KV_LIMIT_MEMORY || kv->health.limit == BRUIT_KV_LIMIT_KEYS;
     }
-    if (message->is_answer)
-        forget_wanted(kv, br_kv_hash(key->key));
+    if (is_answer)
+        forget_wanted(message->question, br_kv_hash(key->key));
 }
 
-bool br_kv_sync_read_keys(struct br_kv *kv, struct br_reader *r, bool is_answer, bool forward)
+bool br_kv_sync_read_keys(struct br_kv *kv, struct br_reader *r, struct br_kv_question *question, bool forward)
 {
-    BR_ASSERT(!is_answer || kv->sync.state == BR_KV_SYNC_WANT);
-    return br_kv_read_keys(kv, r, on_peer_key, &(struct keys_message){is_answer, forward});
+    BR_ASSERT(question == NULL || question->kind == BR_KV_WANT);
+    return br_kv_read_keys(kv, r, on_peer_key, &(struct keys_message){question, forward});
 }
