@@ -239,6 +239,14 @@ static int send_on_link(struct bruit_host *host, bruit_node node, struct bruit_b
                         : br_link_send(&host->engine->links, link, channel_of(host), message, haste);
 }
 
+int br_host_link_send_within(struct bruit_host *host, bruit_node node, struct bruit_bytes message, size_t queue_max)
+{
+    struct br_link *link = link_of(host, node);
+    if (link == NULL)
+        return BRUIT_ENOENT;
+    return br_link_send_within(&host->engine->links, link, channel_of(host), message, BR_LINK_SOON, queue_max);
+}
+
 int bruit_host_link_send(struct bruit_host *host, bruit_node node, struct bruit_bytes message)
 {
     return send_on_link(host, node, message, BR_LINK_SOON);

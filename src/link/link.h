@@ -286,6 +286,9 @@ void br_links_take_invitation(struct br_links *links, struct bruit_bytes body);
 /* See bruit_host_link_send() and bruit_host_link_pause(). The link is up and has the channel. */
 int br_link_send(struct br_links *links, struct br_link *link, unsigned channel, struct bruit_bytes message,
                  enum br_link_haste haste);
+/* The same with another limit than BRUIT_LINK_QUEUE_MAX. */
+int br_link_send_within(struct br_links *links, struct br_link *link, unsigned channel, struct bruit_bytes message,
+                        enum br_link_haste haste, size_t queue_max);
 void br_link_pause(struct br_links *links, struct br_link *link, unsigned channel, bool is_paused);
 
 #endif

@@ -210,13 +210,19 @@ static int queue_runs(struct br_links *links, struct br_channel *channel, const 
 int br_link_send(struct br_links *links, struct br_link *link, unsigned number, struct bruit_bytes message,
                  enum br_link_haste haste)
 {
+    return br_link_send_within(links, link, number, message, haste, BRUIT_LINK_QUEUE_MAX);
+}
+
+int br_link_send_within(struct br_links *links, struct br_link *link, unsigned number, struct bruit_bytes message,
+                        enum br_link_haste haste, size_t queue_max)
+{
     BR_ASSERT(link->stage == BR_LINK_UP);
     BR_ASSERT(haste == BR_LINK_SOON || haste == BR_LINK_UNHURRIED);
     BR_ASSERT(has_channel(link, number));
     struct br_channel *channel = &link->channels[number];
     if (message.size > links->message_max[number])
         return BRUIT_ETOOBIG;
-    if (channel->queued >= BRUIT_LINK_QUEUE_MAX) {
+    if (channel->queued >= queue_max) {
         channel->is_blocked = true;
         return BRUIT_EFULL;
     }

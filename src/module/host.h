@@ -80,6 +80,8 @@ int br_host_reconnect(struct bruit_host *host, struct bruit_bytes name, const st
  * A stream tells its sender only at the end, so it may be another's.
  */
 bool br_host_is_receiving_slowly(const struct bruit_host *host, bruit_node node);
+/* As bruit_host_link_send(), with another limit than BRUIT_LINK_QUEUE_MAX. */
+int br_host_link_send_within(struct bruit_host *host, bruit_node node, struct bruit_bytes message, size_t queue_max);
 
 /* We have told or learnt something that may have been lost on its way to our successor: see br_sync_doubt(). */
 void br_host_doubt(struct bruit_host *host);

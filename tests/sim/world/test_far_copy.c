@@ -129,6 +129,7 @@ static struct cost catch_up(uint32_t seed, uint32_t rate)
 static void test_a_long_line_is_kept_busy_even_if_commits_are_slow(void **state)
 {
     (void)state;
+    struct bruit_stats stats;
     disk_latency = 800 * MS;
     begin("ab");
     fill(1000, 5000);
@@ -136,6 +137,8 @@ static void test_a_long_line_is_kept_busy_even_if_commits_are_slow(void **state)
     struct cost cost = catch_up(0, 0);
     assert_in_range(cost.ms, 2400, 5500);
     assert_in_range(cost.far_bytes, 5000000, 5200000);
+    bruit_stats_get(bruit_sim_engine(sim, 0), &stats);
+    assert_in_range(stats.streams_out, 0, 10); /* the answers stay on the link */
 }
 
 static void test_many_small_keys_take_few_round_trips(void **state)

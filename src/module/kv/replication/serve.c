@@ -42,7 +42,12 @@ static void send_answer(struct br_kv *kv, bruit_node to, const struct br_writer 
     if (w->failed)
         return; /* without memory: asked again */
     br_kv_budget_take(&kv->budget, br_writer_size(w));
-    (void)br_kv_send(kv, to, br_writer_bytes(w));
+    /* The answers to a whole window may wait on the link. On a stream, each would begin with a slow start. */
+    if (br_writer_size(w) > bruit_host_message_room(kv->host) &&
+        br_host_link_send_within(kv->host, to, br_writer_bytes(w), BR_KV_WINDOW_MAX) == 0)
+        kv->bytes_out += br_writer_size(w);
+    else
+        (void)br_kv_send(kv, to, br_writer_bytes(w));
     /* A short answer did not need the large buffer. We free it now, because the next tick may be minutes away. */
     if (kv->scratch_size >= BR_KV_BULK_MAX && br_writer_size(w) <= BR_KV_CHUNK && kv->feeds.count == 0)
         br_kv_scratch_release(kv);
