@@ -207,7 +207,7 @@ def test_a_removal_may_come_between_the_head_and_the_body_of_a_request(lab: Any)
 @discovery(long=True)
 def test_doctor_holds_a_change_of_the_ca_back_until_all_is_signed(lab: Any) -> None:
     hosts = alpha, beta = cluster(lab, 2)
-    old, new, shop = alpha.root, Pair(lab, days=100), alpha.add()
+    old, new, shop = alpha.root, Pair(lab, days=60), alpha.add()
     for host in hosts:
         host.trust(old, new)
         host.reload()

@@ -114,20 +114,28 @@ bool br_doctor_diagnose_outgoing(struct br_doctor *doctor, const struct br_tls_r
 
 /* ---- signed tokens ---- */
 
-/* The CA that lasts longest is taken for the new one, as long as it has issued no member's certificate. */
-static bool is_new_authority_bare(const struct br_token_records *records, const struct br_tls_report *in_use)
+/* Has this CA signed neither a member's certificate nor a token, although there are tokens? */
+static bool is_bare(const struct br_token_records *records, const struct br_tls_report *in_use, const uint8_t *ca)
 {
-    const uint8_t *newest = in_use->authorities.data;
-    for (size_t at = 0; at < in_use->authorities.size; at += BR_REPORT_AUTHORITY_SIZE)
-        if (br_tls_report_expiry_of(in_use, in_use->authorities.data + at) >= br_tls_report_expiry_of(in_use, newest))
-            newest = in_use->authorities.data + at;
     bool has_tokens = false;
     for (size_t i = 0; i < records->count; i++) {
-        if (memcmp(records->items[i].proof.authority, newest, BR_REPORT_AUTHORITY_SIZE) == 0)
+        if (memcmp(records->items[i].proof.authority, ca, BR_REPORT_AUTHORITY_SIZE) == 0)
             return false;
         has_tokens |= br_marks_have(records->authorities, records->items[i].proof.authority);
     }
-    return has_tokens && !br_tls_report_has_in_chain(in_use, newest);
+    return has_tokens && !br_tls_report_has_in_chain(in_use, ca);
+}
+
+/* Nothing says which CA is the new one. It may be the last of the file, or the one that lasts longest. */
+static bool is_new_authority_bare(const struct br_token_records *records, const struct br_tls_report *in_use)
+{
+    const uint8_t *longest = in_use->authorities.data, *last = longest;
+    for (size_t at = 0; at < in_use->authorities.size; at += BR_REPORT_AUTHORITY_SIZE) {
+        last = in_use->authorities.data + at;
+        if (br_tls_report_expiry_of(in_use, last) >= br_tls_report_expiry_of(in_use, longest))
+            longest = last;
+    }
+    return is_bare(records, in_use, last) || is_bare(records, in_use, longest);
 }
 
 bool br_doctor_has_unsigned_tokens(struct br_doctor *doctor, const struct br_tls_report *in_use)
