@@ -72,7 +72,8 @@ static int offer_tokens(struct br_session *session, const struct br_tokens *toke
     }
     return br_why(session->why, BRUIT_EREMOTE,
                   "%s: the agent knows none of those in %.300s. If they are new, it needs a reload: "
-                  "\"systemctl reload bruit\", or SIGHUP. An agent with http_token_file wants that of rpc_auth",
+                  "\"systemctl reload bruit\", or SIGHUP. An agent with http_token_file wants that of rpc_auth. "
+                  "\"bruit token list\" shows removed ones",
                   br_rpc_error_text(BR_RPC_WRONG_TOKEN), path);
 }
 

@@ -121,6 +121,7 @@ def test_accept_names_the_host_and_keeps_no_secret_of_the_group(lab: Any) -> Non
             same((answer["name"], answer["changed"]), (name.removesuffix(".worker") + ".worker", is_new))
         same((site.top / f"{number}/ca.pem").read_text(), (site.top / "bruit-ca/ca.pem").read_text())
     same(len({path.read_text() for path in site.top.glob("[0-9]/member-key.pem")}), len(names))
+    assert "keeps its certificate" in site.run(0, "accept", "-config-dir=0", text=newer)[0]
     secret = key_of(line.strip()).splitlines()[1]
     assert not any(secret in content for content in site.files().values() if content)
     for name in "a*", "a,DNS:a", "a b", "x" * 240:

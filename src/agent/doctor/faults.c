@@ -42,7 +42,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "Replace the files; that needs no restart. If a tool should have renewed them, check that tool."},
     [BR_FAULT_STORE_FILLING] =
         {"store-filling", "its key-value store is nearly full",
-         "At the limit it refuses writes, and no new service can be registered.",
+         "At the limit it refuses writes. Services have only a sixteenth of the limit on top.",
          "Delete keys, or raise -kv-memory on all agents, which needs a restart. `bruit kv stat` has the limits."},
     [BR_FAULT_TLS_OUTDATED] =
         {"tls-outdated", "its certificate of that authority has expired or does within 30 days, unlike other members'",

@@ -103,6 +103,9 @@ static int run_accept(struct br_cli *cli)
                         host.folder);
     if (result >= 0) {
         br_host_tell(&host, &invitation, cli);
+        if (result == BR_UNPACKED_BEFORE && invitation.group[0] != 0)
+            br_cli_line(cli, "This host keeps its certificate, and so its expiry. For a new one, first remove\n"
+                             "  " BR_MEMBER_SETTINGS ", member.pem, member-key.pem and revocations.pem.");
         br_blob_text(&cli->text, "\nThe invitation has the seeds ");
         br_host_list_seeds(&invitation, cli, &cli->text);
         br_cli_line(cli, ".");

@@ -151,6 +151,8 @@ static int add_token(struct br_revoke *job)
     }
     br_cli_line(cli, "Added the token %s with the ID %s.", cli->words[0], BR_MARK_TEXT(hash.bytes));
     int code = confirm_record(job);
+    if (code == BR_EXIT_INCOMPLETE)
+        br_cli_line(cli, "The token still spreads. A repeat would add a second token.");
     if (!cli->is_json) /* stdout has the secret alone */
         br_blob_flush(&cli->text, stderr);
     return finish(cli, code);
