@@ -38,6 +38,8 @@ struct br_tls_report;
 bool br_doctor_diagnose_outgoing(struct br_doctor *doctor, const struct br_tls_report *in_use);
 /* Is `bruit token sign` due, or does the agent not say? */
 bool br_doctor_has_unsigned_tokens(struct br_doctor *doctor, const struct br_tls_report *in_use);
+/* Has only a dropped CA signed the removal of some token? A host that lacks that removal can no longer learn it. */
+bool br_doctor_has_stranded_removals(struct br_doctor *doctor);
 bool br_doctor_check_views(struct br_doctor *doctor);
 bool br_doctor_check_store(struct br_doctor *doctor);
 

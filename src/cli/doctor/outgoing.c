@@ -153,3 +153,17 @@ bool br_doctor_has_unsigned_tokens(struct br_doctor *doctor, const struct br_tls
     br_token_records_release(&records);
     return is_due;
 }
+
+bool br_doctor_has_stranded_removals(struct br_doctor *doctor)
+{
+    struct br_token_records records = {.count = 0};
+    bool is_stranded = false;
+    (void)br_token_records_fetch(&records, doctor->session); /* a token with scopes gets no records */
+    for (size_t i = 0; i < records.count && !is_stranded;) {
+        is_stranded = br_token_record_removes(&records.items[i]);
+        for (size_t end = br_token_records_end(&records, i); i < end; i++)
+            is_stranded &= !br_marks_have(records.authorities, records.items[i].proof.authority);
+    }
+    br_token_records_release(&records);
+    return is_stranded;
+}

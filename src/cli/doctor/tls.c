@@ -323,6 +323,10 @@ static void check_authorities(struct br_doctor *doctor, const struct br_reports 
     if (doctor->diagnosis->findings[BR_FAULT_TLS_AUTHORITIES].count > 0) {
         (void)br_doctor_report_check(doctor, "trust", BR_CHECK_WAIT,
                                      "not all members trust the same authorities: do not go on yet");
+    } else if (br_doctor_has_stranded_removals(doctor)) {
+        (void)br_doctor_report_check(doctor, "trust", BR_CHECK_WAIT,
+                                     "a dropped CA has removed tokens, which other hosts may still take: give its "
+                                     "certificate to \"bruit token sign\"");
     } else if (own != NULL && own->authorities.size > BR_REPORT_AUTHORITY_SIZE) {
         struct br_tls_report in_use = *own;
         uint16_t common = count_issued(reports, &in_use, &issued);
