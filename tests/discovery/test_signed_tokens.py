@@ -180,8 +180,14 @@ def test_beside_http_token_file_the_rpc_takes_only_signed_tokens_with_scopes(lab
     beta = Peer(lab, "beta", [alpha.root], alpha.root.issue("beta"), alpha, rpc_auth="serf",
                 http_token_file=write_file(lab, "tokens", FILE))
     becomes(lambda: "beta" in alpha.run("members")[1], True)
-    rpc = login(beta, alpha.add())
-    assert "Invalid" in error_of(rpc, "auth", {"AuthKey": alpha.token("add", "all", "write")["token"]})
+    rpc, unscoped = login(beta, alpha.add()), alpha.token("add", "all", "write")["token"]
+    assert "Invalid" in error_of(rpc, "auth", {"AuthKey": unscoped})
+    own = alpha.root.issue("gamma")
+    gamma = lab.agent("ours", name="gamma", flags=[
+        "-rpc-auth=serf", "-tls-name=" + beta.settings["tls_name"], "-tls-ca-file=" + alpha.root.certificate,
+        "-tls-cert-file=" + own.certificate, "-tls-key-file=" + own.key, "-join=" + alpha.gossip_address])
+    address = "-rpc-addr={}:{}".format(*gamma.rpc_address)
+    becomes(lambda: lab.command("ours", "members", address, "-rpc-auth=" + unscoped)[0], 0)
 
 
 @discovery()
@@ -224,13 +230,16 @@ def test_doctor_holds_a_change_of_the_ca_back_until_all_is_signed(lab: Any) -> N
     same(alpha.token("sign", old.certificate, signer=new)["signed"], 2)
     becomes(lambda: "2 from no. 2: go on" in alpha.run("doctor")[1], True)
     late = beta.add("late")
+    beta.token("remove", "sha256:" + "0" * 64)
     for host in hosts:
         host.trust(new)
         host.reload()
     for host in beta, Host(lab, "gamma", new, alpha):
         same(host.writes(shop, "f1le", late), [200, 403, 403])
+    assert "a dropped CA has removed" in alpha.run("doctor")[1]
     same(alpha.token("sign", old.certificate, signer=new)["complete"], True)
     same(beta.writes(late), [200])
+    assert "a dropped CA" not in alpha.run("doctor")[1]
 
 
 @discovery(long=True)

@@ -41,7 +41,7 @@ static const struct br_token *find_hash(const struct br_rpc *rpc, struct br_sha2
     struct br_sha256 auth = br_sha256_of(br_blob_bytes(&rpc->auth));
     if (rpc->auth.size > 0 && memcmp(&auth, &hash, sizeof hash) == 0)
         return br_access_is_removed(access, &hash) ? NULL : &token_of_rpc_auth;
-    if (token != NULL && token->reads_all && rpc->options.are_tokens_for_http)
+    if (token != NULL && token->reads_all && rpc->options.are_tokens_for_http && access->tokens.count > 0)
         token = NULL;
     return token != NULL || rpc->options.needs_token ? token : &br_token_unasked;
 }
