@@ -546,8 +546,9 @@ static bool take_step(struct view *view)
     return true;
 }
 
-static bool step_view(struct br_http_request *request, void **work)
+static bool step_view(struct br_http_request *request, struct br_source_mark *mark, void **work)
 {
+    (void)mark;
     struct br_decoded_service space;
     struct view *view = *work = *work != NULL ? *work : open_view(request);
     if (view == NULL || view->snapshot.is_lost) {

@@ -82,9 +82,10 @@ struct br_source {
     void (*render)(struct br_http_request *request, struct br_source_mark *mark);
     /*
      * In the place of `render`: appends a small part of the answer, and returns true after the last part or an error.
-     * `*work` is NULL in the first step, whose state all later steps show. Each may get another of its requests.
+     * `*work` is NULL in the first step, and each step may get another of its requests. The answer shows the state at
+     * the first step, or at a later step that updates `mark`.
      */
-    bool (*step)(struct br_http_request *request, void **work);
+    bool (*step)(struct br_http_request *request, struct br_source_mark *mark, void **work);
     void (*free_work)(void *work);
 };
 

@@ -24,14 +24,15 @@ static void swap_bodies(struct br_draft *draft, struct br_http_request *request)
     draft->json = own;
 }
 
-static bool render_steps(struct br_draft *draft, struct br_http_request *request, bruit_time deadline)
+static bool render_steps(struct br_draft *draft, struct br_http_request *request, struct br_source_mark *mark,
+                         bruit_time deadline)
 {
     bool is_pretty = br_http_param(request, "pretty") != NULL;
     if (draft->work != NULL)
         swap_bodies(draft, request);
     else
         draft->json = (struct br_json){.layout = BR_JSON_COMPACT};
-    while (!draft->source->step(request, &draft->work)) {
+    while (!draft->source->step(request, mark, &draft->work)) {
         if (is_pretty)
             br_pretty_take(&draft->pretty, &request->json.out);
         hash_body(draft, is_pretty ? &draft->pretty.out : &request->json.out, false);
@@ -57,7 +58,7 @@ bool br_draft_advance(struct br_draft *draft, struct br_http_request *request, s
     BR_ASSERT(request->json.out.size == 0);
     if (draft->source->step == NULL)
         draft->source->render(request, mark);
-    else if (!render_steps(draft, request, deadline))
+    else if (!render_steps(draft, request, mark, deadline))
         return false;
     hash_body(draft, &request->json.out, true);
     return true;

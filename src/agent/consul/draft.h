@@ -20,6 +20,15 @@ struct br_draft {
 };
 
 /*
+ * The context of a query by br_http_get_local(). The status is 304 while the result of `mark` cannot have changed, and
+ * 202 after a slice that was not the last: the caller then repeats the request, or discards the draft.
+ */
+struct br_local_query {
+    struct br_source_mark mark;
+    struct br_draft draft; /* zero at first */
+};
+
+/*
  * Renders at least one step, and goes on until uv_hrtime() passes the deadline. Returns true when `request` holds the
  * whole answer or an error; otherwise the request is as it was.
  */

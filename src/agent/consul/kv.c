@@ -5,6 +5,7 @@
 #include "agent/consul/consul.h"
 
 #include "agent/consul/flags.h"
+#include "agent/consul/listing.h"
 #include "agent/consul/registration.h"
 #include "agent/core/caveat.h"
 #include "agent/core/gate.h"
@@ -20,16 +21,8 @@
 #define DELETES_AT_ONCE 128
 #define DELETED_IN_PART "Not all keys are deleted yet: repeat the request"
 
-/* A listing is written in one turn of the loop, which must stay well below the timeout of a probe. */
-#define LISTING_SIZE_MAX ((size_t)16 << 20)
-#define EXPORT_PAGE_SIZE ((size_t)1 << 20)
-
-/* Clients in JavaScript read numbers as doubles. */
-
-struct flags {
-    uint64_t value;
-    uint64_t modify_index; /* of value and flags together */
-};
+/* A page is written in one turn of the loop, and takes a few milliseconds. */
+#define EXPORT_PAGE_SIZE ((size_t)256 << 10)
 
 struct kv_write {
     uint32_t id;   /* the module's request that is awaited, or 0 */
@@ -40,48 +33,13 @@ struct kv_write {
     uint8_t last[BRUIT_KV_KEY_MAX];
 };
 
-/* ------------------------------------------------------------------ flags */
-
-/* The flags may arrive after their value, so they raise its index. The store leaves that number free. */
-static struct flags read_flags(const struct bruit_engine *engine, const struct bruit_kv_entry *entry)
-{
-    struct bruit_bytes key = BR_KV_FLAGS_KEY(entry->key);
-    struct bruit_kv_entry record;
-    for (uint32_t sibling = 0; bruit_kv_get(engine, key, sibling, &record) == 0; sibling++) {
-        uint64_t value;
-        if (br_kv_flags_parse(record.value, entry->actor, entry->counter, &value))
-            return (struct flags){value, entry->index + 1};
-    }
-    return (struct flags){0, entry->index};
-}
-
 /* ------------------------------------------------------------------ reading */
 
-/* Reads the first key behind `after` that the request asks for and its token may read. */
-static bool next_listed(const struct br_http_request *request, struct bruit_bytes after, struct bruit_kv_entry *out)
-{
-    struct bruit_bytes filter = br_http_key_filter(request), prefix;
-    struct bruit_kv_entry entry;
-    bool is_found = false;
-    if (filter.size == 0)
-        return bruit_kv_list(request->agent->engine, br_bytes_string(request->rest), after, out);
-    for (size_t at = 0; at < filter.size; at += prefix.size + 1) {
-        prefix = br_bytes_string((const char *)filter.data + at);
-        if (bruit_kv_list(request->agent->engine, prefix, after, &entry) &&
-            (!is_found || br_bytes_compare(entry.key, out->key) < 0)) {
-            *out = entry;
-            is_found = true;
-        }
-    }
-    return is_found;
-}
-
 /* The header comes even if no key was left out, or it would tell whether other teams have keys here. */
-static void begin_listing(struct br_http_request *request)
+static void add_filter_header(struct br_http_request *request)
 {
     if (br_http_key_filter(request).size > 0)
         br_http_add_header(request, "X-Consul-Results-Filtered-By-ACLs", "true");
-    br_json_array(&request->json, NULL);
 }
 
 /*
@@ -94,7 +52,7 @@ static bool has_listing_changed(const struct br_http_request *request, struct br
     struct bruit_engine *engine = request->agent->engine;
     struct bruit_kv_change change;
     struct bruit_kv_entry entry;
-    mark->is_signal = !next_listed(request, br_bytes(NULL, 0), &entry);
+    mark->is_signal = !br_listing_next(request, br_bytes(NULL, 0), &entry);
     if (mark->is_signal)
         return bruit_kv_next_change(engine, mark->cursor, br_bytes(NULL, 0), &change);
     return bruit_kv_next_change(engine, mark->cursor, prefix, &change) ||
@@ -114,7 +72,7 @@ static void update_kv_mark(const struct br_http_request *request, struct br_sour
     consul->kv_cursor = change.cursor;
     if (!br_http_lists_keys(request)) { /* some clients block on the ModifyIndex of a key */
         bool exists = bruit_kv_get(engine, key, 0, &entry) == 0;
-        mark->index = exists ? read_flags(engine, &entry).modify_index : consul->kv_index;
+        mark->index = exists ? br_kv_row_of(engine, &entry).modify_index : consul->kv_index;
         if (mark->index >
             consul->kv_index) /* its writer's clock is ahead, and a delete must still raise it */
             consul->kv_index = mark->index;
@@ -126,56 +84,8 @@ static void update_kv_mark(const struct br_http_request *request, struct br_sour
 
 static void write_kv_entry(struct br_http_request *request, const struct bruit_kv_entry *entry)
 {
-    struct br_json *json = &request->json;
-    struct flags flags = read_flags(request->agent->engine, entry);
-    br_json_object(json, NULL);
-    br_json_uint(json, "LockIndex", 0);
-    br_json_text(json, "Key", entry->key);
-    br_json_uint(json, "Flags", flags.value);
-    if (entry->value.size == 0)
-        br_json_printf(json, "Value", "null");
-    else
-        br_json_base64(json, "Value", entry->value);
-    br_json_uint(json, "CreateIndex", flags.modify_index);
-    br_json_uint(json, "ModifyIndex", flags.modify_index);
-    br_json_close(json);
-}
-
-/* Cuts a key after the first ?separator that follows the prefix. */
-static struct bruit_bytes cut_at_separator(const struct br_http_request *request, struct bruit_bytes key)
-{
-    const char *separator = br_http_param(request, "separator");
-    size_t start = strlen(request->rest), size = separator == NULL ? 0 : strlen(separator);
-    BR_ASSERT(start <= key.size);
-    const uint8_t *found = size == 0 ? NULL : memmem(key.data + start, key.size - start, separator, size);
-    return found == NULL ? key : br_bytes(key.data, (size_t)(found - key.data) + size);
-}
-
-static void render_listing(struct br_http_request *request)
-{
-    struct bruit_bytes prefix = br_bytes_string(request->rest), previous = br_bytes_string("");
-    struct bruit_kv_entry entry = {.key = previous};
-    bool only_keys = br_http_param(request, "keys") != NULL;
-    begin_listing(request);
-    while (next_listed(request, entry.key, &entry)) {
-        if (br_kv_is_flags_key(entry.key))
-            continue;
-        struct bruit_bytes name = cut_at_separator(request, entry.key);
-        if (!only_keys)
-            write_kv_entry(request, &entry);
-        else if (!br_bytes_equal(name, previous))
-            br_json_text(&request->json, NULL, name);
-        previous = name;
-        if (request->json.out.size > LISTING_SIZE_MAX) {
-            br_http_fail(request, 400, "The answer would exceed %zu MiB: ask for a longer prefix",
-                         LISTING_SIZE_MAX >> 20);
-            return;
-        }
-    }
-    if (previous.size == 0 && !(only_keys && prefix.size == 0)) {
-        request->status = 404;
-        br_http_static(request, BR_HTTP_JSON, previous);
-    }
+    struct br_kv_row row = br_kv_row_of(request->agent->engine, entry);
+    br_kv_row_write(&request->json, &row);
 }
 
 /*
@@ -193,10 +103,9 @@ static void render_export_page(struct br_http_request *request, struct bruit_byt
         br_http_fail(request, 500, "This agent %s: %s", br_caveat_clause(caveat), remedy);
         return;
     }
-    begin_listing(request);
-    while (request->json.out.size < EXPORT_PAGE_SIZE && (has_more = next_listed(request, entry.key, &entry))) {
-        if (br_kv_is_flags_key(entry.key))
-            continue;
+    add_filter_header(request);
+    br_json_array(&request->json, NULL);
+    while (request->json.out.size < EXPORT_PAGE_SIZE && (has_more = br_listing_next(request, entry.key, &entry))) {
         if (!br_json_is_text(entry.key) || memchr(entry.key.data, 0, entry.key.size) != NULL) {
             br_http_fail(request, 400,
                          "The key \"%.300s\" is no text, so an export cannot hold it: use \"bruit backup\"",
@@ -213,13 +122,27 @@ static void render_export_page(struct br_http_request *request, struct bruit_byt
         br_http_add_header(request, "X-Bruit-Hidden", "%" PRIu64, hidden);
 }
 
+static void refuse_doubtful_keys(struct br_http_request *request)
+{
+    bool is_empty = request->status == 404;
+    enum br_read_doubt doubt =
+        br_doubt_of_read(request->agent->engine, is_empty ? BR_ANSWER_ABSENT : BR_ANSWER_WHOLE, NULL);
+    if (doubt == BR_DOUBT_NONE)
+        return;
+    const char *shut_out = br_gate_why_shut_out(request->agent); /* this route names it before a lack of room */
+    /* A list denies each key that it lacks. As in a Consul without a leader, ?stale accepts an outdated one. */
+    bool needs_all = br_http_lists_keys(request) && br_http_param(request, "stale") == NULL;
+    if (doubt == BR_DOUBT_NO_ROOM && needs_all && (!is_empty || shut_out != NULL))
+        br_http_fail(request, 500, "Only ?stale lists the keys here, since " BR_GATE_MAY_LACK_KEYS);
+    else if (is_empty)
+        br_http_fail(request, 500, "No such key is known, but %s", shut_out != NULL ? shut_out : BR_GATE_MAY_LACK_KEYS);
+}
+
 static void render_kv(struct br_http_request *request, struct br_source_mark *mark)
 {
     struct bruit_kv_entry entry;
     (void)mark;
-    if (br_http_lists_keys(request)) {
-        render_listing(request);
-    } else if (bruit_kv_get(request->agent->engine, br_bytes_string(request->rest), 0, &entry) != 0) {
+    if (bruit_kv_get(request->agent->engine, br_bytes_string(request->rest), 0, &entry) != 0) {
         request->status = 404;
     } else if (br_http_param(request, "raw") != NULL) {
         request->content_type = "text/plain";
@@ -229,18 +152,38 @@ static void render_kv(struct br_http_request *request, struct br_source_mark *ma
         br_json_array(&request->json, NULL);
         write_kv_entry(request, &entry);
     }
-    bool is_empty = request->status == 404;
-    enum br_read_doubt doubt =
-        br_doubt_of_read(request->agent->engine, is_empty ? BR_ANSWER_ABSENT : BR_ANSWER_WHOLE, NULL);
-    if (doubt == BR_DOUBT_NONE || request->status == 400)
-        return;
-    const char *shut_out = br_gate_why_shut_out(request->agent); /* this route names it before a lack of room */
-    /* A list denies each key that it lacks. As in a Consul without a leader, ?stale accepts an outdated one. */
-    bool needs_all = br_http_lists_keys(request) && br_http_param(request, "stale") == NULL;
-    if (doubt == BR_DOUBT_NO_ROOM && needs_all && (!is_empty || shut_out != NULL))
-        br_http_fail(request, 500, "Only ?stale lists the keys here, since " BR_GATE_MAY_LACK_KEYS);
-    else if (is_empty)
-        br_http_fail(request, 500, "No such key is known, but %s", shut_out != NULL ? shut_out : BR_GATE_MAY_LACK_KEYS);
+    refuse_doubtful_keys(request);
+}
+
+/* A list shows the moment at which its copy became complete, so it takes its index and its status at that moment. */
+static void begin_listing(struct br_http_request *request, struct br_source_mark *mark, size_t count)
+{
+    update_kv_mark(request, mark);
+    if (count > 0 || (br_http_param(request, "keys") != NULL && request->rest[0] == 0))
+        br_json_array(&request->json, NULL);
+    else
+        request->status = 404;
+    refuse_doubtful_keys(request);
+}
+
+static bool step_listing(struct br_http_request *request, struct br_source_mark *mark, void **work)
+{
+    struct br_listing *listing = *work = *work != NULL ? *work : calloc(1, sizeof *listing);
+    if (listing == NULL) {
+        request->json.out.failed = true;
+        return true;
+    }
+    if (!listing->is_copied) {
+        if (!br_listing_copy(listing, request))
+            return true;
+        if (!listing->is_copied)
+            return false;
+        begin_listing(request, mark, listing->count);
+    }
+    if (request->status == 200 && !br_listing_write(listing, request))
+        return false;
+    add_filter_header(request); /* the answer takes the headers of the request that has the last step */
+    return true;
 }
 
 static bool check_key(struct br_http_request *request, bool is_prefix, size_t size_max)
@@ -270,20 +213,22 @@ static bool is_known_absent(const struct br_http_request *request)
     struct bruit_kv_entry entry;
     if (br_doubt_of_read(engine, BR_ANSWER_ABSENT, NULL) != BR_DOUBT_NONE)
         return false;
-    return br_http_lists_keys(request) ? !next_listed(request, br_bytes(NULL, 0), &entry)
+    return br_http_lists_keys(request) ? !br_listing_next(request, br_bytes(NULL, 0), &entry)
                                        : bruit_kv_get(engine, key, 0, &entry) != 0;
 }
 
 void br_consul_get_kv(struct br_http_request *request)
 {
-    static const struct br_source source = {.update_mark = update_kv_mark, .render = render_kv};
+    static const struct br_source of_key = {.update_mark = update_kv_mark, .render = render_kv};
+    static const struct br_source of_list = {
+        .update_mark = update_kv_mark, .step = step_listing, .free_work = br_listing_free};
     const char *after = br_http_lists_keys(request) ? br_http_param(request, "bruit-after") : NULL;
     if (!check_key(request, br_http_lists_keys(request), BRUIT_KV_KEY_MAX) || !gate_key(request))
         return;
     if (br_consul_note_unclean_key(request) && request->agent->options.dialect != NULL && is_known_absent(request))
         br_http_redirect_to_clean_path(request);
     else if (after == NULL)
-        br_consul_query(request, &source);
+        br_consul_query(request, br_http_lists_keys(request) ? &of_list : &of_key);
     else if (br_consul_check_scope(request))
         render_export_page(request, br_bytes_string(after));
     if (after != NULL) /* its caveat may have begun comparisons, and the server does this only after a write */

@@ -389,17 +389,21 @@ static bool read_query_params(struct br_http_request *request, uint64_t *index, 
     return false;
 }
 
-/* The caller keeps the mark, and gets 304 while its result cannot have changed. */
 static void answer_local_query(struct br_http_request *request, const struct br_source *source)
 {
-    struct br_source_mark *mark = request->context;
-    struct br_draft draft = {.source = source, .hash_key = (const uint8_t[16]){0}};
-    uint64_t index = mark->index;
-    source->update_mark(request, mark);
-    if (mark->index == index)
-        request->status = 304;
-    else /* without a deadline it finishes */
-        (void)br_draft_advance(&draft, request, mark, BRUIT_NEVER);
+    static const uint8_t hash_key[16] = {0};
+    struct br_local_query *query = request->context;
+    if (query->draft.work == NULL) {
+        uint64_t index = query->mark.index;
+        source->update_mark(request, &query->mark);
+        if (query->mark.index == index) {
+            request->status = 304;
+            return;
+        }
+        query->draft = (struct br_draft){.source = source, .hash_key = hash_key};
+    }
+    if (!br_draft_advance(&query->draft, request, &query->mark, uv_hrtime() + SLICE_TIME))
+        request->status = 202;
 }
 
 void br_consul_query(struct br_http_request *request, const struct br_source *source)

@@ -1,6 +1,7 @@
 /*
  * Consul's watches. After a change, each watch reads its route of the HTTP API within the process, and gives a new
  * result to its handler. A watch runs one handler at a time; the changes of that time become one more run.
+ * The watches take turns, and a large result takes many slices. So at most one result is unfinished.
  *
  * Every watch runs once at the start, when the agent is synced. A reload runs only new, changed and failed ones.
  * Consul runs all, and so gives an old event to its handler again.
@@ -9,12 +10,13 @@
 
 #include "agent/catalog/feature.h"
 #include "agent/check/runner.h"
-#include "agent/consul/consul.h"
+#include "agent/consul/draft.h"
 #include "agent/core/gate.h"
 #include "agent/dropin/settings.h"
 #include "agent/dropin/watch_input.h"
 #include "agent/events/process.h"
 #include "agent/http/local.h"
+#include "text/word.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -22,6 +24,9 @@
 /* Joins the changes of a burst. */
 #define WATCH_DELAY (20 * BRUIT_MILLISECOND)
 #define WATCH_RETRY_DELAY BRUIT_SECOND
+
+/* After so much work for watches, the agent serves DNS and probes for as long. */
+#define WATCH_SLICE_TIME (2 * BRUIT_MILLISECOND)
 
 struct consul_watch {
     const json_t *definition;
@@ -48,7 +53,9 @@ struct watching {
     struct br_list runs;
     struct br_runners *runners;
     struct br_catalog_watch catalog;
-    uv_timer_t timer, retry_timer;
+    size_t turn, due_count;      /* so many watches must be read, in a circle from this index on */
+    struct br_local_query query; /* of the watch whose turn it is */
+    uv_timer_t timer, retry_timer, slice_timer;
 };
 
 /* The state of the feature is a pointer, which stays NULL without watches. */
@@ -180,15 +187,36 @@ static bool start_handler(struct br_agent *agent, struct consul_watch *watch, st
 
 /* ------------------------------------------------------------------ results */
 
+static bool has_watch_type(const struct consul_watch *watch, const char *types)
+{
+    return br_word_is_one_of(br_schema_text(watch->definition, "type"), types);
+}
+
+/* Like br_watch_take_answer(), but moves the body. To hash and copy a large list again would hold the loop. */
+static bool take_list(struct br_watch_memory *memory, uint64_t hash, struct br_blob *body, struct br_blob *input)
+{
+    if (hash == memory->hash)
+        return false;
+    memory->hash = hash;
+    *input = *body;
+    *body = BR_BLOB_EMPTY;
+    br_blob_text(input, "\n");
+    return true;
+}
+
 /* Runs the handler if the answer is news. Returns false without memory. */
-static bool take_result(struct br_agent *agent, struct consul_watch *watch, unsigned status,
-                        struct bruit_bytes body)
+static bool take_result(struct br_agent *agent, struct consul_watch *watch, unsigned status, struct br_blob *body)
 {
     struct br_blob input = BR_BLOB_EMPTY;
     struct br_watch_memory memory = watch->memory;
-    if (strcmp(br_schema_text(watch->definition, "type"), "event") == 0) /* the list of events sets no mark */
+    if (has_watch_type(watch, "event")) /* the list of events sets no mark */
         watch->mark.index = br_consul_next_index(watch->mark.index);
-    if (br_watch_take_answer(watch->definition, &memory, status == 404 ? br_bytes(NULL, 0) : body, &input)) {
+    if (status == 404)
+        br_blob_release(body);
+    bool is_news = body->size == 0 || has_watch_type(watch, "event|key")
+                       ? br_watch_take_answer(watch->definition, &memory, br_blob_bytes(body), &input)
+                       : take_list(&memory, (*watching_of(agent))->query.draft.hash | 1, body, &input);
+    if (is_news) {
         watch->has_handler_failed = false;
         if (!start_handler(agent, watch, input))
             return false;
@@ -197,14 +225,29 @@ static bool take_result(struct br_agent *agent, struct consul_watch *watch, unsi
     return true;
 }
 
-/* Returns false if the watch must be read again without a change. */
+static void retry_watches(struct br_agent *agent)
+{
+    if (agent->state < BR_AGENT_LEAVING)
+        br_agent_ensure_timer(agent, &(*watching_of(agent))->retry_timer, check_watches, WATCH_RETRY_DELAY);
+}
+
+/* Returns false if the watch needs another slice. Its mark moves only at the end, since a reload discards the draft. */
 static bool check_watch(struct br_agent *agent, struct consul_watch *watch)
 {
+    struct br_local_query *query = &(*watching_of(agent))->query;
     struct br_blob body = BR_BLOB_EMPTY;
-    unsigned status =
-        br_http_get_local(agent, br_schema_text(watch->definition, "target"), &watch->mark, &body);
-    bool is_done = status == 304 || ((status == 200 || status == 404) &&
-                                     take_result(agent, watch, status, br_blob_bytes(&body)));
+    if (!has_watch_type(watch, "event|key|keyprefix") && !br_agent_prepare_catalog(agent))
+        return false;
+    if (query->draft.work == NULL)
+        query->mark = watch->mark;
+    unsigned status = br_http_get_local(agent, br_schema_text(watch->definition, "target"), query, &body);
+    if (status == 202) {
+        br_blob_release(&body);
+        return false;
+    }
+    br_draft_discard(&query->draft); /* the route may have refused a later slice */
+    watch->mark = query->mark;
+    bool is_done = status == 304 || ((status == 200 || status == 404) && take_result(agent, watch, status, &body));
     if (!is_done && !watch->is_failing)
         BR_LOG(agent, WARN, "The watch in %s waits: %s", br_schema_text(watch->definition, "place"),
                BR_ESCAPED(br_blob_bytes(&body)));
@@ -212,19 +255,45 @@ static bool check_watch(struct br_agent *agent, struct consul_watch *watch)
         watch->mark = (struct br_source_mark){.index = 0};
     watch->is_failing = !is_done;
     br_blob_release(&body);
-    return is_done && watch->mark.expires_at == 0;
+    if (!is_done || watch->mark.expires_at != 0)
+        retry_watches(agent);
+    return true;
 }
 
-static void check_watches(uv_timer_t *timer)
+static void end_watch_turns(struct watching *watching)
+{
+    br_draft_discard(&watching->query.draft);
+    watching->turn = watching->due_count = 0;
+}
+
+static void serve_due_watches(uv_timer_t *timer)
 {
     struct br_agent *agent = timer->data;
     struct watching *watching = *watching_of(agent);
-    bool is_ready = agent->state == BR_AGENT_RUNNING && br_agent_is_synced(agent), is_done = is_ready;
-    for (size_t i = 0; is_ready && i < json_array_size(watching->definitions); i++)
-        if (watching->watches[i].run == NULL)
-            is_done &= check_watch(agent, &watching->watches[i]);
-    if (!is_done && agent->state < BR_AGENT_LEAVING)
-        br_agent_ensure_timer(agent, &watching->retry_timer, check_watches, WATCH_RETRY_DELAY);
+    bruit_time deadline = uv_hrtime() + WATCH_SLICE_TIME;
+    if (agent->state != BR_AGENT_RUNNING || !br_agent_is_synced(agent)) {
+        end_watch_turns(watching);
+        retry_watches(agent);
+    }
+    for (; watching->due_count > 0 && uv_hrtime() < deadline; watching->due_count--) {
+        struct consul_watch *watch = &watching->watches[watching->turn];
+        if (watch->run == NULL && !check_watch(agent, watch))
+            break;
+        watching->turn = (watching->turn + 1) % json_array_size(watching->definitions);
+    }
+    uv_update_time(&agent->loop);
+    if (watching->due_count > 0)
+        br_agent_start_timer(agent, timer, serve_due_watches, WATCH_SLICE_TIME);
+    else
+        end_watch_turns(watching);
+}
+
+/* An unfinished result may lack the change, so its watch gets a second turn. */
+static void check_watches(uv_timer_t *timer)
+{
+    struct watching *watching = *watching_of(timer->data);
+    watching->due_count = json_array_size(watching->definitions) + (watching->query.draft.work != NULL);
+    br_agent_ensure_timer(timer->data, &watching->slice_timer, serve_due_watches, 0);
 }
 
 static void on_watched_event(struct br_agent *agent, const struct bruit_event *event)
@@ -262,6 +331,7 @@ int br_watches_validate(const struct br_options *options, char why[BR_WHY_MAX])
 
 static void drop_watches(struct watching *watching)
 {
+    end_watch_turns(watching);
     for (size_t i = 0; i < json_array_size(watching->definitions); i++)
         if (watching->watches[i].run != NULL)
             watching->watches[i].run->watch = NULL;
