@@ -180,8 +180,10 @@ struct br_call *br_calls_find(const struct br_calls *list, const struct br_calle
 size_t br_calls_count(const struct br_calls *list, const struct br_caller *client)
 {
     size_t count = 0;
-    for (const struct br_call *call = list->first; call != NULL; call = call->next)
-        count += call->client == client;
+    BR_LIST_EACH(link, &client->calls)
+    {
+        count += BR_LIST_OF(link, struct br_call, client_link)->list == list;
+    }
     BR_ASSERT(count <= list->count);
     return count;
 }

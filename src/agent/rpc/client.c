@@ -76,6 +76,7 @@ struct br_client *br_client_new(struct br_rpc *rpc, int fd, bool is_surplus)
     client->rpc = rpc;
     br_rpc_decoder_init(&client->decoder, &rpc->options.table);
     br_list_init(&client->turn_link);
+    br_list_init(&client->flush_link);
     br_caller_init(&client->caller, &br_client_ops, rpc->options.agent);
     client->caller.token = rpc->options.needs_token ? NULL : &br_token_unasked;
     br_list_push_back(&rpc->clients, &client->link);
@@ -122,6 +123,7 @@ void br_client_close(struct br_client *client)
     if (client->state == BR_CLIENT_CLOSED)
         return;
     set_client_state(client, BR_CLIENT_CLOSED);
+    br_client_flush(client); /* discards what the first flush has logged to a monitor */
     *(client->is_surplus ? &client->rpc->surplus_count : &client->rpc->stats.clients) -= 1;
     br_client_report_drops(client, "is gone");
     if (client->caller.deleted_keys > 1)
@@ -276,7 +278,10 @@ static void process_input(struct br_client *client)
     br_rpc_end_batch(client->rpc);
     charge_turn(client->rpc, &start);
     client->rpc->executing = NULL;
-    br_client_flush(client);
+    if (client->rpc->unflushed_count > 0 && client->state != BR_CLIENT_CLOSED)
+        br_client_flush_later(client); /* readers get a message before its publisher gets the answer */
+    else
+        br_client_flush(client);
     BR_ASSERT(offset <= client->input.size);
     if (offset == client->input.size || client->state >= BR_CLIENT_DRAINING)
         br_blob_release(&client->input);

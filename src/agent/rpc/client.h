@@ -23,9 +23,12 @@ struct br_rpc {
     size_t clients_max;
     size_t clients_at_refusal; /* fewer than clients_max if the open files ran short */
     size_t surplus_count; /* connections beyond clients_max, which stats.clients does not count */
-    size_t handle_count;  /* listener, timer, flusher and clients; closing the last one frees the server */
+    size_t handle_count;  /* listener, timer, flushers and clients; closing the last one frees the server */
     uv_timer_t turn_timer;
-    uv_prepare_t flusher;        /* writes the answers of batched commands before the loop sleeps */
+    uv_check_t flusher;          /* writes the batches when the loop has read its sockets */
+    uv_idle_t early_flusher;     /* writes those that began at another time, and keeps the loop from sleeping */
+    struct br_list unflushed;    /* the clients whose batches wait for a flusher */
+    size_t unflushed_count;
     unsigned batched;            /* commands since the last after_command() */
     struct br_client *executing; /* the client whose input is being processed, or NULL */
     struct br_list turn_queue;   /* the clients in BR_CLIENT_QUEUED */
@@ -48,14 +51,15 @@ struct br_client {
     uv_shutdown_t shutdown;
     struct br_caller caller;
     struct br_rpc *rpc;
-    struct br_list link, turn_link;
+    struct br_list link, turn_link, flush_link;
     enum br_client_state state;
     bool is_surplus; /* its first request is answered with the limit of clients */
     bool is_postponed;       /* its next command waits for br_rpc_resume_postponed() */
     bruit_time postponed_at; /* when that command began to wait, or 0 */
     struct br_rpc_decoder decoder;
     struct br_blob input;
-    struct br_blob batch;    /* answers to pipelined commands, collected for one write */
+    struct br_blob batch;    /* answers and records, collected for one write */
+    bool has_batched_records;
     size_t held, input_held; /* this client's part of stats.held, and the input's part of that */
     size_t last_read;        /* bytes */
     size_t discarded;        /* bytes of input while draining */
@@ -117,8 +121,9 @@ bool br_client_is_writable(const struct br_call *call);
 void br_client_answer(struct br_client *client, const struct br_rpc_command *command, uint64_t seq,
                       const char *error, struct br_blob *body);
 
-/* output.c: writes the batch of answers. */
+/* output.c: writes the batch now; or before the loop sleeps, after the batches that wait already. */
 void br_client_flush(struct br_client *client);
+void br_client_flush_later(struct br_client *client);
 
 /* output.c: accounts for a buffer whose size changes. Returns whether the client is within BR_RPC_HELD_MAX. */
 bool br_client_account(struct br_client *client, size_t old_size, size_t new_size);

@@ -1,8 +1,8 @@
 /*
  * Output to RPC clients, and the limits for clients that do not read it.
  *
- * The answers to the commands of one read go out in one write. Only bytes that the kernel does not take are queued,
- * and a record that many streams must queue is kept once.
+ * A client's answers and records of one turn of the loop go out in one write. Only bytes that the kernel does not take
+ * are queued, and a record that many streams must queue is kept once.
  *
  * Answers are never dropped: the client's next commands wait instead. Records of streams are dropped when too many are
  * queued, and the log reports when that begins and ends. A client that has lost records and then reads nothing for
@@ -21,8 +21,12 @@
 #define RECORDS_WHEN_FULL_MAX 64
 #define ESSENTIAL_RECORDS_MAX 1024
 
-/* A larger batch of answers is written at once. */
-#define BATCH_MAX 16384
+/* A batch is written at once above the first size, or above its equal share of the second among the waiting batches. */
+#define BATCH_MAX 65536
+#define BATCHES_MAX ((size_t)8 << 20)
+
+/* A larger record is written at once, because a copy for each client would cost as much as the write. */
+#define BATCHED_RECORD_MAX 16384
 
 /* The largest answer. A list of 65,536 members has about 20 MB. */
 #define BODY_MAX ((size_t)64 << 20)
@@ -43,7 +47,8 @@ struct br_shared_body {
 /* Output that the kernel did not take at once. */
 struct queued_write {
     uv_write_t request;
-    struct br_call *stream; /* of a record; NULL for answers */
+    struct br_call *stream; /* of a record; NULL for a mere batch */
+    bool has_records;
     struct br_blob bytes;
     struct br_shared_body *shared; /* follows the bytes; or NULL */
 };
@@ -172,7 +177,7 @@ static void on_written(uv_write_t *request, int status)
 {
     struct queued_write *write = (struct queued_write *)request;
     struct br_client *client = request->data;
-    if (write->stream != NULL) {
+    if (write->has_records) {
         client->records_queued--;
         client->behind_ms = uv_now(client->tcp.loop);
     }
@@ -209,17 +214,24 @@ static bool queue_write(struct br_client *client, struct br_blob *bytes, struct 
         parts[1] = (uv_buf_t){.base = write->shared->bytes + written, .len = write->shared->size - written};
     write->request.data = client;
     write->stream = stream;
+    write->has_records = client->has_batched_records;
     write->bytes = *bytes;
     *bytes = BR_BLOB_EMPTY;
     if (stream != NULL)
         stream->queued++;
-    if (stream != NULL && client->records_queued++ == 0)
+    if (write->has_records && client->records_queued++ == 0)
         client->behind_ms = uv_now(client->tcp.loop);
     bool fits = br_client_account(client, 0, sizeof *write + write->bytes.capacity);
     if (uv_write(&write->request, (uv_stream_t *)&client->tcp, parts, write->shared != NULL ? 2 : 1,
                  on_written) != 0)
         on_written(&write->request, UV_EPIPE);
     return fits;
+}
+
+static void cancel_flush(struct br_client *client)
+{
+    client->rpc->unflushed_count -= !br_list_is_empty(&client->flush_link);
+    br_list_remove(&client->flush_link);
 }
 
 /* Writes the client's batch, followed by the body of `record`, and queues what the kernel does not take. */
@@ -229,6 +241,7 @@ static void write_batch(struct br_client *client, struct br_record *record, stru
     uint64_t *cuts = &client->rpc->stats.cut_output;
     size_t size = bytes.size + record->body.size;
     client->batch = BR_BLOB_EMPTY;
+    cancel_flush(client);
     if (bytes.failed || record->body.failed || size > BODY_MAX)
         br_client_cut_off(client, cuts, "an answer that is too large to hold");
     if (size > 0 && client->state < BR_CLIENT_DRAINING) {
@@ -239,6 +252,7 @@ static void write_batch(struct br_client *client, struct br_record *record, stru
         if (written < size && !queue_write(client, &bytes, record, written, stream))
             br_client_cut_off(client, cuts, "its unread output takes too much memory");
     }
+    client->has_batched_records = false;
     br_blob_release(&bytes);
 }
 
@@ -247,14 +261,40 @@ void br_client_flush(struct br_client *client)
     write_batch(client, &(struct br_record){.shared = NULL}, NULL);
 }
 
-static void flush_all_clients(uv_prepare_t *flusher)
+static void flush_batches(struct br_rpc *rpc)
 {
-    struct br_rpc *rpc = flusher->data;
-    (void)uv_prepare_stop(flusher);
-    BR_LIST_EACH(link, &rpc->clients)
-    {
-        br_client_flush(BR_LIST_OF(link, struct br_client, link));
-    }
+    while (rpc->unflushed_count > 0)
+        br_client_flush(BR_LIST_OF(rpc->unflushed.next, struct br_client, flush_link));
+    (void)uv_check_stop(&rpc->flusher);
+    (void)uv_idle_stop(&rpc->early_flusher);
+}
+
+static void on_flusher(uv_check_t *flusher)
+{
+    flush_batches(flusher->data);
+}
+
+static void on_early_flusher(uv_idle_t *flusher)
+{
+    flush_batches(flusher->data);
+}
+
+void br_client_flush_later(struct br_client *client)
+{
+    struct br_rpc *rpc = client->rpc;
+    BR_ASSERT(client->state != BR_CLIENT_CLOSED);
+    cancel_flush(client);
+    br_list_push_back(&rpc->unflushed, &client->flush_link);
+    if (rpc->unflushed_count++ > 0)
+        return;
+    (void)uv_check_start(&rpc->flusher, on_flusher);
+    (void)uv_idle_start(&rpc->early_flusher, on_early_flusher);
+}
+
+static bool has_batch_room(const struct br_client *client, size_t extra)
+{
+    size_t size = client->batch.size + extra;
+    return size <= BATCH_MAX && size * client->rpc->unflushed_count <= BATCHES_MAX;
 }
 
 /* Whether a body is empty or exactly one value. A wrong count of pairs would derail the client's decoder. */
@@ -278,11 +318,11 @@ void br_client_answer(struct br_client *client, const struct br_rpc_command *com
     client->batch.failed |= body->failed;
     br_blob_release(body);
     bool is_late = client != client->rpc->executing;
-    if (client->batch.size > BATCH_MAX || client->state == BR_CLIENT_CLOSED ||
+    if (!has_batch_room(client, 0) || client->state == BR_CLIENT_CLOSED ||
         (is_late && (command == NULL || !command->is_batched)))
         br_client_flush(client);
     else if (is_late) /* one transaction of the disk ends many writes */
-        (void)uv_prepare_start(&client->rpc->flusher, flush_all_clients);
+        br_client_flush_later(client);
 }
 
 /* Counts a dropped record. Only the first is logged, because the log line is itself a record for a monitor. */
@@ -313,7 +353,15 @@ void br_client_send_record(struct br_call *call, struct br_record *record)
     }
     BR_ASSERT_SLOW(record->shared != NULL || is_well_formed(&record->body));
     br_rpc_write_header(&client->batch, call->seq, "");
-    write_batch(client, record, call);
+    client->has_batched_records = true;
+    /* A client that is behind queues each record by itself, so that the limits above count it. */
+    if (queued_bytes(client) > 0 || record->body.failed || record->body.size > BATCHED_RECORD_MAX ||
+        !has_batch_room(client, record->body.size)) {
+        write_batch(client, record, call);
+        return;
+    }
+    br_blob_add(&client->batch, br_blob_bytes(&record->body));
+    br_client_flush_later(client);
 }
 
 void br_call_send(struct br_call *call, const struct br_blob *body)

@@ -80,12 +80,14 @@ int br_rpc_new(struct br_rpc **out, uv_loop_t *loop, const struct br_rpc_options
     rpc->options = *options;
     rpc->options.table.groups[rpc->options.table.count++].commands = br_rpc_session_commands;
     rpc->clients_max = br_files_share(BR_FILES_RPC, BR_RPC_CLIENTS_MAX);
-    rpc->handle_count = options->bind.size == 0 ? 2 : 3;
+    rpc->handle_count = options->bind.size == 0 ? 3 : 4;
     br_list_init(&rpc->clients);
     br_list_init(&rpc->turn_queue);
+    br_list_init(&rpc->unflushed);
     (void)uv_timer_init(loop, &rpc->turn_timer);
-    (void)uv_prepare_init(loop, &rpc->flusher);
-    rpc->turn_timer.data = rpc->flusher.data = rpc;
+    (void)uv_check_init(loop, &rpc->flusher);
+    (void)uv_idle_init(loop, &rpc->early_flusher);
+    rpc->turn_timer.data = rpc->flusher.data = rpc->early_flusher.data = rpc;
     *out = rpc;
     return 0;
 }
@@ -132,6 +134,7 @@ void br_rpc_close(struct br_rpc *rpc)
     BR_ASSERT(rpc->stats.clients == 0);
     uv_close((uv_handle_t *)&rpc->turn_timer, on_server_handle_closed);
     uv_close((uv_handle_t *)&rpc->flusher, on_server_handle_closed);
+    uv_close((uv_handle_t *)&rpc->early_flusher, on_server_handle_closed);
     if (rpc->options.bind.size != 0)
         br_uv_listener_close(&rpc->listener, on_server_handle_closed);
 }
