@@ -5,6 +5,7 @@
 #include "agent/catalog/external.h"
 #include "agent/consul/flags.h"
 #include "agent/core/gate.h"
+#include "agent/core/interest.h"
 #include "agent/service/feature.h"
 #include "agent/service/local.h"
 #include "agent/rpc/caller.h"
@@ -13,6 +14,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 /* Limits of one page of a list. It takes a few milliseconds. */
 #define PAGE_ENTRIES 4096
@@ -29,8 +31,15 @@
 
 enum watch_warning { WARNING_UNWANTED, WARNING_WANTED, WARNING_SENT };
 
+struct key_reader {
+    struct br_interest interest;
+    struct br_call *watch;
+    uint64_t cursor;
+};
+
 struct kv {
-    struct br_calls watches; /* `filter` is the prefix, `value` the cursor, `id` an enum watch_warning */
+    struct br_calls watches; /* `filter` is the prefix, `value` a struct key_reader, `id` an enum watch_warning */
+    struct br_interests interests;
     uv_timer_t wall_timer, room_timer;
 };
 
@@ -201,17 +210,33 @@ static const char *execute_kv_list(struct br_request *request)
 
 /* ------------------------------------------------------------------ watching */
 
+static struct key_reader *key_reader_of(const struct br_call *watch)
+{
+    return (struct key_reader *)(uintptr_t)watch->value; /* NOLINT(performance-no-int-to-ptr) */
+}
+
+static void free_key_reader(struct br_agent *agent, struct br_call *watch)
+{
+    (void)agent;
+    br_interest_remove(&key_reader_of(watch)->interest);
+    free(key_reader_of(watch));
+}
+
 /* Sends the changes after a watch's cursor, as long as its client keeps up. The server resumes it later. */
 static void send_watched_changes(struct br_agent *agent, struct br_call *watch)
 {
     struct bruit_kv_change change;
+    struct key_reader *reader = key_reader_of(watch);
+    br_interest_activate(&reader->interest);
     while (br_call_is_writable(watch)) {
         struct br_blob record = BR_BLOB_EMPTY;
         bool has_change =
-            bruit_kv_next_change(agent->engine, watch->value, br_blob_bytes(&watch->filter), &change);
-        watch->value = change.cursor;
-        if (!has_change)
+            bruit_kv_next_change(agent->engine, reader->cursor, br_blob_bytes(&watch->filter), &change);
+        reader->cursor = change.cursor;
+        if (!has_change) {
+            br_interest_sleep(&reader->interest);
             return;
+        }
         if (is_beyond_scopes(watch->client, change.key) ||
             (br_is_external_key(change.key) && !br_is_external_key(br_blob_bytes(&watch->filter))))
             continue;
@@ -256,14 +281,26 @@ static const char *execute_kv_watch(struct br_request *request)
     if (args->prefix.size > BRUIT_KV_KEY_MAX ||
         br_calls_count(&kv->watches, request->client) >= BR_RPC_STREAMS_MAX)
         return "a prefix has 512 bytes at most, and a connection 64 watches";
+    struct key_reader *reader = malloc(sizeof *reader);
+    if (reader == NULL)
+        return br_agent_strerror(BRUIT_ENOMEM);
     struct br_call *watch = br_call_open_filtered(request, &kv->watches, args->prefix);
-    if (watch != NULL) {
-        watch->value = args->cursor;
-        watch->id = args->warns ? WARNING_WANTED : WARNING_UNWANTED;
-        send_watched_changes(request->agent, watch);
-        if (args->warns)
-            br_agent_ensure_timer(request->agent, &kv->room_timer, warn_watches, 0);
+    if (watch == NULL) {
+        free(reader);
+        return NULL;
     }
+    *reader = (struct key_reader){
+        .interest = {.name = br_blob_bytes(&watch->filter), .cursor = &reader->cursor, .is_prefix = true},
+        .watch = watch,
+        .cursor = args->cursor};
+    watch->value = (uintptr_t)reader;
+    watch->id = args->warns ? WARNING_WANTED : WARNING_UNWANTED;
+    if (br_interests_add(&kv->interests, &reader->interest))
+        send_watched_changes(request->agent, watch);
+    else
+        br_caller_reject(request->client, BR_REJECT_NO_MEMORY, NULL);
+    if (args->warns)
+        br_agent_ensure_timer(request->agent, &kv->room_timer, warn_watches, 0);
     return NULL;
 }
 
@@ -368,9 +405,11 @@ static const char *execute_kv_stat(struct br_request *request)
 static void on_kv_event(struct br_agent *agent, const struct bruit_event *event)
 {
     struct kv *kv = br_feature_state(agent, &br_feature_kv);
-    if (event->type == BRUIT_EVENT_KV_CHANGED)
-        for (struct br_call *watch = kv->watches.first; watch != NULL; watch = watch->next)
-            send_watched_changes(agent, watch);
+    if (event->type != BRUIT_EVENT_KV_CHANGED)
+        return;
+    br_interests_follow_keys(&kv->interests, agent->engine, br_bytes(NULL, 0));
+    for (struct br_interest *interest; (interest = br_interests_next(&kv->interests)) != NULL;)
+        send_watched_changes(agent, BR_LIST_OF(interest, struct key_reader, interest)->watch);
 }
 
 static void on_wall_timer(uv_timer_t *timer)
@@ -409,7 +448,7 @@ static const struct br_rpc_command commands[] = {
     {"kv-list", execute_kv_list, BR_RPC_BODY(list_fields), .rule = {BR_READ_KEY, "Prefix"}},
     {"kv-stat", execute_kv_stat, BR_RPC_NO_BODY, .rule = {.right = BR_READ_ALL}},
     {"kv-watch", execute_kv_watch, BR_RPC_BODY(watch_fields),
-     .rule = {BR_READ_KEY, "Prefix"}, .resume = send_watched_changes},
+     .rule = {BR_READ_KEY, "Prefix"}, .cancel = free_key_reader, .resume = send_watched_changes},
     {0},
 };
 

@@ -14,12 +14,17 @@
 /* A multiple of 3, so that pieces of base64 join without padding. */
 #define PIECE_SIZE 49152
 
+#define ID_INTERVAL (5 * BRUIT_SECOND)
+
 struct readers {
     struct br_list streams;
+    struct br_interests interests;
     uv_timer_t id_timer;
 };
 
 struct reader {
+    struct br_interest interest;
+    struct br_http_request *stream;
     struct bruit_topic_reader subscription; /* its cursor is before the message that is being written */
     uint64_t sent_id; /* the client's Last-Event-ID */
     uint64_t writing; /* the cursor of that message; 0: none */
@@ -92,6 +97,7 @@ static bool send_next(struct br_http_request *stream)
     }
     if (!has_message) {
         reader->subscription.cursor = cursor;
+        br_interest_sleep(&reader->interest);
         return false;
     }
     if (reader->writing == 0)
@@ -111,6 +117,8 @@ static bool send_next(struct br_http_request *stream)
     return is_sent;
 }
 
+static void serve_reader(struct br_http_request *stream);
+
 /* An ID without an event. Otherwise the cursor of a quiet prefix would grow old, and show a gap at the next connect. */
 static void on_id_timer(uv_timer_t *timer)
 {
@@ -120,6 +128,7 @@ static void on_id_timer(uv_timer_t *timer)
         struct br_http_request *stream = BR_LIST_OF(link, struct br_http_request, link);
         struct reader *reader = stream->context;
         char line[32];
+        serve_reader(stream); /* moves the cursor of a sleeping reader */
         if (reader->writing != 0 || reader->sent_id == reader->subscription.cursor ||
             !br_http_is_writable(stream))
             continue;
@@ -134,12 +143,13 @@ static void serve_reader(struct br_http_request *stream)
 {
     struct readers *readers = stream->state;
     struct reader *reader = stream->context;
+    br_interest_activate(&reader->interest);
     if (br_http_is_writable(stream))
         reader->served_at = br_agent_now(stream->agent);
     for (unsigned i = 0; i < BR_TOPIC_BATCH_MAX && br_http_is_writable(stream) && send_next(stream); i++)
         continue;
     if (reader->sent_id != reader->subscription.cursor)
-        br_agent_ensure_timer(stream->agent, &readers->id_timer, on_id_timer, 5 * BRUIT_SECOND);
+        br_agent_ensure_timer(stream->agent, &readers->id_timer, on_id_timer, ID_INTERVAL);
 }
 
 static void serve_readers(struct br_agent *agent, const struct bruit_event *event)
@@ -147,10 +157,14 @@ static void serve_readers(struct br_agent *agent, const struct bruit_event *even
     if (event->type != BRUIT_EVENT_TOPIC)
         return;
     struct readers *readers = br_feature_state(agent, &br_feature_topic_events);
-    BR_LIST_EACH_SAFE(link, &readers->streams)
-    {
-        serve_reader(BR_LIST_OF(link, struct br_http_request, link));
+    br_interests_follow_topics(&readers->interests, agent->engine);
+    for (struct br_interest *interest; (interest = br_interests_next(&readers->interests)) != NULL;) {
+        struct br_http_request *stream = BR_LIST_OF(interest, struct reader, interest)->stream;
+        if (!br_list_is_empty(&stream->link)) /* else the stream has ended */
+            serve_reader(stream);
     }
+    if (!br_list_is_empty(&readers->streams))
+        br_agent_ensure_timer(agent, &readers->id_timer, on_id_timer, ID_INTERVAL);
 }
 
 size_t br_topics_count_stopped_streams(const struct br_agent *agent, bruit_time patience)
@@ -169,6 +183,7 @@ size_t br_topics_count_stopped_streams(const struct br_agent *agent, bruit_time 
 static void free_reader(struct br_http_request *stream)
 {
     stream->on_drained = NULL;
+    br_interest_remove(&((struct reader *)stream->context)->interest);
     free(stream->context);
 }
 
@@ -224,9 +239,14 @@ static void serve_events(struct br_http_request *request)
         bool has_message = bruit_topic_read(request->agent->engine, &trial, &(struct bruit_topic_message){0}, 0);
         subscription.cursor = trial.cursor - has_message;
     }
-    *reader = (struct reader){.subscription = subscription, .sent_id = subscription.cursor};
+    *reader = (struct reader){.stream = request, .subscription = subscription, .sent_id = subscription.cursor};
     request->context = reader;
     request->on_close = free_reader;
+    if (!br_topics_add_interest(&readers->interests, &reader->interest, &reader->subscription)) {
+        br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
+        return;
+    }
+    br_interest_make_due(&reader->interest);
     request->on_drained = serve_reader;
     br_http_stream(request, &readers->streams);
     (void)snprintf(ready, sizeof ready, "event: ready\ndata: {}\nid: %" PRIu64 "\n\n", reader->sent_id);

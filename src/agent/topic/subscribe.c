@@ -1,21 +1,34 @@
 /*
  * The command `topic-subscribe`: a stream of the messages and gaps under a prefix.
  *
- * A subscriber is a cursor into the messages that the engine keeps, and gets a record only when it has read the last.
- * So a slow one holds one record, and reads a gap when the engine has dropped what it has not read.
+ * A subscriber is a cursor into the messages that the engine keeps, and gets records only while its client keeps up.
+ * So a slow one holds one batch, and reads a gap when the engine has dropped what it has not read.
  */
 #include "agent/topic/feature.h"
 
 #include <stdlib.h>
 
-/* Subscribers that are level with each other share the record of a message of this size. */
-#define SHARED_SIZE_MIN 65536
+/* Of the messages with at least this size, a round keeps only the last record. */
+#define LARGE_SIZE_MIN 16384
+
+struct subscription {
+    struct br_interest interest;
+    struct br_call *stream;
+    struct bruit_topic_reader reader;
+};
+
+/* The record of a message, which the subscribers of one round share. */
+struct encoded_message {
+    struct br_record record;
+    uint64_t cursor;              /* 0: unused */
+    struct encoded_message *next; /* of those in use */
+};
 
 struct subscribers {
-    struct br_calls streams; /* `value` points to a struct bruit_topic_reader */
+    struct br_calls streams; /* `value` points to a struct subscription */
+    struct br_interests interests;
     uv_timer_t timer;
-    struct br_record shared; /* during one round */
-    uint64_t shared_cursor;
+    struct encoded_message small[BR_TOPIC_BATCH_MAX], large, *used;
 };
 
 struct subscribe_args {
@@ -32,15 +45,16 @@ static const struct br_mp_field subscribe_fields[] = {
     BR_RPC_FIELD(subscribe_args, is_newest, "Newest", FLAG, 4),
 };
 
-static struct bruit_topic_reader *reader_of(const struct br_call *stream)
+static struct subscription *subscription_of(const struct br_call *stream)
 {
-    return (struct bruit_topic_reader *)(uintptr_t)stream->value; /* NOLINT(performance-no-int-to-ptr) */
+    return (struct subscription *)(uintptr_t)stream->value; /* NOLINT(performance-no-int-to-ptr) */
 }
 
 static void free_subscription(struct br_agent *agent, struct br_call *stream)
 {
     (void)agent;
-    free(reader_of(stream));
+    br_interest_remove(&subscription_of(stream)->interest);
+    free(subscription_of(stream));
 }
 
 static void write_message(struct br_blob *out, const struct bruit_topic_message *message)
@@ -60,39 +74,61 @@ static void write_message(struct br_blob *out, const struct bruit_topic_message 
 static void send_message(struct subscribers *subscribers, struct br_call *stream,
                          const struct bruit_topic_message *message)
 {
-    if (message->payload.size < SHARED_SIZE_MIN) {
-        struct br_blob body = BR_BLOB_EMPTY;
-        write_message(&body, message);
-        br_call_send(stream, &body);
-        br_blob_release(&body);
-        return;
+    struct encoded_message *encoded = message->payload.size < LARGE_SIZE_MIN
+                                          ? &subscribers->small[message->cursor % BR_TOPIC_BATCH_MAX]
+                                          : &subscribers->large;
+    BR_ASSERT(message->cursor != 0);
+    if (encoded->cursor == 0) {
+        encoded->next = subscribers->used;
+        subscribers->used = encoded;
     }
-    if (subscribers->shared_cursor != message->cursor) {
-        br_record_release(&subscribers->shared);
-        write_message(&subscribers->shared.body, message);
-        subscribers->shared_cursor = message->cursor;
+    if (encoded->cursor != message->cursor) {
+        br_record_release(&encoded->record);
+        write_message(&encoded->record.body, message);
+        encoded->cursor = message->cursor;
     }
-    br_call_send_shared(stream, &subscribers->shared);
+    br_call_send_shared(stream, &encoded->record);
+}
+
+/* A subscription whose client is behind stays active, and the server resumes it. */
+static void serve_subscription(struct br_agent *agent, struct subscribers *subscribers,
+                               struct subscription *subscription, bruit_time now)
+{
+    struct bruit_topic_message message;
+    for (unsigned sent = 0; sent < BR_TOPIC_BATCH_MAX; sent++) {
+        if (!br_call_is_writable(subscription->stream))
+            return;
+        if (!bruit_topic_read(agent->engine, &subscription->reader, &message, now)) {
+            br_interest_sleep(&subscription->interest);
+            return;
+        }
+        send_message(subscribers, subscription->stream, &message);
+    }
+    br_interest_make_due(&subscription->interest);
 }
 
 static void on_subscribers_timer(uv_timer_t *timer);
 
+/* One round. Subscriptions that become due during it wait for the next. */
 static void serve_subscribers(struct br_agent *agent, struct subscribers *subscribers)
 {
-    struct bruit_topic_message message;
+    struct br_interests *interests = &subscribers->interests;
+    br_interests_follow_topics(interests, agent->engine);
+    if (!br_interests_have_due(interests))
+        return;
     bruit_time now = br_agent_now(agent);
-    for (struct br_call *stream = subscribers->streams.first; stream != NULL; stream = stream->next)
-        for (unsigned sent = 1;
-             br_call_is_writable(stream) && bruit_topic_read(agent->engine, reader_of(stream), &message, now);
-             sent++) {
-            send_message(subscribers, stream, &message);
-            if (sent < BR_TOPIC_BATCH_MAX)
-                continue;
-            br_agent_ensure_timer(agent, &subscribers->timer, on_subscribers_timer, BRUIT_MILLISECOND);
-            break;
-        }
-    br_record_release(&subscribers->shared);
-    subscribers->shared_cursor = 0;
+    const struct br_list *last = interests->due.prev;
+    struct br_interest *interest;
+    do {
+        interest = br_interests_next(interests);
+        serve_subscription(agent, subscribers, BR_LIST_OF(interest, struct subscription, interest), now);
+    } while (&interest->due_link != last);
+    for (; subscribers->used != NULL; subscribers->used = subscribers->used->next) {
+        br_record_release(&subscribers->used->record);
+        subscribers->used->cursor = 0;
+    }
+    if (br_interests_have_due(interests))
+        br_agent_ensure_timer(agent, &subscribers->timer, on_subscribers_timer, BRUIT_MILLISECOND);
 }
 
 static void on_subscribers_timer(uv_timer_t *timer)
@@ -103,7 +139,9 @@ static void on_subscribers_timer(uv_timer_t *timer)
 static void resume_subscribers(struct br_agent *agent, struct br_call *stream)
 {
     struct subscribers *subscribers = br_feature_state(agent, &br_feature_subscribers);
-    (void)stream;
+    if (subscription_of(stream)->interest.is_asleep)
+        return;
+    br_interest_make_due(&subscription_of(stream)->interest);
     br_agent_ensure_timer(agent, &subscribers->timer, on_subscribers_timer, 0);
 }
 
@@ -111,6 +149,15 @@ static void on_topic_event(struct br_agent *agent, const struct bruit_event *eve
 {
     if (event->type == BRUIT_EVENT_TOPIC)
         serve_subscribers(agent, br_feature_state(agent, &br_feature_subscribers));
+}
+
+bool br_topics_add_interest(struct br_interests *index, struct br_interest *interest,
+                            struct bruit_topic_reader *reader)
+{
+    *interest = (struct br_interest){.name = br_bytes(reader->name, reader->name_size),
+                                     .cursor = &reader->cursor,
+                                     .is_prefix = !(reader->flags & BRUIT_TOPIC_EXACT)};
+    return br_interests_add(index, interest);
 }
 
 const char *br_topics_subscribe(struct br_agent *agent, struct bruit_topic_reader *reader,
@@ -142,7 +189,7 @@ static const char *execute_subscribe(struct br_request *request)
         return error;
     if (br_calls_count(&subscribers->streams, request->client) >= BR_RPC_STREAMS_MAX)
         return br_request_error(request, "One connection has at most %d subscriptions", BR_RPC_STREAMS_MAX);
-    struct bruit_topic_reader *kept = malloc(sizeof reader);
+    struct subscription *kept = malloc(sizeof *kept);
     if (kept == NULL)
         return br_agent_strerror(BRUIT_ENOMEM);
     struct br_call *stream = br_call_open_filtered(request, &subscribers->streams, args->prefix);
@@ -150,9 +197,12 @@ static const char *execute_subscribe(struct br_request *request)
         free(kept);
         return NULL;
     }
-    *kept = reader;
+    *kept = (struct subscription){.stream = stream, .reader = reader};
     stream->value = (uintptr_t)kept;
-    resume_subscribers(request->agent, stream);
+    if (br_topics_add_interest(&subscribers->interests, &kept->interest, &kept->reader))
+        resume_subscribers(request->agent, stream);
+    else
+        br_caller_reject(request->client, BR_REJECT_NO_MEMORY, NULL);
     return NULL;
 }
 
