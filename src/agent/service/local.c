@@ -286,7 +286,7 @@ void br_local_stop(struct br_local *local)
 void br_local_fini(struct br_local *local)
 {
     BR_ASSERT(local->runners == NULL);
-    free(local->states);
+    br_local_free_states(local->states);
     local->states = NULL; /* what follows is no change to save */
     while (local->service_count > 0)
         br_local_drop_service(local, local->services[local->service_count - 1]);
@@ -295,6 +295,8 @@ void br_local_fini(struct br_local *local)
     free(local->checks);
     json_decref(local->filed);
     json_decref(local->dismissed);
+    if (local->store != NULL)
+        br_patches_release(&local->store->patches);
     free(local->store);
     local->store = NULL;
 }

@@ -2,6 +2,7 @@
  * Carries the states of checks over a restart, in DATA-DIR/checks.state:
  *
  *     {"version": 1, "wall_ms": N, "uptime_ms": N,
+ *      "elapsed_ms": only in patches (disk/patch.h), to be subtracted from "valid_ms" and "deregister_ms",
  *      "checks": {ID: {"service", "type", "status", "output", "streak", "valid_ms", "deregister_ms",
  *                      "reported_ms": the uptime at the last report to a TTL check,
  *                      "held": true while the record is still that of the life before}},
@@ -57,8 +58,10 @@
 struct br_local_states {
     struct br_local *local;
     struct br_saver saver;
+    struct br_patches patches;
+    bruit_time rewritten_at; /* deadlines count from here, or each patch would repeat all checks */
     uv_timer_t timer;
-    bruit_time saved_at, due_at; /* BRUIT_NEVER: the file is current */
+    bruit_time saved_at, due_at; /* BRUIT_NEVER: the file is current; 0: due after the running save */
     bool is_failing;
     char path[];
 };
@@ -72,7 +75,7 @@ static bruit_time wall_time(void)
 
 /* ------------------------------------------------------------------ saving */
 
-static void print_check_state(struct br_json *json, struct br_local_check *check, bruit_time now)
+static void print_check_state(struct br_json *json, struct br_local_check *check, bruit_time origin)
 {
     const struct bruit_check *view = br_local_check_view(check);
     struct bruit_bytes output = br_bytes_string(view->output);
@@ -84,9 +87,9 @@ static void print_check_state(struct br_json *json, struct br_local_check *check
     br_json_string(json, "status", bruit_health_text(view->health));
     br_json_text(json, "output", output);
     br_json_printf(json, "streak", "%d", (int)check->streak);
-    br_json_uint(json, "valid_ms", br_time_since(now, check->valid_until) / BRUIT_MILLISECOND);
+    br_json_uint(json, "valid_ms", br_time_since(origin, check->valid_until) / BRUIT_MILLISECOND);
     if (check->deregister_at != BRUIT_NEVER)
-        br_json_uint(json, "deregister_ms", br_time_since(now, check->deregister_at) / BRUIT_MILLISECOND);
+        br_json_uint(json, "deregister_ms", br_time_since(origin, check->deregister_at) / BRUIT_MILLISECOND);
     if (check->reported_at != 0 && br_local_is_held(check->local, check->service))
         br_json_bool(json, "held", true);
     if (check->reported_at != 0)
@@ -150,36 +153,64 @@ static int write_states(const char *path, struct bruit_bytes content, char why[B
     return br_file_swap(path, content, 0600) ? 0 : br_why_errno(why, "write", path);
 }
 
+static void save_states(struct br_local_states *states);
+
 static void on_states_saved(void *context, const char *failure)
 {
     struct br_local_states *states = context;
     if (failure != NULL && !states->is_failing)
         BR_LOG(states->local->agent, ERROR, "Cannot save the states of the checks: %s", failure);
     states->is_failing = failure != NULL;
+    if (failure != NULL)
+        br_patches_release(&states->patches);
+    if (states->due_at == 0)
+        save_states(states);
 }
 
-static void save_states(struct br_local_states *states)
+static struct br_blob print_states(struct br_local *local, bruit_time origin, bruit_time now)
 {
-    struct br_local *local = states->local;
     struct br_json json = {.layout = BR_JSON_COMPACT};
-    bruit_time wall = wall_time(), uptime = uv_hrtime(), now = br_agent_now(local->agent);
+    bruit_time wall = wall_time(), uptime = uv_hrtime();
     br_json_object(&json, NULL);
     br_json_uint(&json, "version", FILE_VERSION);
     br_json_uint(&json, "wall_ms", wall / BRUIT_MILLISECOND);
     br_json_uint(&json, "uptime_ms", uptime / BRUIT_MILLISECOND);
+    if (origin < now) /* rounded up, so that no check passes for longer */
+        br_json_uint(&json, "elapsed_ms", (now - origin) / BRUIT_MILLISECOND + 1);
     if (local->hold_until != BRUIT_NEVER)
         br_json_uint(&json, "hold_ms", br_time_since(now, local->hold_until) / BRUIT_MILLISECOND);
     br_json_object(&json, "checks");
     for (size_t i = 0; i < local->check_count; i++)
         if (local->checks[i]->valid_until != 0 || br_local_is_process(local->checks[i]))
-            print_check_state(&json, local->checks[i], now);
+            print_check_state(&json, local->checks[i], origin);
     br_json_close(&json);
     print_processes(&json, local);
     br_json_close_all(&json);
+    br_blob_text(&json.out, "\n");
+    return json.out;
+}
+
+static void save_states(struct br_local_states *states)
+{
+    struct br_local *local = states->local;
+    bruit_time now = br_agent_now(local->agent);
+    bool may_patch = states->patches.bytes_left > 0 && local->agent->state != BR_AGENT_STOPPED;
+    if (may_patch && states->saver.job.state != BR_JOB_IDLE) { /* a patch needs that save to succeed */
+        states->due_at = 0;
+        return;
+    }
+    struct br_blob content = may_patch ? print_states(local, states->rewritten_at, now) : BR_BLOB_EMPTY;
+    bool is_patch = may_patch && br_patches_next(&states->patches, &content);
+    if (!is_patch) {
+        br_blob_release(&content);
+        content = print_states(local, now, now);
+        br_patches_restart(&states->patches, &content);
+        states->rewritten_at = now;
+    }
     states->saved_at = now;
     states->due_at = BRUIT_NEVER;
-    br_saver_save(&states->saver, (struct br_save){&local->agent->disk, states->path, json.out, write_states,
-                                                   on_states_saved, states});
+    br_saver_save(&states->saver, (struct br_save){&local->agent->disk, states->path, content,
+                                                   is_patch ? br_patch_append : write_states, on_states_saved, states});
 }
 
 static void on_states_timer(uv_timer_t *timer)
@@ -202,8 +233,16 @@ void br_local_note_state(struct br_local *local, bool is_urgent)
 
 void br_local_save_last_states(struct br_local *local)
 {
-    if (local->states != NULL && (local->check_count > 0 || local->states->due_at != BRUIT_NEVER))
-        save_states(local->states);
+    struct br_local_states *states = local->states;
+    if (states != NULL && (local->check_count > 0 || states->due_at != BRUIT_NEVER || states->patches.count > 0))
+        save_states(states);
+}
+
+void br_local_free_states(struct br_local_states *states)
+{
+    if (states != NULL)
+        br_patches_release(&states->patches);
+    free(states);
 }
 
 /* ------------------------------------------------------------------ pending checks */
@@ -287,13 +326,13 @@ static enum bruit_health read_health(const json_t *saved)
 }
 
 static void restore_check_state(struct br_local_check *check, const json_t *saved, bruit_time age,
-                                bruit_time proven_age)
+                                bruit_time proven_age, bruit_time elapsed)
 {
     if (strcmp(br_schema_text(saved, "service"), check->service->view.id) != 0 ||
         strcmp(br_schema_text(saved, "type"), br_local_check_view(check)->type) != 0)
         return;
     bruit_time now = br_agent_now(check->local->agent);
-    bruit_time left = br_time_since(age, read_duration(saved, "valid_ms"));
+    bruit_time left = br_time_since(age, br_time_since(elapsed, read_duration(saved, "valid_ms")));
     double number = json_number_value(json_object_get(saved, "streak"));
     int32_t streak = number >= -BR_LOCAL_STREAK_MAX && number <= BR_LOCAL_STREAK_MAX ? (int32_t)number : 0;
     enum bruit_health health = read_health(saved);
@@ -320,7 +359,7 @@ static void restore_check_state(struct br_local_check *check, const json_t *save
             check->reported_at = read_duration(saved, "reported_ms");
     }
     if (json_object_get(saved, "deregister_ms") != NULL && check->deregister_at != BRUIT_NEVER) {
-        bruit_time delay = br_time_since(proven_age, read_duration(saved, "deregister_ms"));
+        bruit_time delay = br_time_since(proven_age, br_time_since(elapsed, read_duration(saved, "deregister_ms")));
         check->deregister_at = br_time_min(check->deregister_at, now + br_time_max(delay, DEREGISTER_DELAY));
     }
 }
@@ -352,6 +391,8 @@ static json_t *restore_saved_states(struct br_local *local, const char *path)
     int error = br_json_file_read(&file, path, why);
     file.skips_lines = true;
     if (error == 0)
+        error = br_patches_apply(&file.text, why);
+    if (error == 0)
         error = br_json_file_parse(&file, why);
     if (error == 0 && json_number_value(json_object_get(file.root, "version")) != FILE_VERSION)
         error = br_why(why, BRUIT_EFORMAT, "it is not of version %d", FILE_VERSION);
@@ -362,7 +403,7 @@ static json_t *restore_saved_states(struct br_local *local, const char *path)
     for (size_t i = 0; error == 0 && i < local->check_count; i++) {
         struct br_local_check *check = local->checks[i];
         restore_check_state(check, json_object_get(json_object_get(file.root, "checks"), check->id), age,
-                            proven_time_since_save(file.root));
+                            proven_time_since_save(file.root), read_duration(file.root, "elapsed_ms"));
         if (br_local_is_wrapped(check))
             check->service->is_starting = br_schema_has(json_object_get(file.root, "starting"), check->id);
     }

@@ -7,6 +7,8 @@
  * Checks of the type "process" have a list of their own, which releases before 0.4 ignore. Without any check their
  * service would pass there for ever, so "checks" then has a stand-in with the same ID.
  *
+ * While the agent runs, patches follow this text (disk/patch.h).
+ *
  * The states of checks change more often, and have a file of their own (resume.c).
  */
 #include "agent/service/state.h"
@@ -21,7 +23,7 @@
 /* How long a client waits for the disk, and the pause after a failed save. */
 #define SAVE_PATIENCE (BR_JOB_PATIENCE_MS * BRUIT_MILLISECOND)
 
-/* Each change saves all definitions, so each is printed only once. */
+/* Each change lists all definitions, so each is printed only once. */
 static void add_definition(struct br_blob *out, struct br_blob *text, const json_t *definition)
 {
     if (text->size == 0 || text->failed) {
@@ -141,10 +143,12 @@ static void on_file_saved(void *context, const char *failure)
     struct br_local_store *store = local->store;
     BR_ASSERT(store->saved_version < store->saving_version);
     store->due_at = BRUIT_NEVER;
-    if (failure == NULL)
+    if (failure == NULL) {
         store->saved_version = store->saving_version;
-    else
+    } else {
+        br_patches_release(&store->patches);
         BR_LOG(local->agent, ERROR, "Cannot save the registered services: %s", failure);
+    }
     bool is_last = local->agent->state == BR_AGENT_STOPPED && store->saving_version == store->version;
     if (failure != NULL && is_last && store->version > store->restored_version)
         report_lost_changes(local);
@@ -158,11 +162,20 @@ static void on_file_saved(void *context, const char *failure)
 void br_local_save(struct br_local *local)
 {
     struct br_local_store *store = local->store;
-    if (store == NULL || store->saving_version == store->version || store->saver.job.state != BR_JOB_IDLE)
+    if (store == NULL || store->saver.job.state != BR_JOB_IDLE)
         return;
+    bool has_stopped = local->agent->state == BR_AGENT_STOPPED;
+    if (has_stopped && store->patches.count > 0 && store->saved_version == store->version)
+        store->restored_version = ++store->version; /* releases before 0.6 would miss the patches */
+    if (store->saving_version == store->version)
+        return;
+    struct br_blob content = print_saved_file(local);
+    bool is_patch = !has_stopped && br_patches_next(&store->patches, &content);
+    if (!is_patch)
+        br_patches_restart(&store->patches, &content);
     store->saving_version = store->version;
-    br_saver_save(&store->saver, (struct br_save){&local->agent->disk, store->path, print_saved_file(local),
-                                                  write_saved_file, on_file_saved, local});
+    br_saver_save(&store->saver, (struct br_save){&local->agent->disk, store->path, content,
+                                                  is_patch ? br_patch_commit : write_saved_file, on_file_saved, local});
 }
 
 /* Repeats a save that has failed. */
@@ -310,6 +323,8 @@ int br_local_restore(struct br_local *local, char why[BR_WHY_MAX])
     store->due_at = BRUIT_NEVER;
     (void)snprintf(store->path, size, "%s/" FILE_NAME, folder);
     int error = br_json_file_read(&file, store->path, why);
+    if (error == 0)
+        error = br_patches_apply(&file.text, why);
     if (error == 0) {
         error = restore_file(local, &file, store->path, why);
         store->restored_version = ++store->version; /* the file must lose what was dropped */

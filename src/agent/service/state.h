@@ -22,6 +22,7 @@
 #include "agent/check/tie.h"
 #include "agent/core/agent.h"
 #include "agent/definition/set.h"
+#include "agent/disk/patch.h"
 #include "agent/service/local.h"
 #include "base/time.h"
 
@@ -93,6 +94,7 @@ struct br_local_check {
 
 struct br_local_store {
     struct br_saver saver;
+    struct br_patches patches;
     struct br_local_waiter *waiters;
     uint64_t version, saving_version, saved_version; /* these count the changes by clients */
     uint64_t restored_version;                       /* up to this one, a failed save loses nothing */
@@ -334,6 +336,7 @@ int br_local_resume(struct br_local *local, char why[BR_WHY_MAX]);
 /* Plans a save of the states. Without `is_urgent`, only a deadline has moved. */
 void br_local_note_state(struct br_local *local, bool is_urgent);
 void br_local_save_last_states(struct br_local *local);
+void br_local_free_states(struct br_local_states *states);
 
 /* Whether a pending check keeps the service from being published. */
 bool br_local_is_held(const struct br_local *local, const struct br_local_service *service);
