@@ -191,7 +191,7 @@ if(NOT BRUIT_FUZZ)
         target_include_directories(bench-${name} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/include)
         target_link_libraries(bench-${name} PRIVATE bruit-test-flags br-support br-sim br-uv br-engine
             br-cipher PkgConfig::JANSSON PkgConfig::MSGPACK m)
-        if(name STREQUAL "catalog_feeder")
+        if(name MATCHES "^(catalog_feeder|thread_node)$")
             target_link_libraries(bench-${name} PRIVATE br-thread)
         endif()
         if(name STREQUAL "sim")
