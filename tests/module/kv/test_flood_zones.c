@@ -122,6 +122,17 @@ static void test_the_bytes_between_zones_do_not_grow_with_the_members(void **sta
     assert_in_range(many, 0, few * 5 / 4);
 }
 
+static void test_calm_writes_leave_kv_rate_to_the_others(void **state)
+{
+    (void)state;
+    struct world *w = cluster_of(3, 3, 3, 0);
+    br_kv_budget_init(&br_kv_of(w->nodes[0].engine)->budget, 10000, w->now);
+    write_steadily(w, 1, 1, 1000, 200 * MS, NOBODY);
+    put(w, 0, 1, 3000);
+    expect_all_within(w, 3 * S, NOBODY);
+    world_free(w);
+}
+
 static void test_the_holder_of_an_acknowledged_write_does_not_gossip_it(void **state)
 {
     (void)state;
@@ -317,6 +328,7 @@ int main(void)
         cmocka_unit_test(test_a_single_write_goes_round_any_broken_pair),
         cmocka_unit_test(test_writes_reach_a_zone_whose_contact_is_dead),
         cmocka_unit_test(test_a_member_changes_its_zone_among_writes),
+        cmocka_unit_test(test_calm_writes_leave_kv_rate_to_the_others),
         cmocka_unit_test(test_a_hundred_zones_count_as_one),
         cmocka_unit_test(test_beside_release_0_5_zones_count_as_one),
     };

@@ -147,10 +147,15 @@ void br_kv_flood_report_stranded(struct br_kv *kv)
 
 /* ------------------------------------------------------------------ sending */
 
-/* Like gossip, the datagrams of a calm cluster do not wait for kv_rate. */
+/* Like gossip, the datagrams of a calm cluster neither wait for kv_rate nor count against it. */
+static bool is_budgeted(const struct br_kv *kv, bool is_on_link)
+{
+    return is_on_link || br_kv_flood_is_loaded(kv);
+}
+
 static bool is_out_of_budget(struct br_kv *kv, bool is_on_link)
 {
-    return (is_on_link || br_kv_flood_is_loaded(kv)) && !br_kv_budget_has(&kv->budget, br_kv_now(kv));
+    return is_budgeted(kv, is_on_link) && !br_kv_budget_has(&kv->budget, br_kv_now(kv));
 }
 
 /* The next batch, of at most `most` bytes. It ends with the segment that reaches `wanted` bytes. */
@@ -172,7 +177,8 @@ static bool launch_flight(struct br_kv *kv, struct br_kv_target *t, struct br_kv
     t->flights[t->flight_count++] = flight;
     t->position = flight.end;
     t->has_backlog = flight.size > 0 && flight.end < br_kv_log_end(kv);
-    br_kv_budget_take(&kv->budget, flight.size);
+    if (is_budgeted(kv, flight.datagrams == 0))
+        br_kv_budget_take(&kv->budget, flight.size);
     return true;
 }
 
