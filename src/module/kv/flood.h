@@ -69,7 +69,8 @@ bool br_kv_flood_write(struct br_kv *kv, struct br_kv_dot dot, struct bruit_byte
 /* Has the present flood carried a write of this actor? */
 bool br_kv_flood_has_actor(const struct br_kv *kv, uint64_t actor);
 
-/* `adopted`: the actor whose writes we shall send like our own; or 0. */
+/* `adopted`: the actor whose writes we shall send like our own; or 0. With `from` 0 the sender is no live peer, and we
+ * only merge: the batch may have the last write of a member that has crashed. */
 void br_kv_on_flood(struct br_kv *kv, bruit_node from, bool is_on_link, uint64_t adopted, struct br_reader *r);
 void br_kv_on_flood_receipt(struct br_kv *kv, bruit_node from, struct br_reader *r);
 /* The link with `node` has come up or ended. Returns whether the flood wants it. */

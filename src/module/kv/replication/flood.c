@@ -177,7 +177,7 @@ static void merge_flooded_write(struct br_kv *kv, bruit_node from, uint64_t adop
     struct br_kv_merged merged;
     struct bruit_bytes item = br_bytes(r->at, br_reader_left(r));
     br_kv_read_item(r, br_bytes(NULL, 0), &write, past);
-    if (r->failed || br_kv_apply_write(kv, &write, &merged) == BRUIT_EINVAL)
+    if (r->failed || br_kv_apply_write(kv, &write, &merged) == BRUIT_EINVAL || from == 0)
         return;
     item.size -= br_reader_left(r);
     if (merged.has_gap)
@@ -208,7 +208,9 @@ void br_kv_on_flood(struct br_kv *kv, bruit_node from, bool is_on_link, uint64_t
     uint64_t end = br_kv_read_number(r, UINT64_MAX);
     bool has_more = br_read_u8(r) != 0;
     bruit_node stranded = br_kv_peer(kv, br_kv_read_from(r));
-    if (r->failed)
+    while (from == 0 && !r->failed && br_reader_left(r) > 0)
+        merge_flooded_write(kv, 0, 0, r);
+    if (r->failed || from == 0)
         return;
     (void)keep_flooding(kv); /* without memory we only merge */
     note_stranded(kv, from, stranded);

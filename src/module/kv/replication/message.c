@@ -254,7 +254,9 @@ static void on_extension(struct br_kv *kv, bruit_node sender, struct br_reader *
     struct br_kv_session session;
     br_kv_read_session(r, &session);
     bruit_node from = read_sender(kv, sender, r);
-    switch (from == 0 ? 0 : br_read_u8(r)) {
+    uint8_t extension = br_read_u8(r);
+    bool is_like_gossip = sender == 0 && (extension == BR_KV_FLOOD || extension == BR_KV_FLOOD_DETOUR);
+    switch (from != 0 || is_like_gossip ? extension : 0) {
     case BR_KV_OFFER: br_kv_on_offer(kv, from, r); break;
     case BR_KV_PULL:
         if (br_kv_flush_lets_fetch(kv, from))
