@@ -290,6 +290,7 @@ def dns_beside_list(lab: Lab, keys: int) -> Callable[[], float]:
     agent = lab.filled_agent(keys)
 
     def measure() -> float:
+        agent.put("kv/app/000/000000", os.urandom(len(VALUE)))  # or the agent would reuse its last answer
         with contextlib.closing(agent.connect()) as connection:
             def begin() -> Callable[[], bool]:
                 connection.request("GET", "/v1/kv/app/?recurse")
