@@ -227,6 +227,8 @@ int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_
     enum br_link_refusal refusal = judge_hello(links, slot, hello);
     if (refusal == BR_LINK_FULL && hello->purpose == BR_LINK_DATA && br_links_close_idle(links, false))
         refusal = BR_LINK_WELCOME;
+    if (refusal == BR_LINK_CROSSED)
+        br_links_find_unfinished(links, slot, hello->purpose)->has_crossed = true;
     bool is_welcome = refusal == BR_LINK_WELCOME;
     struct br_link *link =
         is_welcome ? br_link_new(links, slot, hello->purpose) : br_link_new(links, 0, BR_LINK_DATA);

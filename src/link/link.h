@@ -142,6 +142,7 @@ struct br_link {
     bool is_probed;     /* a module has sent something that they answer */
     bool is_superseded; /* we have told them how much of it we read, so we read and write no more */
     bool is_invited;    /* we dial because they have asked us to */
+    bool has_crossed;   /* their own dial has arrived meanwhile, so the log must not blame a firewall */
     bool owes_invitation;
     bool meets_restart; /* we dialled a member that had announced a restart, so a failure says nothing of the path */
     bool is_retiring; /* it works, but its TLS is out of date, so a replacement is no news */

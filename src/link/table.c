@@ -209,7 +209,7 @@ void br_link_confirm(struct br_links *links, struct br_link *link, const struct 
     replace_link(links, link, resume);
     if (link->stage != BR_LINK_CONFIRMING)
         return;
-    if (link->is_invited)
+    if (link->is_invited && !link->has_crossed)
         BR_TRACE(&links->core->tracer, link_invited, .node = br_core_name(links->core, link->slot));
     if (!link->is_dialled)
         link->round_trip = br_time_since(link->since, links->core->now);

@@ -677,6 +677,21 @@ static bool is_guest_reported(void)
     return world_traced(w, 0, "could not be dialled") > 0;
 }
 
+static void test_an_inviter_whose_dial_was_only_slow_is_not_reported(void **state)
+{
+    (void)state;
+    for (unsigned is_blocked = 0; is_blocked < 2; is_blocked++) {
+        become(is_blocked ? "x" : "y");
+        invite(is_blocked ? "x" : "y", "n0", 0);
+        struct end ours = accepted();
+        if (!is_blocked)
+            expect_refusal(BR_LINK_CROSSED);
+        say_hello(&ours);
+        say_flag(&ours, BR_LINK_WANT, 1);
+        assert_int_equal(world_traced(w, 0, "could not dial this member"), is_blocked);
+    }
+}
+
 static void test_a_member_that_cannot_be_dialled_is_reported(void **state)
 {
     (void)state;
@@ -754,6 +769,7 @@ int main(void)
         TEST(test_a_member_of_0_3_is_probed_with_time_for_the_load),
         TEST(test_a_dial_that_hangs_invites_with_doubling_pauses),
         TEST(test_a_refused_dial_waits_for_the_guest),
+        TEST(test_an_inviter_whose_dial_was_only_slow_is_not_reported),
         TEST(test_a_member_that_cannot_be_dialled_is_reported),
         TEST(test_a_member_that_restarts_is_not_reported),
         TEST(test_an_invitation_makes_us_dial_a_live_member_once),
