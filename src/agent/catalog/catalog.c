@@ -115,11 +115,21 @@ static void derive_instance_health(struct br_catalog_instance *instance)
     instance->last_health = (own > instance->node->last_health ? own : instance->node->last_health) & 3;
 }
 
+static void report_touch(struct br_catalog *catalog, const struct br_catalog_node *node, const char *service)
+{
+    if (catalog->touched == NULL)
+        return;
+    catalog->touched(catalog, node->name);
+    if (service != NULL)
+        catalog->touched(catalog, service);
+}
+
 /* Gives the newest index to the results that show an instance of this service on this node. */
 static void touch_results(struct br_catalog *catalog, struct br_catalog_node *node,
                           struct br_catalog_service *service, unsigned changes)
 {
     BR_ASSERT(changes != 0);
+    report_touch(catalog, node, service->name);
     service->health_index = node->health_index = catalog->checks_index = catalog->index;
     if (node->is_external)
         catalog->external_index = catalog->index;
@@ -264,6 +274,7 @@ static void remove_node(struct br_catalog *catalog, size_t index)
     while (node->instance_count > 0)
         remove_instance(catalog, node, node->instance_count - 1);
     br_sorted_remove(catalog->nodes, &catalog->node_count, index);
+    report_touch(catalog, node, NULL);
     catalog->nodes_index = catalog->checks_index = catalog->absent_index = ++catalog->index;
     if (node->is_external)
         catalog->external_index = catalog->index;
@@ -299,6 +310,7 @@ static struct br_catalog_instance *copy_node_record(struct br_alloc *alloc, cons
 
 static void touch_node(struct br_catalog *catalog, struct br_catalog_node *node, unsigned changes)
 {
+    report_touch(catalog, node, NULL);
     node->health_index = catalog->checks_index = ++catalog->index;
     if (changes & BR_CHANGED_CHECKS)
         node->checks_index = catalog->index;
@@ -626,6 +638,7 @@ void br_catalog_clear(struct br_catalog *catalog)
 {
     BR_ASSERT(catalog->index == 0 || br_list_is_empty(&catalog->snapshots));
     catalog->vanished = NULL;
+    catalog->touched = NULL;
     while (catalog->node_count > 0)
         remove_node(catalog, catalog->node_count - 1);
     BR_ASSERT(catalog->service_count == 0);

@@ -85,6 +85,8 @@ struct br_catalog {
     uint64_t kv_cursor;      /* private: the last change of keys that was read */
     struct br_vanished *vanished; /* borrowed; hears of each service that loses its last instance. May be NULL */
     const struct br_distances *distances; /* borrowed; may be NULL */
+    /* Gets the name of each service and node whose index moves. May be NULL. */
+    void (*touched)(struct br_catalog *catalog, const char *name);
     struct br_alloc *alloc;             /* private: the engine's, for the records */
     struct br_address_shard *addresses; /* private: addresses.c */
     struct br_list snapshots, retired;  /* private: snapshot.c; the oldest first */

@@ -61,6 +61,14 @@ static void report_catalog_changes(uv_timer_t *timer)
         watch->changed(agent);
 }
 
+static void report_touched_name(struct br_catalog *model, const char *name)
+{
+    const struct catalog *catalog = BR_LIST_OF(model, struct catalog, model);
+    for (struct br_catalog_watch *watch = catalog->watches; watch != NULL; watch = watch->next)
+        if (watch->touched != NULL)
+            watch->touched(watch, name);
+}
+
 static void begin_build(struct br_agent *agent, struct catalog *catalog)
 {
     struct bruit_status_member member;
@@ -70,6 +78,7 @@ static void begin_build(struct br_agent *agent, struct catalog *catalog)
     br_catalog_init(&catalog->model, agent->options.datacenter,
                     br_index_of_time((bruit_time)(now.tv_sec * 1000000 + now.tv_usec) * BRUIT_MICROSECOND));
     catalog->model.vanished = &catalog->vanished;
+    catalog->model.touched = report_touched_name;
     catalog->model.distances = &catalog->distances;
     if (agent->engine == NULL)
         return;

@@ -27,6 +27,8 @@ void br_agent_refresh_catalog(struct br_agent *agent);
 
 struct br_catalog_watch {
     void (*changed)(struct br_agent *agent);
+    /* Optional. Names each service and node before `changed`, during the update: it must not read the catalogue. */
+    void (*touched)(struct br_catalog_watch *watch, const char *name);
     struct br_catalog_watch *next; /* private */
 };
 

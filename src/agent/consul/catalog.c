@@ -476,6 +476,14 @@ static uint64_t index_of_view(const struct br_catalog *catalog, unsigned view, c
     }
 }
 
+/* The catalogue reports names, so a view of a node by its ID follows every change. */
+static bool is_about_one_name(unsigned view, const char *name)
+{
+    if (view == BR_VIEW_NODE || view == BR_VIEW_NODE_SERVICES || view == BR_VIEW_HEALTH_NODE)
+        return strlen(name) != sizeof((struct br_catalog_node *)NULL)->id - 1;
+    return view != BR_VIEW_SERVICES && view != BR_VIEW_NODES && view != BR_VIEW_HEALTH_STATE;
+}
+
 static void update_view_mark(const struct br_http_request *request, struct br_source_mark *mark)
 {
     const struct br_consul *consul = request->state;
@@ -486,6 +494,8 @@ static void update_view_mark(const struct br_http_request *request, struct br_so
     mark->drifts = request->route->variant == BR_VIEW_NEAREST;
     mark->index = mark->is_signal ? catalog->services_index
                                   : index_of_view(catalog, request->route->variant, SUBJECT(request));
+    if (is_about_one_name(request->route->variant, request->rest))
+        mark->subject = (struct br_source_subject){.size = strlen(SUBJECT(request)), .is_exact = true};
     BR_ASSERT(mark->index > 0);
 }
 

@@ -6,6 +6,7 @@
 #include "agent/consul/filter.h"
 #include "agent/consul/value.h"
 #include "agent/core/agent.h"
+#include "agent/core/interest.h"
 #include "agent/http/request.h"
 #include "agent/service/local.h"
 
@@ -33,6 +34,8 @@ struct br_consul {
     void (*sweep_at)(struct br_agent *agent, bruit_time time); /* requests a sweep at `time` or earlier */
     void (*sweep_soon)(struct br_agent *agent);
     struct br_results *results;                                /* query.c; NULL before the first query */
+    struct br_interests key_results, catalog_results;          /* query.c: those with waiters */
+    struct br_interests hash_readers;                          /* local.c: `hash_queries` by service name */
     struct br_list hash_queries;                               /* local.c: blocking agent/service/ID */
     struct br_list local_writes;                               /* local.c: waiting for the disk */
     struct br_list kv_writes;                                  /* kv.c: likewise */
@@ -74,6 +77,11 @@ struct br_source_mark {
     bool is_signal;
     bool drifts;           /* the result depends on distances, which have no index */
     bruit_time expires_at; /* when the result changes without an event, or 0 */
+    /* The changes that can alter the result. All zero stands for every change of the catalogue. */
+    struct br_source_subject {
+        size_t size; /* so many bytes of the request's `rest` are a name or prefix */
+        bool is_exact, is_key;
+    } subject;
 };
 
 /* The data behind a kind of blocking query. */
@@ -98,8 +106,8 @@ void br_consul_add_read_headers(struct br_http_request *request, uint64_t index)
 /* Answers a read with its index, at once or when its result changes. */
 void br_consul_query(struct br_http_request *request, const struct br_source *source);
 
-/* Notes that data has changed. Returns whether queries wait, and br_consul_sweep() must follow. */
-bool br_consul_note_change(struct br_consul *consul);
+/* Whether a change has made results due, so that br_consul_sweep() must follow. */
+bool br_consul_must_sweep(const struct br_consul *consul);
 
 /* Answers the waiting queries whose results have changed. Returns true if its time ran out and work remains. */
 bool br_consul_sweep(struct br_consul *consul);

@@ -4,6 +4,7 @@
 #include "agent/catalog/feature.h"
 #include "agent/consul/consul.h"
 #include "agent/consul/servers.h"
+#include "agent/core/gate.h"
 #include "agent/service/feature.h"
 #include "base/time.h"
 
@@ -55,7 +56,13 @@ static void sweep_after_slice(struct br_agent *agent)
 
 static void schedule_sweep(struct br_agent *agent, struct consul_feature *feature)
 {
-    if (br_consul_note_change(&feature->consul))
+    /* An agent that lacks room or is shut out may no longer deny a key or service, whichever name has changed. */
+    if (br_doubt_of_read(agent->engine, BR_ANSWER_ABSENT, NULL) != BR_DOUBT_NONE) {
+        br_interests_wake_all(&feature->consul.key_results);
+        br_interests_wake_all(&feature->consul.catalog_results);
+    }
+    br_interests_follow_keys(&feature->consul.key_results, agent->engine, br_bytes_text(BR_RESERVED_KEY_PREFIX));
+    if (br_consul_must_sweep(&feature->consul))
         sweep_after_rest(agent);
 }
 
@@ -63,6 +70,7 @@ static void on_expiry_timer(uv_timer_t *timer)
 {
     struct consul_feature *feature = br_feature_state(timer->data, &br_feature_consul);
     feature->next_expiry = BRUIT_NEVER; /* the sweep reports the later expiries again */
+    br_interests_wake_all(&feature->consul.catalog_results);
     schedule_sweep(timer->data, feature);
 }
 
@@ -76,9 +84,19 @@ static void schedule_expiry(struct br_agent *agent, bruit_time time)
                          br_time_since(br_agent_now(agent), time) + BRUIT_MILLISECOND);
 }
 
+static void on_catalog_touched(struct br_catalog_watch *watch, const char *name)
+{
+    struct br_consul *consul = &BR_LIST_OF(watch, struct consul_feature, watch)->consul;
+    br_interests_wake(&consul->catalog_results, br_bytes_string(name));
+    br_interests_wake(&consul->hash_readers, br_bytes_string(name));
+}
+
 static void on_catalog_changed(struct br_agent *agent)
 {
     struct consul_feature *feature = br_feature_state(agent, &br_feature_consul);
+    /* The catalogue does not hear of changes to a service that the store has refused. */
+    if (feature->consul.hash_readers.asleep_count > 0 && br_local_first_unpublished(br_agent_local(agent)) != NULL)
+        br_interests_wake_all(&feature->consul.hash_readers);
     br_consul_wake_hash_queries(&feature->consul);
     schedule_sweep(agent, feature);
 }
@@ -114,6 +132,8 @@ static int open_consul(struct br_agent *agent)
     br_list_init(&feature->consul.event_fires);
     br_list_init(&feature->consul.snapshots);
     br_list_init(&feature->consul.snapshot_requests);
+    feature->consul.catalog_results.ignores_case = feature->consul.hash_readers.ignores_case = true;
+    feature->watch.touched = on_catalog_touched;
     feature->watch.changed = on_catalog_changed;
     br_agent_watch_catalog(agent, &feature->watch);
     return 0;

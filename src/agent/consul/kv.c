@@ -80,6 +80,8 @@ static void update_kv_mark(const struct br_http_request *request, struct br_sour
         mark->index = consul->kv_index;
     }
     mark->cursor = consul->kv_cursor;
+    mark->subject = (struct br_source_subject){
+        .size = mark->is_signal ? 0 : key.size, .is_exact = !br_http_lists_keys(request), .is_key = true};
 }
 
 static void write_kv_entry(struct br_http_request *request, const struct bruit_kv_entry *entry)

@@ -99,6 +99,36 @@ static void on_hash_timeout(struct br_http_request *request)
     answer_with_service(request, NULL);
 }
 
+struct hash_reader {
+    struct br_interest interest;
+    struct br_http_request *request;
+    uint64_t cursor; /* stays 0, because the catalogue has no log */
+    char name[];
+};
+
+static void free_hash_reader(struct br_http_request *request)
+{
+    br_interest_remove(&((struct hash_reader *)request->context)->interest);
+    free(request->context);
+}
+
+/* The service must exist. Returns false without memory. */
+static bool follow_local_service(struct br_http_request *request)
+{
+    const char *name = br_local_find_service(local_of(request), request->rest)->name;
+    size_t size = strlen(name);
+    struct hash_reader *reader = request->context = malloc(sizeof *reader + size + 1);
+    if (reader == NULL)
+        return false;
+    *reader = (struct hash_reader){.interest.cursor = &reader->cursor, .request = request};
+    reader->interest.name = br_bytes(memcpy(reader->name, name, size + 1), size);
+    request->on_close = free_hash_reader;
+    if (!br_interests_add(&((struct br_consul *)request->state)->hash_readers, &reader->interest))
+        return false;
+    br_interest_sleep(&reader->interest);
+    return true;
+}
+
 void br_consul_get_local_service(struct br_http_request *request)
 {
     struct br_consul *consul = request->state;
@@ -107,16 +137,22 @@ void br_consul_get_local_service(struct br_http_request *request)
         answer_with_service(request, br_http_param(request, "hash")))
         return;
     (void)consul->get_catalog(request->agent); /* it reports changes only once it is built */
-    br_http_suspend(request, &consul->hash_queries, wait, on_hash_timeout);
+    if (follow_local_service(request))
+        br_http_suspend(request, &consul->hash_queries, wait, on_hash_timeout);
+    else
+        br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
 }
 
 void br_consul_wake_hash_queries(struct br_consul *consul)
 {
-    BR_LIST_EACH_SAFE(link, &consul->hash_queries)
-    {
-        struct br_http_request *request = BR_LIST_OF(link, struct br_http_request, link);
+    for (struct br_interest *interest; (interest = br_interests_next(&consul->hash_readers)) != NULL;) {
+        struct br_http_request *request = BR_LIST_OF(interest, struct hash_reader, interest)->request;
+        if (br_list_is_empty(&request->link)) /* the request has ended */
+            continue;
         if (answer_with_service(request, br_http_param(request, "hash")))
             br_http_finish(request);
+        else
+            br_interest_sleep(interest);
     }
 }
 

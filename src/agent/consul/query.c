@@ -7,6 +7,7 @@
  *
  * A result is *watched* while suspended requests refer to it, and *idle* otherwise. Idle results are the cache.
  * Dropping one is safe: its successor starts with the source's index, which at worst repeats an answer.
+ * A result with waiters sleeps in an index of interests, and a sweep visits only those that a change has made due.
  *
  * A result that needs more than one slice is *queued*, and the sweeps render it. Nobody gets its old answer meanwhile.
  * Each suspended request is in one of three lists:
@@ -44,7 +45,7 @@
 
 struct result {
     struct result *next; /* in its bucket */
-    struct br_list link; /* in `watched` or `idle` */
+    struct br_list link; /* in `idle` */
     struct br_list queue_link;
     struct br_list waiters, readers, latecomers;
     struct br_draft draft;
@@ -59,13 +60,14 @@ struct result {
     bool was_shut_out; /* so `answer` does not deny a key or service */
     uint64_t body_hash;
     size_t body_size;
-    struct br_blob key;
+    struct br_blob key, subject;
+    struct br_interest interest; /* in `subject`; active while the result is queued */
 };
 
 struct br_results {
     uint8_t hash_key[16];
-    struct br_list watched, idle; /* the least recently used first */
-    size_t watched_count, unswept_count, idle_count, idle_size;
+    struct br_list idle; /* the least recently used first */
+    size_t watched_count, idle_count, idle_size;
     struct br_list queue;
     size_t queued_count, turn_count;
     struct result *buckets[BUCKET_COUNT];
@@ -106,7 +108,6 @@ static struct br_results *create_results(void)
     if (results == NULL)
         return NULL;
     (void)bruit_entropy_os(NULL, results->hash_key, sizeof results->hash_key); /* any key works */
-    br_list_init(&results->watched);
     br_list_init(&results->idle);
     br_list_init(&results->queue);
     return results;
@@ -133,10 +134,8 @@ static struct result *acquire_result(struct br_results *results, const struct br
         unlink_idle_result(results, result);
     }
     br_blob_release(&key);
-    if (result != NULL && result->user_count++ == 0) {
-        br_list_push_back(&results->watched, &result->link);
+    if (result != NULL && result->user_count++ == 0)
         results->watched_count++;
-    }
     return result;
 }
 
@@ -168,7 +167,8 @@ static void release_result(struct br_http_request *request)
         return;
     BR_ASSERT(br_list_is_empty(&result->waiters));
     dequeue_result(results, result);
-    br_list_remove(&result->link);
+    br_interest_remove(&result->interest);
+    br_blob_release(&result->subject);
     br_list_push_back(&results->idle, &result->link);
     results->watched_count--;
     results->idle_count++;
@@ -264,13 +264,6 @@ static void keep_answer(struct result *result, struct br_http_request *request)
         result->index = 0;
 }
 
-static void watch_expiry(const struct br_http_request *request)
-{
-    const struct result *result = request->context;
-    if (result->mark.expires_at != 0 && !br_list_is_empty(&result->waiters))
-        ((const struct br_consul *)request->state)->sweep_at(request->agent, result->mark.expires_at);
-}
-
 static bool is_current_index(const struct result *result, uint64_t index)
 {
     return result->index != 0 && (index == result->index || index == result->mark.index);
@@ -300,6 +293,40 @@ static void deliver_answer(struct result *result, bool has_changed)
         else
             finish_query(reader);
     }
+}
+
+/*
+ * Files a result under its subject, which changes when a list of keys becomes empty. Without memory it returns false,
+ * and the waiters get their old answer, because nothing would wake them.
+ */
+static bool file_result(const struct br_http_request *request)
+{
+    struct br_consul *consul = request->state;
+    struct result *result = request->context;
+    struct br_source_subject subject = result->mark.subject;
+    if (result->interest.index != NULL && result->subject.size == subject.size)
+        return true;
+    br_interest_remove(&result->interest);
+    br_blob_release(&result->subject);
+    br_blob_add(&result->subject, br_bytes(request->rest, subject.size));
+    result->interest = (struct br_interest){
+        .name = br_blob_bytes(&result->subject), .cursor = &result->mark.cursor, .is_prefix = !subject.is_exact};
+    if (!result->subject.failed &&
+        br_interests_add(subject.is_key ? &consul->key_results : &consul->catalog_results, &result->interest))
+        return true;
+    deliver_answer(result, true);
+    return false;
+}
+
+/* Lets a result with waiters sleep. It must have been refreshed since the last change. */
+static void await_change(const struct br_http_request *request)
+{
+    struct result *result = request->context;
+    if (br_list_is_empty(&result->waiters) || is_queued(result) || result->interest.is_asleep || !file_result(request))
+        return;
+    br_interest_sleep(&result->interest);
+    if (result->mark.expires_at != 0)
+        ((const struct br_consul *)request->state)->sweep_at(request->agent, result->mark.expires_at);
 }
 
 /* The headers must describe the state that the body shows, although a partition may begin or end before it is sent. */
@@ -336,13 +363,15 @@ static void refresh_result(struct br_consul *consul, struct br_http_request *req
     uint64_t old_mark = result->mark.index;
     if (is_queued(result))
         return;
+    if (result->interest.index != NULL)
+        br_interest_activate(&result->interest);
     result->source->update_mark(request, &result->mark);
     if ((must_render || result->is_outdated || result->mark.index != old_mark || result->index == 0) &&
         !render_slice(consul->results, request)) {
         enqueue_result(consul->results, result);
         consul->sweep_soon(request->agent);
     }
-    watch_expiry(request);
+    await_change(request);
 }
 
 static bool has_drifted(const struct result *result, const struct br_http_request *request)
@@ -431,19 +460,16 @@ void br_consul_query(struct br_http_request *request, const struct br_source *so
     if (list != NULL) {
         request->on_close = release_result;
         br_http_suspend(request, list, wait, on_wait_over);
-        watch_expiry(request);
+        await_change(request);
     } else {
         answer_from_result(request);
         release_result(request);
     }
 }
 
-bool br_consul_note_change(struct br_consul *consul)
+bool br_consul_must_sweep(const struct br_consul *consul)
 {
-    if (consul->results == NULL)
-        return false;
-    consul->results->unswept_count = consul->results->watched_count;
-    return consul->results->unswept_count > 0;
+    return br_interests_have_due(&consul->key_results) || br_interests_have_due(&consul->catalog_results);
 }
 
 /* NULL if all its clients have gone or have their answers. */
@@ -472,8 +498,16 @@ static void serve_queue(struct br_results *results)
     dequeue_result(results, result);
     if (!br_list_is_empty(&result->latecomers))
         enqueue_result(results, result);
-    else if (!br_list_is_empty(&result->waiters)) /* the sweeps have passed over it, and it may have changed again */
-        results->unswept_count = results->watched_count;
+    else if (!br_list_is_empty(&result->waiters) && file_result(any_request(result)))
+        br_interest_make_due(&result->interest); /* its data may have changed during the slices */
+}
+
+static void refresh_next_due(struct br_consul *consul, struct br_interests *index)
+{
+    struct br_interest *interest = br_interests_next(index);
+    struct result *result = interest == NULL ? NULL : BR_LIST_OF(interest, struct result, interest);
+    if (result != NULL && !br_list_is_empty(&result->waiters))
+        refresh_result(consul, any_request(result), false);
 }
 
 bool br_consul_sweep(struct br_consul *consul)
@@ -483,13 +517,11 @@ bool br_consul_sweep(struct br_consul *consul)
     BR_ASSERT(results != NULL);
     if (results->queued_count > 0)
         serve_queue(results);
-    for (; results->unswept_count > 0 && results->watched_count > 0; results->unswept_count--) {
+    while (br_consul_must_sweep(consul)) {
         if (uv_hrtime() > deadline)
             return true;
-        struct result *result = BR_LIST_OF(br_list_pop_front(&results->watched), struct result, link);
-        br_list_push_back(&results->watched, &result->link);
-        if (!br_list_is_empty(&result->waiters))
-            refresh_result(consul, any_request(result), false);
+        refresh_next_due(consul, &consul->key_results);
+        refresh_next_due(consul, &consul->catalog_results);
     }
     return results->queued_count > 0;
 }
