@@ -1,5 +1,4 @@
 /* A member on its own thread, and the queue of its news: events, log lines and the ends of requests. */
-#include "loop.h"
 #include "operations.h"
 
 #include "base/check.h"
@@ -18,8 +17,7 @@ struct br_py_member {
     bool has_cipher;
     int wakeup;
 
-    struct br_py_loop loop; /* its lock guards the engine and `parking` */
-    struct br_py_parking parking;
+    struct br_py_parking parking; /* under the lock of thread->lender */
 
     uv_mutex_t lock; /* guards the fields below */
     struct br_blob news;
@@ -114,12 +112,6 @@ void br_py_config_memberlist(struct bruit_config *config)
     config->module_count = sizeof modules / sizeof modules[0];
 }
 
-static void run_loop(struct bruit_thread *thread)
-{
-    struct br_py_member *member = thread->context;
-    br_py_loop_run(&member->loop, &thread->loop, thread->uv);
-}
-
 static struct br_py_member *new_member(int wakeup)
 {
     struct br_py_member *member = malloc(sizeof *member);
@@ -127,7 +119,6 @@ static struct br_py_member *new_member(int wakeup)
         return NULL;
     *member = (struct br_py_member){.call_lock = PTHREAD_MUTEX_INITIALIZER,
                                     .wakeup = wakeup,
-                                    .loop = BR_PY_LOOP_INITIALIZER,
                                     .lock = PTHREAD_MUTEX_INITIALIZER};
     br_py_parking_init(&member->parking);
     return member;
@@ -155,7 +146,7 @@ int br_py_start(struct br_py_member **out, const struct bruit_thread_options *gi
     if (error == BRUIT_ENOSYS)
         (void)snprintf(why, why_size, "%s", bruit_cipher_openssl_hint()); /* may be cut */
     if (error == 0)
-        error = br_thread_start(&member->thread, &options, run_loop, why, why_size);
+        error = bruit_thread_start(&member->thread, &options, why, why_size);
     if (error == 0)
         *out = member;
     else
@@ -199,15 +190,13 @@ static struct bruit_uv *borrow_driver(struct br_py_member *member)
         uv_mutex_unlock(&member->call_lock);
         return NULL;
     }
-    br_py_loop_lock(&member->loop);
+    br_thread_loop_borrow(&member->thread->lender);
     return member->thread->uv;
 }
 
-static void give_back(struct br_py_member *member, bool must_wake)
+static void give_back(struct br_py_member *member)
 {
-    br_py_loop_unlock(&member->loop);
-    if (must_wake) /* only now, or the thread would wake up and wait for the lock */
-        br_py_loop_wake(member->thread->uv);
+    br_thread_loop_give_back(&member->thread->lender);
     uv_mutex_unlock(&member->call_lock);
 }
 
@@ -219,7 +208,7 @@ int br_py_call(struct br_py_member *member, struct br_py_call *call)
     if (uv == NULL)
         return BRUIT_ECLOSED;
     int error = br_py_execute(call, bruit_uv_engine(uv), bruit_uv_now(uv));
-    give_back(member, false);
+    give_back(member);
     return error;
 }
 
@@ -231,7 +220,7 @@ void br_py_remains(struct br_py_member *member, char *text, size_t size)
     if (uv == NULL)
         return;
     (void)bruit_stop_remains(bruit_uv_engine(uv), text, size); /* the text has the counts */
-    give_back(member, false);
+    give_back(member);
 }
 
 /* ---- TLS ---- */
@@ -261,9 +250,11 @@ int br_py_publish(struct br_py_member *member, const char *topic, size_t topic_s
     struct bruit_uv *uv = borrow_driver(member);
     if (uv == NULL)
         return BRUIT_ECLOSED;
-    int error = bruit_topic_publish(bruit_uv_engine(uv), br_bytes(topic, topic_size),
-                                    br_bytes(payload, payload_size), bruit_uv_now(uv));
-    give_back(member, br_py_loop_note_input(&member->loop));
+    bruit_time now = bruit_uv_now(uv);
+    int error =
+        bruit_topic_publish(bruit_uv_engine(uv), br_bytes(topic, topic_size), br_bytes(payload, payload_size), now);
+    br_thread_loop_note_input(&member->thread->lender, now);
+    give_back(member);
     return error;
 }
 
@@ -276,7 +267,7 @@ int br_py_read(struct br_py_member *member, struct br_py_reader *reader, bool ma
     int result = br_py_pack_messages(page, bruit_uv_engine(uv), &reader->place, bruit_uv_now(uv));
     if (result == 0 && may_park)
         result = br_py_parking_add(&member->parking, reader);
-    give_back(member, false);
+    give_back(member);
     return result;
 }
 
@@ -285,7 +276,7 @@ int br_py_unpark(struct br_py_member *member, struct br_py_reader *reader)
     if (borrow_driver(member) == NULL)
         return BRUIT_ECLOSED;
     br_py_parking_remove(&member->parking, reader);
-    give_back(member, false);
+    give_back(member);
     return 0;
 }
 

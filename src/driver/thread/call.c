@@ -1,4 +1,4 @@
-/* Blocking calls into the member's thread; see call.h. */
+/* Blocking calls to a member; see call.h. */
 #include "driver/thread/call.h"
 
 #include "base/check.h"
@@ -15,10 +15,7 @@ void br_thread_main(void *context)
 {
     struct bruit_thread *thread = context;
     current = thread;
-    if (thread->run != NULL)
-        thread->run(thread);
-    else
-        (void)uv_run(&thread->loop, UV_RUN_DEFAULT); /* the assertion has its result */
+    br_thread_loop_run(&thread->lender, &thread->loop);
     BR_ASSERT(!uv_loop_alive(&thread->loop));
 }
 
@@ -30,7 +27,7 @@ bool br_thread_is_current(const struct bruit_thread *thread)
 static void wake_caller(uv_handle_t *timer)
 {
     struct br_thread_call *call = timer->data;
-    uv_sem_post(&call->done);
+    br_thread_loop_finish(&call->thread->lender, &call->waiter);
 }
 
 void br_thread_call_end(struct br_thread_call *call, int result)
@@ -52,23 +49,18 @@ static void on_timeout(uv_timer_t *timer)
     br_thread_call_end(timer->data, BRUIT_ETIMEOUT);
 }
 
-static int start_call(struct br_thread_call *call)
+static int start_call(struct br_thread_call *call, bruit_time now)
 {
-    struct bruit_uv *uv = call->thread->uv;
-    return call->thread->has_left ? BRUIT_ECLOSED
-                                  : call->start(call->context, bruit_uv_engine(uv), bruit_uv_now(uv));
+    return call->thread->has_left ? BRUIT_ECLOSED : call->start(call->context, bruit_uv_engine(call->thread->uv), now);
 }
 
-static void on_posted(struct bruit_uv *uv, void *context)
+/* Returns whether the call waits. */
+static bool start_or_wait(struct br_thread_call *call, bruit_time now)
 {
-    struct br_thread_call *call = context;
     struct bruit_thread *thread = call->thread;
-    BR_ASSERT(uv != NULL); /* else bruit_thread_free() was called during this call */
-    call->result = start_call(call);
-    if (!call->may_wait || call->result != BR_THREAD_WAITS) {
-        uv_sem_post(&call->done);
-        return;
-    }
+    call->result = start_call(call, now);
+    if (!call->may_wait || call->result != BR_THREAD_WAITS)
+        return false;
     struct br_thread_call **last = &thread->waiting; /* the call that has waited longest gets room first */
     while (*last != NULL)
         last = &(*last)->next;
@@ -79,19 +71,57 @@ static void on_posted(struct bruit_uv *uv, void *context)
     (void)uv_timer_init(&thread->loop, &call->timer);
     call->timer.data = call;
     (void)uv_timer_start(&call->timer, on_timeout, call->timeout / BRUIT_MILLISECOND + 2, 0);
+    return true;
+}
+
+static void on_posted(struct bruit_uv *uv, void *context)
+{
+    struct br_thread_call *call = context;
+    BR_ASSERT(uv != NULL); /* else bruit_thread_free() was called during this call */
+    if (!start_or_wait(call, bruit_uv_now(uv)))
+        uv_sem_post(&call->waiter.done);
+}
+
+static int post_call(struct bruit_thread *thread, struct br_thread_call *call)
+{
+    int error = bruit_uv_post(thread->uv, on_posted, call);
+    if (error != 0)
+        return error;
+    uv_sem_wait(&call->waiter.done);
+    return call->result;
+}
+
+static int borrow_for_call(struct bruit_thread *thread, struct br_thread_call *call)
+{
+    struct br_thread_loop *lender = &thread->lender;
+    br_thread_loop_borrow(lender);
+    bruit_time now = bruit_uv_now(thread->uv);
+    if (call->access == BR_THREAD_PUBLISHES) {
+        if (br_thread_loop_is_late(lender, now)) {
+            br_thread_loop_give_back(lender);
+            return post_call(thread, call);
+        }
+        br_thread_loop_note_input(lender, now);
+    }
+    bool waits = start_or_wait(call, now);
+    if (waits)
+        br_thread_loop_note_wait(lender, call->timeout, now);
+    br_thread_loop_give_back(lender);
+    if (waits)
+        uv_sem_wait(&call->waiter.done);
+    return call->result;
 }
 
 static int pass_call(struct bruit_thread *thread, struct br_thread_call *call)
 {
     if (br_thread_is_current(thread))
-        return call->may_wait ? BRUIT_EBUSY : start_call(call);
-    if (uv_sem_init(&call->done, 0) != 0)
+        return call->may_wait ? BRUIT_EBUSY : start_call(call, bruit_uv_now(thread->uv));
+    if (uv_sem_init(&call->waiter.done, 0) != 0)
         return BRUIT_ENOMEM;
-    int error = bruit_uv_post(thread->uv, on_posted, call);
-    if (error == 0)
-        uv_sem_wait(&call->done);
-    uv_sem_destroy(&call->done);
-    return error != 0 ? error : call->result;
+    bool borrows = call->access == BR_THREAD_READS || (call->access == BR_THREAD_PUBLISHES && !thread->has_input_hooks);
+    int result = borrows ? borrow_for_call(thread, call) : post_call(thread, call);
+    uv_sem_destroy(&call->waiter.done);
+    return result;
 }
 
 int br_thread_call_run(struct bruit_thread *thread, struct br_thread_call *call)

@@ -1,14 +1,15 @@
 /*
- * Blocking calls into the member's thread. A call lies on the stack of its caller, who sleeps on a semaphore. Until the
- * call ends, only the member's thread touches it, so there is no lock.
+ * Blocking calls to a member. A call lies on the stack of its caller. The caller posts it to the member's thread,
+ * or borrows the engine and starts the call itself. Both hold the lock of loop.h while they touch the call.
  *
- *     posted -> start() -+-> a result ---------------------------------------------------+-> the caller wakes
- *                        +-> BR_THREAD_WAITS -> an event, the timer or the leave ends it +
+ *     start() -+-> a result ---------------------------------------------------+-> the caller goes on
+ *              +-> BR_THREAD_WAITS -> an event, the timer or the leave ends it +
  */
 #ifndef BR_DRIVER_THREAD_CALL_H
 #define BR_DRIVER_THREAD_CALL_H
 
 #include "driver/thread/background.h"
+#include "driver/thread/loop.h"
 #include "driver/thread/modules.h"
 #include "driver/thread/tls.h"
 
@@ -20,13 +21,18 @@
 
 #define BR_THREAD_WAITS INT_MIN
 
-/* Runs the loop on the member's thread, until it has no more handles. */
-typedef void (*br_thread_run_fn)(struct bruit_thread *thread);
+/* What the start of a call does, which decides the thread that runs it. */
+enum br_thread_access {
+    BR_THREAD_POSTS,     /* anything: the member's thread */
+    BR_THREAD_READS,     /* it gives the engine no input, and calls no callback: the caller's thread */
+    BR_THREAD_PUBLISHES, /* the caller's thread, unless the input may reach a hook of the program */
+};
 
 struct bruit_thread {
     uv_thread_t id;
     uv_loop_t loop;
-    br_thread_run_fn run; /* NULL: uv_run() */
+    struct br_thread_loop lender;
+    bool has_input_hooks; /* any input may call the program's allocator or modules */
     uv_async_t stop;
     uv_timer_t wall_timer;
     struct bruit_uv *uv;
@@ -51,19 +57,16 @@ struct br_thread_call {
                     const struct bruit_event *event); /* or NULL */
     void (*on_end)(void *context);                    /* of a wait; or NULL */
     void *context;
+    enum br_thread_access access;
     bool may_wait;
     bruit_time timeout;
 
     struct bruit_thread *thread;
     struct br_thread_call *next;
     uv_timer_t timer;
-    uv_sem_t done;
+    struct br_thread_waiter waiter;
     int result;
 };
-
-/* bruit_thread_start() for code of this release, which may run the loop in a way of its own. */
-int br_thread_start(struct bruit_thread **out, const struct bruit_thread_options *options, br_thread_run_fn run,
-                    char *why, size_t why_size);
 
 /* The main function of the member's thread, and whether it is the one that calls. */
 void br_thread_main(void *thread);

@@ -41,11 +41,12 @@ static int repeat_attempt(void *context, struct bruit_engine *engine, const stru
     return attempt->start(attempt->context, engine, bruit_uv_now(attempt->thread->uv));
 }
 
-static int run_attempt(struct attempt attempt, bruit_time timeout)
+static int run_attempt(struct attempt attempt, enum br_thread_access access, bruit_time timeout)
 {
     struct br_thread_call call = {.start = start_attempt,
                                   .on_event = repeat_attempt,
                                   .context = &attempt,
+                                  .access = access,
                                   .may_wait = timeout > 0,
                                   .timeout = timeout};
     int result = br_thread_call_run(attempt.thread, &call);
@@ -74,7 +75,7 @@ int bruit_thread_publish(struct bruit_thread *thread, const char *topic, struct 
     BR_ASSERT(topic != NULL);
     struct publication publication = {bruit_text(topic), payload, br_thread_why()};
     return run_attempt((struct attempt){thread, try_to_publish, &publication, BRUIT_EVENT_TOPIC_WRITABLE},
-                       timeout);
+                       BR_THREAD_PUBLISHES, timeout);
 }
 
 static int find_newest(void *cursor, struct bruit_engine *engine, bruit_time now)
@@ -145,7 +146,7 @@ int bruit_thread_read(struct bruit_thread *thread, uint64_t *cursor, const char 
     struct reading reading = {.prefix = bruit_text(prefix), .out = out};
     reading.cursor = cursor;
     *out = NULL;
-    return run_attempt((struct attempt){thread, try_to_read, &reading, BRUIT_EVENT_TOPIC}, timeout);
+    return run_attempt((struct attempt){thread, try_to_read, &reading, BRUIT_EVENT_TOPIC}, BR_THREAD_READS, timeout);
 }
 
 int bruit_thread_topic_read(struct bruit_thread *thread, struct bruit_topic_reader *reader,
@@ -153,7 +154,7 @@ int bruit_thread_topic_read(struct bruit_thread *thread, struct bruit_topic_read
 {
     struct reading reading = {.cursor = &reader->cursor, .reader = reader, .out = out};
     *out = NULL;
-    return run_attempt((struct attempt){thread, try_to_read, &reading, BRUIT_EVENT_TOPIC}, timeout);
+    return run_attempt((struct attempt){thread, try_to_read, &reading, BRUIT_EVENT_TOPIC}, BR_THREAD_READS, timeout);
 }
 
 /* ---- sending to one member ---- */
@@ -261,7 +262,8 @@ static int try_to_receive(void *out, struct bruit_engine *engine, bruit_time now
 int bruit_thread_receive(struct bruit_thread *thread, bruit_time timeout, struct bruit_direct_message **out)
 {
     *out = NULL;
-    return run_attempt((struct attempt){thread, try_to_receive, (void *)out, BRUIT_EVENT_DIRECT}, timeout);
+    return run_attempt((struct attempt){thread, try_to_receive, (void *)out, BRUIT_EVENT_DIRECT}, BR_THREAD_POSTS,
+                       timeout);
 }
 
 struct answering {

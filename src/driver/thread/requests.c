@@ -239,5 +239,7 @@ static int copy_value(void *context, struct bruit_engine *engine, bruit_time now
 int bruit_thread_get(struct bruit_thread *thread, struct bruit_bytes key, void *buffer, size_t capacity)
 {
     BR_ASSERT(buffer != NULL || capacity == 0);
-    return bruit_thread_call(thread, copy_value, &(struct read){key, buffer, capacity, br_thread_why()});
+    struct read read = {key, buffer, capacity, br_thread_why()};
+    struct br_thread_call call = {.start = copy_value, .context = &read, .access = BR_THREAD_READS};
+    return br_thread_call_run(thread, &call);
 }

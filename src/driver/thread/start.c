@@ -25,7 +25,6 @@ struct setup {
     struct bruit_thread_options options;
     struct bruit_config config;
     struct bruit_env env;
-    br_thread_run_fn run;
     uint8_t meta[BRUIT_META_MAX];
     uint8_t key_bytes[BRUIT_KEY_MAX];
     struct bruit_bytes key;
@@ -232,6 +231,7 @@ static void close_handles(uv_async_t *stop)
     uv_close((uv_handle_t *)&thread->wall_timer, NULL);
     br_background_join_close(&thread->background);
     br_thread_tls_close(thread);
+    thread->lender.uv = NULL;
     bruit_uv_close(thread->uv, NULL, NULL);
 }
 
@@ -245,6 +245,7 @@ static int spawn_thread(struct bruit_thread *thread)
         return status;
     }
     thread->stop.data = thread;
+    thread->lender.uv = thread->uv;
     /* Neither timers nor signal masks can fail with these arguments. */
     (void)uv_timer_init(&thread->loop, &thread->wall_timer);
     thread->wall_timer.data = thread->uv;
@@ -300,7 +301,19 @@ static void free_stopped(struct bruit_thread *thread)
     br_sqlite_close(thread->disk);
     if (thread->has_cipher)
         bruit_cipher_openssl_close(&thread->cipher);
+    br_thread_loop_fini(&thread->lender);
     free(thread);
+}
+
+static bool has_own_module(const struct bruit_config *config)
+{
+    struct bruit_config standard;
+    bruit_config_standard_modules(&standard);
+    size_t standard_count = 0;
+    for (size_t i = 0; config->modules != NULL && i < config->module_count; i++)
+        for (size_t k = 0; k < standard.module_count; k++)
+            standard_count += config->modules[i] == standard.modules[k];
+    return standard_count < config->module_count;
 }
 
 static int start_with_setup(struct bruit_thread **out, struct setup *setup, size_t config_size, size_t env_size)
@@ -313,12 +326,14 @@ static int start_with_setup(struct bruit_thread **out, struct setup *setup, size
     struct bruit_thread *thread = calloc(1, sizeof *thread);
     if (thread == NULL)
         return refuse_start(setup, BRUIT_ENOMEM, "out of memory", "");
-    thread->run = setup->run;
+    br_thread_loop_init(&thread->lender, &setup->env);
+    thread->has_input_hooks = setup->env.resize != NULL || has_own_module(&setup->config);
     thread->on_event = setup->options.on_event;
     thread->context = setup->options.context;
     thread->join_flags = setup->options.trusts_seeds ? BRUIT_UV_TRUSTED : 0;
     thread->expects_join = setup->options.expects_join != 0;
     *out = thread; /* before the first callback, which may read the program's variable */
+    struct br_thread_loop *callers_own = br_thread_loop_select(&thread->lender);
     error = open_gossip_key(thread, setup);
     if (error == 0)
         error = open_disk(thread, setup);
@@ -328,6 +343,7 @@ static int start_with_setup(struct bruit_thread **out, struct setup *setup, size
         *out = NULL;
         free_stopped(thread);
     }
+    (void)br_thread_loop_select(callers_own); /* returns ours */
     return error;
 }
 
@@ -341,14 +357,6 @@ int bruit_thread_start_sized(struct bruit_thread **out, const struct bruit_threa
     if (options != NULL)
         memcpy(&setup.options, options, options_size);
     return start_with_setup(out, &setup, config_size, env_size);
-}
-
-int br_thread_start(struct bruit_thread **out, const struct bruit_thread_options *options, br_thread_run_fn run,
-                    char *why, size_t why_size)
-{
-    struct setup setup = {.options = *options, .run = run, .why = why, .why_size = why_size};
-    *out = NULL;
-    return start_with_setup(out, &setup, sizeof setup.config, sizeof setup.env);
 }
 
 void bruit_thread_free(struct bruit_thread *thread)
