@@ -3,7 +3,8 @@
  * names, and one in the order of their addresses, because near addresses are often near machines. Each member wants
  * the next one on both sides of each ring. So the graph is connected without any negotiation.
  *
- * The members of a zone stand together on each ring. So at most eight links leave a zone, however large it is.
+ * The members of a zone stand together on each ring. So at most eight links leave a zone, however large it is. A
+ * firewall may block just those links, so all members ignore zones while one member cannot reach a neighbour.
  *
  * A member that turns out to lack this module is stepped over. If a neighbour cannot be reached, or has no room for a
  * feed that we miss, we also want the member behind it. A member without feeds wants nobody, unless those with feeds
@@ -19,6 +20,10 @@
 #define RINGS_RETRY BR_TOPIC_SECOND
 /* How long a member that has forgotten all its feeds greets a new neighbour, which may have missed them. */
 #define RINGS_GREETING_TIME (10 * BRUIT_SECOND)
+/* A neighbour that has crashed is usually declared failed within this time, and then reorders no rings. */
+#define RINGS_BLIND_DELAY (5 * BR_TOPIC_SECOND)
+/* How long the rings ignore zones after a member has asked for that. The member asks again at half time. */
+#define RINGS_BLIND_TIME (120 * BR_TOPIC_SECOND)
 
 /* SplitMix64's finalizer. Part of the wire, as FNV-1a below is: members must agree on the rings. */
 static uint64_t ring_mix(uint64_t x)
@@ -97,6 +102,11 @@ static bool ignores_zones(const struct br_topic *t, bruit_node node)
            !bruit_member_has_trait(bruit_host_engine(t->host), node, BRUIT_TRAIT_ZONES);
 }
 
+static bool sorts_by_zone(const struct br_topic *t)
+{
+    return t->older == 0 && t->blind_until == 0;
+}
+
 /* Returns whether the member is among the nearest. */
 static bool consider_member(struct br_topic *t, bruit_node node)
 {
@@ -105,7 +115,10 @@ static bool consider_member(struct br_topic *t, bruit_node node)
     bool is_near = false;
     if (!stands_on_rings(t, node) || bruit_member_get(bruit_host_engine(t->host), node, &member) != 0)
         return false;
-    ring_keys_of(&member, t->older == 0 ? br_topic_zone_of(t, node) : 0, keys);
+    uint64_t zone = br_topic_zone_of(t, node);
+    if (zone != t->zone)
+        t->foreign = node;
+    ring_keys_of(&member, sorts_by_zone(t) ? zone : 0, keys);
     for (size_t ring = 0; ring < BR_TOPIC_SIDES / 2; ring++) {
         is_near |= insert_near(t->near[2 * ring], ring_distance(t->own_keys[ring], keys[ring]), node);
         is_near |= insert_near(t->near[2 * ring + 1], ring_distance(keys[ring], t->own_keys[ring]), node);
@@ -123,7 +136,8 @@ static void search_rings(struct br_topic *t)
     while (t->older != 0 && !ignores_zones(t, t->older))
         t->older = bruit_member_next(engine, t->older);
     t->zone = br_topic_zone_of(t, bruit_member_self(engine));
-    ring_keys_of(&self, t->older == 0 ? t->zone : 0, t->own_keys);
+    t->foreign = 0;
+    ring_keys_of(&self, sorts_by_zone(t) ? t->zone : 0, t->own_keys);
     memset(t->near, 0, sizeof t->near);
     for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
         (void)consider_member(t, node);
@@ -191,10 +205,54 @@ void br_topic_set_lacks(struct br_topic *t, bruit_node node, bool lacks)
     place_member(t, node);
 }
 
+/* ---- rings that ignore zones ---- */
+
+void br_topic_blind_rings(struct br_topic *t, int64_t duration)
+{
+    int64_t now = br_topic_now(t);
+    /* A small gain may be the echo of our own hello, which would go to and fro for ever. */
+    if (now + duration < br_topic_later(t->blind_until, now) + RINGS_BLIND_TIME / 4)
+        return;
+    t->are_rings_stale |= t->blind_until == 0;
+    t->blind_until = now + duration;
+    br_topic_greet_all(t);
+}
+
+static bool is_unreached(const struct br_topic *t, bruit_node node)
+{
+    const struct br_topic_peer *peer = br_topic_peer_find(t, node);
+    return t->foreign != 0 && t->feeds.count > 0 && peer != NULL && peer->has_failed && stands_on_rings(t, node);
+}
+
+/* A detour of our own would not do: the neighbour may know of no feed, and so dial nobody, while the members that
+ * can reach the neighbour see no fault. */
+static void review_blindness(struct br_topic *t)
+{
+    int64_t now = br_topic_now(t);
+    if (!is_unreached(t, t->unreached))
+        t->unreached = 0;
+    for (size_t side = 0; side < BR_TOPIC_SIDES && t->unreached == 0 && sorts_by_zone(t); side++)
+        if (is_unreached(t, t->nearest[side])) {
+            t->unreached = t->nearest[side];
+            t->unreached_at = now;
+        }
+    int64_t ask_at = br_topic_later(t->unreached_at + RINGS_BLIND_DELAY, t->blind_until - RINGS_BLIND_TIME / 2);
+    if (t->unreached != 0 && now >= ask_at)
+        br_topic_blind_rings(t, RINGS_BLIND_TIME);
+    else if (t->unreached != 0)
+        br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, ask_at);
+    if (t->blind_until > now) {
+        br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, t->blind_until);
+    } else if (t->blind_until != 0) {
+        t->blind_until = 0;
+        t->are_rings_stale = true;
+    }
+}
+
 /* ---- wants ---- */
 
 struct ring_wants {
-    bruit_node nodes[RINGS_WANTED_MAX];
+    bruit_node nodes[RINGS_WANTED_MAX + 1]; /* and `unreached` */
     unsigned count;
 };
 
@@ -244,6 +302,8 @@ static struct ring_wants list_ring_wants(struct br_topic *t)
             if (!is_in_wants(&wants, node) && needs_session(t, node))
                 wants.nodes[wants.count++] = node;
         }
+    if (t->unreached != 0 && !is_in_wants(&wants, t->unreached)) /* or we would not see the fault end */
+        wants.nodes[wants.count++] = t->unreached;
     return wants;
 }
 
@@ -295,6 +355,7 @@ void br_topic_choose_neighbours(struct br_topic *t)
 {
     if (t->is_leaving) /* we can open no link any more, so we keep those that we have */
         return;
+    review_blindness(t);
     if (!t->has_rings || t->are_rings_stale)
         search_rings(t);
     note_new_neighbours(t);

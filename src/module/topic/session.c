@@ -189,6 +189,7 @@ void br_topic_take_hello(struct br_topic *t, bruit_node node, const struct br_to
         br_topic_take_forgotten(t, hello->forgotten);
     if (hello->has_notice && !may_be_echo(t, br_topic_now(t) - hello->notice_age))
         br_topic_raise_notice(t, br_topic_now(t) - hello->notice_age);
+    br_topic_blind_rings(t, hello->blind_seconds * BR_TOPIC_SECOND);
     /* The other side has begun anew, and waits for a hello. So does one that we have not greeted. */
     peer->owes_hello |= (hello->is_first && peer->is_open) || !peer->has_greeted;
     if (hello->is_first)
@@ -214,6 +215,7 @@ int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer)
                                              .forgotten = br_topic_tell_of(t, &t->horizon),
                                              .has_notice = t->has_notice,
                                              .notice_age = now - t->notice}};
+    frame.hello.blind_seconds = (uint8_t)(br_topic_later(t->blind_until - now, 0) / BR_TOPIC_SECOND);
     int status = br_topic_send_marks(t, peer->node);
     if (status == 0)
         status = br_topic_send(t, peer->node, &frame);

@@ -367,6 +367,10 @@ struct br_topic {
     struct br_topic_key own_keys[BR_TOPIC_SIDES / 2];
     uint64_t zone;    /* our own */
     bruit_node older; /* a member on the rings that knows no zones, so that the rings ignore them; or 0 */
+    bruit_node foreign;   /* a member on the rings that is in another zone; or 0 */
+    bruit_node unreached; /* a neighbour on the rings by zone that gives us no session; or 0 */
+    int64_t unreached_at;
+    int64_t blind_until; /* the rings ignore zones until then, because some member has such a neighbour; or 0 */
     bool has_rings;
     bool are_rings_stale;
     int64_t awake_until; /* we keep our sessions until then, even without feeds */
@@ -599,6 +603,8 @@ void br_topic_report_notice(struct br_topic *t);
 
 /* Wants the right neighbours, and no others. */
 void br_topic_choose_neighbours(struct br_topic *t);
+/* Has the rings ignore zones for this time, here and at all members that our sessions lead to. */
+void br_topic_blind_rings(struct br_topic *t, int64_t duration);
 void br_topic_member_changed(struct br_topic *t, bruit_node node, uint32_t changes);
 /* The hook. */
 void br_topic_on_process(void *self, bruit_node node);

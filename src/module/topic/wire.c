@@ -85,6 +85,8 @@ static void read_topic_hello(struct br_reader *r, struct br_topic_hello *out)
         out->forgotten = br_topic_read_forgotten(r);
     if (out->has_notice)
         out->notice_age = read_topic_age(r);
+    if (br_reader_left(r) > 0) /* all eight flags are taken */
+        out->blind_seconds = br_read_u8(r);
 }
 
 static void write_topic_hello(struct br_writer *w, const struct br_topic_hello *hello)
@@ -97,6 +99,8 @@ static void write_topic_hello(struct br_writer *w, const struct br_topic_hello *
         br_topic_write_forgotten(w, hello->forgotten);
     if (hello->has_notice)
         write_topic_age(w, hello->notice_age);
+    if (hello->blind_seconds > 0)
+        br_write_u8(w, hello->blind_seconds);
 }
 
 static void read_topic_have(struct br_reader *r, struct br_topic_have *out)

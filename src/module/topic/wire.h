@@ -2,7 +2,7 @@
  * The frames of topics (docs/spec/wire/topics.md). Each is one message on a link. `n` is an unsigned LEB128
  * number, and ages are milliseconds.
  *
- *     hello    0  flags:u8  [mark]  [notice_age:n]
+ *     hello    0  flags:u8  [mark]  [notice_age:n]  [blind_seconds:u8]
  *     what     1  feed:u64
  *     have     2  feed:u64  [names]  flags:u8  offer:n  kept:n  age:n  lost_age:n  [from:n]  [stalled:n]  [cost:n]
  *     piece    3  feed:u64  [names]  number:n  age:n  size:n  [index:n]  bytes
@@ -65,6 +65,7 @@ struct br_topic_hello {
     bool is_heir;     /* the sender has heard that the receiver stops, and stays */
     bool has_forgotten;
     bool has_notice;
+    uint8_t blind_seconds;               /* the rings ignore zones for so long */
     struct br_topic_forgotten forgotten; /* of all such feeds, the one with the newest message */
     int64_t notice_age; /* messages of unknown feeds that are this old, or older, may be missing */
 };

@@ -267,6 +267,17 @@ static void test_messages_go_round_a_line_that_is_down(void **state)
     }
 }
 
+static void test_the_rings_ignore_zones_only_while_a_neighbour_is_unreachable(void **state)
+{
+    (void)state;
+    begin(18, 3, true);
+    for (unsigned i = 0; i < 2; i++) {
+        world_cut(w, 1, 4, i == 0); /* neighbours by address */
+        publish(40, 1000, 5 * S);
+        assert_int_equal(publish(30, 1000, 100 * MS) > 200, i == 0);
+    }
+}
+
 static void test_messages_reach_100_members_in_100_zones(void **state)
 {
     (void)state;
@@ -287,6 +298,7 @@ int main(void)
         TEST(test_a_slow_entry_is_left_for_good),
         TEST(test_a_slow_member_does_not_win_its_zone_back),
         TEST(test_messages_go_round_a_line_that_is_down),
+        TEST(test_the_rings_ignore_zones_only_while_a_neighbour_is_unreachable),
         TEST(test_messages_reach_100_members_in_100_zones),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
