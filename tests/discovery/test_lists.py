@@ -7,9 +7,11 @@ import threading
 import time
 import zlib
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 
-from harness import Node, discovery, same
+from harness import Node, discovery, folder, same
+from stories import Site
 from test_size import begin
 from test_tokens import ADMIN, Guarded
 
@@ -111,3 +113,24 @@ def test_lists_keep_to_the_scopes_of_a_token_that_changes_meanwhile(lab: Any) ->
             same(answer.headers["X-Consul-Results-Filtered-By-ACLs"], "true")
     for pending in ahead:
         pending.connection.close()
+
+
+@discovery()
+def test_lists_of_a_configured_watch_miss_no_change_across_a_reload(lab: Any) -> None:
+    """Each handler leaves its input in a file with the name of its watch's type."""
+    files = Path(folder(lab))
+    (files / "keys").write_bytes(backup_of(KEYS))
+    watches = [{"type": "keyprefix", "prefix": "app/"}, {"type": "checks"}]
+    (files / "a.json").write_text(json.dumps({
+        "services": [{"name": f"s{i}", "check": {"ttl": "1h"}} for i in range(500)],
+        "watches": [{**watch, "handler": "cat > " + watch["type"]} for watch in watches]}))
+    put = "curl -so /dev/null -XPUT localhost:8500/v1/"
+    Site(lab, lab.binaries["ours"], str(files)).play(f"""
+box& consul agent -dev -config-file=a.json
+box$ curl -sfo /dev/null -T keys localhost:8500/v1/snapshot
+box$ for i in 1 2 3 4; do {put}kv/app/a$i; {put}agent/check/pass/service:s$i; done; {put}agent/reload
+box$ grep -o '"Key"' keyprefix | wc -l; grep -o '"ServiceID":"s' checks | wc -l; grep -o '"passing"' checks | wc -l
+{len(KEYS) + 4}
+500
+5
+""")
