@@ -24,7 +24,7 @@
 #define CHECK_INTERVAL BRUIT_SECOND
 #define CONNECT_INTERVAL (200 * BRUIT_MILLISECOND)
 
-/* No stream tells of other members' services, so -service asks more often. */
+/* No stream tells of other members' services or of the sync, so -service and -synced ask more often. */
 #define SERVICE_INTERVAL (200 * BRUIT_MILLISECOND)
 
 /* Changes come in bursts. After this pause, one check covers the whole burst. */
@@ -144,7 +144,7 @@ static void await_change(struct waiter *w)
     bool is_connected = w->cli->session.state != BR_SESSION_CLOSED;
     struct pollfd ready[] = {{.fd = is_connected ? w->streams[0].fd : -1, .events = POLLIN},
                              {.fd = is_connected ? w->streams[1].fd : -1, .events = POLLIN}};
-    bruit_time interval = w->options->services.count > 0 ? SERVICE_INTERVAL : CHECK_INTERVAL;
+    bruit_time interval = w->options->services.count > 0 || w->options->synced ? SERVICE_INTERVAL : CHECK_INTERVAL;
     bruit_time due = br_time_min(w->deadline, br_clock_now() + (is_connected ? interval : CONNECT_INTERVAL));
     if (poll(ready, STREAM_COUNT, br_clock_poll_timeout(due)) <= 0)
         return;

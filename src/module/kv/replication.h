@@ -302,6 +302,7 @@ enum br_kv_sync_cause {
 struct br_kv_meeting {
     bruit_node node; /* 0: a free place */
     uint32_t tries;  /* comparisons that have begun since */
+    bool is_alike;   /* the peer has shown as many records as we have, and no writer that is new to us */
 };
 
 struct br_kv_sync {
@@ -363,7 +364,7 @@ struct br_kv_sync {
     bool met_while_empty; /* some meetings were due while our store counted as complete, but had no key */
     uint32_t crowd_count; /* peers that have found `meetings` full, since it last had room */
     bruit_node rest_first, rest_last; /* the peers that the sample has left out lie between these; 0, 0: none */
-    bool is_rest_wanted;              /* those peers now go into `meetings`, one after another */
+    bool is_rest_wanted;              /* a client waits: those peers now go into `meetings`, one after another */
 
     /* Earlier comparisons. */
     enum bruit_kv_sync result; /* of the last one */
@@ -401,13 +402,17 @@ void br_kv_send_turn(struct br_kv *kv, bruit_node node);
 void br_kv_sync_turn(struct br_kv *kv, bruit_node node);
 /* A comparison has ended. Plans the next one: soon after a failure, otherwise after the usual interval. */
 void br_kv_sync_plan_next(struct br_kv *kv);
-/* Sets `node` and `cause` of the comparison that begins now. `node` 0: there is no peer. */
-void br_kv_sync_choose_peer(struct br_kv *kv);
+/* Sets `node` and `cause` of the comparison that begins now, and resets `at`. `node` 0: there is no peer. */
+void br_kv_sync_choose_peer(struct br_kv *kv, bruit_node named);
+/* The peer for the planned comparison, or 0 for any. */
+bruit_node br_kv_sync_planned_peer(const struct br_kv *kv);
 void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 /* Is a comparison still due with a peer that has joined or returned? */
 bool br_kv_sync_has_meetings(const struct br_kv *kv);
 /* Plans that comparison, if there is one. */
 void br_kv_sync_plan_meeting(struct br_kv *kv);
+/* The peer's context has come. Returns true if the comparison must end here, and leave its walk for later. */
+bool br_kv_sync_defer_meeting(struct br_kv *kv);
 /* Ends the meeting with the peer of the present comparison. If the peer has joined again since the comparison
  * began, the meeting stays due. */
 void br_kv_sync_end_meeting(struct br_kv *kv);

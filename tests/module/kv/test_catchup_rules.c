@@ -137,6 +137,26 @@ static void test_an_empty_store_may_lack_all_until_it_has_met_those_that_came_la
     assert_false(br_kv_may_lack_all(engine));
 }
 
+static void test_a_client_that_waits_for_an_empty_store_comes_before_a_busy_peer(void **state)
+{
+    (void)state;
+    begin(3);
+    struct br_kv *kv = br_kv_of(engine);
+    kv->options.sync_interval = 1000 * S;
+    br_kv_sync_member(kv, bruit_member_find(engine, bruit_text("n1")), BRUIT_CHANGE_JOINED);
+    br_kv_sync_member(kv, bruit_member_find(engine, bruit_text("n2")), BRUIT_CHANGE_JOINED);
+    br_kv_sync_turn(kv, bruit_member_find(engine, bruit_text("n3")));
+    br_kv_compare_with_rest(engine, w->now);
+    world_settle(w, 0);
+    for (uint32_t node = 1; node <= 2; node++) {
+        assert_int_equal(await(BR_KV_DIGEST, 50 * MS), node);
+        assert_true(br_kv_may_lack_all(engine));
+        answer_equal(node);
+    }
+    assert_false(br_kv_may_lack_all(engine));
+    assert_int_equal(await(BR_KV_DIGEST, 2 * S), 3);
+}
+
 static void test_two_stores_with_a_source_do_not_prolong_each_others_wait(void **state)
 {
     (void)state;
@@ -500,6 +520,7 @@ int main(void)
         TEST(test_a_peer_that_catches_up_too_is_progress_only_with_a_source),
         TEST(test_only_the_first_peer_that_answers_gets_ten_seconds),
         TEST(test_an_empty_store_may_lack_all_until_it_has_met_those_that_came_later),
+        TEST(test_a_client_that_waits_for_an_empty_store_comes_before_a_busy_peer),
         TEST(test_two_stores_with_a_source_do_not_prolong_each_others_wait),
         TEST(test_a_peer_that_has_given_up_prolongs_no_wait_by_its_source),
         TEST(test_a_store_that_serves_in_company_goes_on_when_a_stranger_pings_it),

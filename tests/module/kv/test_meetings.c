@@ -1,6 +1,7 @@
 /* Members with different keys meet at once. Each must know until when it may lack keys, at a bounded cost. */
 #include "module/kv/core.h"
 #include "module/kv_hidden.h"
+#include "module/kv/reserved.h"
 #include "support/kv.h"
 
 #include <setjmp.h>
@@ -150,6 +151,66 @@ static void test_a_member_does_not_vouch_while_a_peer_withholds_a_key(void **sta
     world_free(w);
 }
 
+static void change_service(struct world *w, uint32_t node, uint32_t state)
+{
+    char key[] = BR_KV_RESERVED "?";
+    key[BR_KV_RESERVED_SIZE] = (char)('a' + node);
+    struct br_kv *kv = br_kv_of(w->nodes[node].engine);
+    bruit_host_input(kv->host, w->now);
+    assert_int_equal(br_kv_reserved_write(kv, bruit_text(key), br_bytes(&state, sizeof state)), 0);
+    world_settle(w, node);
+}
+
+/* Does what `bruit wait -synced` does, while all other members change their services. Returns the time since synced. */
+static bruit_time wait_beside_changes(struct world *w, uint32_t node)
+{
+    struct bruit_engine *engine = w->nodes[node].engine;
+    bruit_time lag = 0;
+    for (uint32_t step = 0; !knows_all(w, node) || !bruit_kv_is_synced(engine) || br_kv_may_lack_all(engine); step++) {
+        assert_true(step < 6000);
+        for (uint32_t i = 0; i < w->count; i++)
+            if (i != node)
+                change_service(w, i, step);
+        br_kv_compare_with_rest(engine, w->now);
+        world_settle(w, node);
+        world_run(w, 10 * MS);
+        lag += bruit_kv_is_synced(engine) ? 10 * MS : 0;
+    }
+    return lag;
+}
+
+static void test_a_newcomer_soon_knows_that_a_busy_cluster_has_no_keys(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(1, 8, NULL, true);
+    for (uint32_t i = 0; i < w->count; i++)
+        change_service(w, i, 0);
+    world_run(w, 5 * S);
+    w->disk_delay = 15 * MS;
+    uint32_t node = world_add(w);
+    kv_start(w, node);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[node].engine, true, w->now), 0);
+    assert_in_range(wait_beside_changes(w, node), 0, 500 * MS);
+    world_free(w);
+}
+
+static void test_services_do_not_stand_for_the_key_of_a_cluster_that_is_met_later(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(1, 3);
+    kv_put(w, 0, "only", "1");
+    w->latency = 20 * MS; /* so that the client asks between a context and its keys */
+    uint32_t node = world_add(w);
+    world_start(w, node);
+    kv_tell_time(w, node, 0);
+    change_service(w, node, 0);
+    world_run(w, 40 * S);
+    assert_int_equal(world_join(w, 0, node), 0);
+    (void)wait_beside_changes(w, node);
+    assert_true(kv_has(w, node, "only", "1"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -159,6 +220,8 @@ int main(void)
         cmocka_unit_test(test_a_member_of_a_crowd_vouches_only_after_it_has_compared_with_all),
         cmocka_unit_test(test_writes_that_wait_for_a_disk_keep_no_member_from_vouching),
         cmocka_unit_test(test_a_member_does_not_vouch_while_a_peer_withholds_a_key),
+        cmocka_unit_test(test_a_newcomer_soon_knows_that_a_busy_cluster_has_no_keys),
+        cmocka_unit_test(test_services_do_not_stand_for_the_key_of_a_cluster_that_is_met_later),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -157,10 +157,57 @@ bool br_kv_sync_has_meetings(const struct br_kv *kv)
     return next_meeting(kv) != NULL;
 }
 
+/* Of the peers that may have the keys which our empty store lacks, the one with the fewest tries; or NULL. */
+static const struct br_kv_meeting *doubtful_meeting(const struct br_kv *kv)
+{
+    const struct br_kv_meeting *all = kv->sync.meetings, *next = NULL;
+    for (size_t i = 0; i < BR_KV_MEETINGS_MAX && kv->sync.met_while_empty; i++)
+        if (is_meeting_due(kv, &all[i]) && !all[i].is_alike && (next == NULL || all[i].tries < next->tries))
+            next = &all[i];
+    return next;
+}
+
 bool br_kv_may_lack_all(const struct bruit_engine *engine)
 {
     const struct br_kv *kv = br_kv_of(engine);
-    return kv != NULL && kv->sync.met_while_empty && br_kv_sync_has_meetings(kv);
+    return kv != NULL && doubtful_meeting(kv) != NULL;
+}
+
+/* The same meeting, if a client waits for it. */
+static const struct br_kv_meeting *awaited_meeting(const struct br_kv *kv)
+{
+    return kv->sync.is_rest_wanted && !br_kv_catchup_is_active(kv) && !kv->is_leaving ? doubtful_meeting(kv) : NULL;
+}
+
+/*
+ * Gossip from a cluster that we have just met brings only the latest writes of its writers, so their base stays 0. But
+ * beside busy disks no comparison may be complete and raise a base. After such a one, any write of a writer must do.
+ */
+static bool is_peer_alike(const struct br_kv *kv)
+{
+    const struct br_kv_context *ours = &kv->store.context, *theirs = &kv->sync.theirs;
+    for (uint32_t i = 0; i < theirs->slot_count; i++) {
+        if (!theirs->actors[i].is_used)
+            continue;
+        uint64_t id = theirs->actors[i].id;
+        uint64_t known = kv->sync.failures == 0 ? br_kv_context_base(ours, id) : br_kv_context_last(ours, id);
+        if (known == 0 && br_kv_context_last(theirs, id) > 0)
+            return false;
+    }
+    return kv->sync.digest.key_count == kv->store.live_keys;
+}
+
+/* While services keep changing, no two stores are equal, and each walk takes most of a second (decision 0140). */
+bool br_kv_sync_defer_meeting(struct br_kv *kv)
+{
+    struct br_kv_meeting *meeting = find_meeting(kv, kv->sync.node);
+    if (meeting == NULL || meeting->tries == 0 || meeting->is_alike || !is_peer_alike(kv))
+        return false;
+    meeting->is_alike = true;
+    if (awaited_meeting(kv) == NULL)
+        return false;
+    meeting->tries--;
+    return true;
 }
 
 bool br_kv_has_caught_up(const struct bruit_engine *engine)
@@ -184,7 +231,7 @@ static void take_from_rest(struct br_kv *kv)
 }
 
 /* Plans nothing during the initial sync or a shutdown, which choose their own peers, or in the backoff after a
- * comparison that could not get the peer's writes. */
+ * comparison that could not get the peer's writes. Only an awaited meeting ignores that backoff. */
 void br_kv_sync_plan_meeting(struct br_kv *kv)
 {
     if (kv->sync.is_rest_wanted)
@@ -194,12 +241,15 @@ void br_kv_sync_plan_meeting(struct br_kv *kv)
     if (next != NULL && !br_kv_catchup_is_active(kv) && !kv->is_leaving &&
         (kv->sync.failures == 0 || kv->sync.lacks_nothing))
         br_kv_sync_soon(kv, 0, next->tries == 0 ? delay : AGAIN);
+    const struct br_kv_meeting *awaited = awaited_meeting(kv);
+    if (awaited != NULL) /* the first try may have been part of the initial sync */
+        plan_sync(kv, awaited->tries <= 1 ? 0 : AGAIN);
 }
 
 void br_kv_compare_with_rest(struct bruit_engine *engine, bruit_time now)
 {
     struct br_kv *kv = br_kv_of(engine);
-    if (kv == NULL || kv->sync.rest_first == 0)
+    if (kv == NULL || (kv->sync.rest_first == 0 && doubtful_meeting(kv) == NULL))
         return;
     bruit_host_input(kv->host, now);
     kv->sync.is_rest_wanted = true;
@@ -240,14 +290,20 @@ void br_kv_sync_on_first_answer(struct br_kv *kv, bruit_node node)
     kv->sync.questions->repeat_at = br_kv_now(kv);
 }
 
-void br_kv_sync_choose_peer(struct br_kv *kv)
+/* In a busy cluster, gaps and turns name a peer all the time, and would starve the client that waits. */
+bruit_node br_kv_sync_planned_peer(const struct br_kv *kv)
+{
+    const struct br_kv_meeting *awaited = awaited_meeting(kv);
+    return awaited != NULL ? awaited->node : kv->sync.next;
+}
+
+void br_kv_sync_choose_peer(struct br_kv *kv, bruit_node named)
 {
     struct br_kv_sync *sync = &kv->sync;
     const struct br_kv_meeting *due = br_kv_catchup_is_active(kv) ? NULL : next_meeting(kv);
-    bruit_node named = sync->next;
     if (named != 0 && bruit_host_is_peer(kv->host, named)) {
         sync->node = named;
-        sync->cause = sync->next_is_turn ? BR_KV_SYNC_TURN : BR_KV_SYNC_NAMED;
+        sync->cause = sync->next_is_turn && named == sync->next ? BR_KV_SYNC_TURN : BR_KV_SYNC_NAMED;
     } else if (due != NULL) {
         sync->node = due->node;
         sync->cause = BR_KV_SYNC_NAMED;
@@ -260,6 +316,11 @@ void br_kv_sync_choose_peer(struct br_kv *kv)
     struct br_kv_meeting *meeting = find_meeting(kv, sync->node);
     if (meeting != NULL)
         meeting->tries++;
+    sync->at = BRUIT_NEVER;
+    if (sync->next != 0 && sync->next != named) {
+        plan_sync(kv, GAP_DELAY); /* that peer comes after the awaited meetings */
+        return;
+    }
     sync->next = 0;
     sync->next_is_turn = false;
 }

@@ -67,13 +67,12 @@ void br_kv_sync_init(struct br_kv *kv)
 
 /* ------------------------------------------------------------------ the beginning */
 
-static void start_sync(struct br_kv *kv)
+static void start_sync(struct br_kv *kv, bruit_node named)
 {
     BR_ASSERT(kv->sync.state == BR_KV_SYNC_IDLE);
     BR_ASSERT(kv->sync.questions == NULL);
     struct br_kv_sync *sync = &kv->sync;
-    br_kv_sync_choose_peer(kv);
-    sync->at = BRUIT_NEVER;
+    br_kv_sync_choose_peer(kv, named);
     if (sync->node == 0)
         return; /* planned again when there is somebody */
     br_kv_start(kv);
@@ -102,7 +101,7 @@ void br_kv_sync_with(struct br_kv *kv, bruit_node node)
     release_sync(kv);
     kv->sync.next = node;
     kv->sync.next_is_turn = false;
-    start_sync(kv);
+    start_sync(kv, node);
     kv->sync.was_ignored = was_ignored;
 }
 
@@ -160,6 +159,11 @@ static void on_context(struct br_kv *kv, uint8_t flags, struct br_reader *r)
     br_kv_flush_on_context(kv, &sync->theirs);
     if (yield_to_newcomer(kv, flags))
         return;
+    if (br_kv_sync_defer_meeting(kv)) {
+        release_sync(kv);
+        br_kv_sync_plan_next(kv);
+        return;
+    }
     sync->peer_flags = flags;
     if (sync->their_archive == 0 || sync->their_archive == s->context.archive.sum) {
         begin_keys(kv);
@@ -512,7 +516,7 @@ void br_kv_sync_tick(struct br_kv *kv)
     bruit_time now = br_kv_now(kv);
     if (sync->state == BR_KV_SYNC_IDLE) {
         if (sync->at <= now)
-            start_sync(kv);
+            start_sync(kv, br_kv_sync_planned_peer(kv));
     } else if (sync->end_at <= now || !bruit_host_is_peer(kv->host, sync->node)) {
         finish_sync(kv, SYNC_FAILED, "timed out, or peer is gone");
     } else if (!br_kv_questions_tick(kv)) {
