@@ -187,9 +187,13 @@ static int allocate_pages(struct br_sqlite *store)
     struct stat about;
     int64_t pages = 0;
     int code = br_database_query(store, "PRAGMA page_count", &pages, 1);
-    if (code != SQLITE_OK || stat(store->path, &about) != 0)
-        return code != SQLITE_OK ? code : SQLITE_IOERR;
     long long size = pages * wal->page_size;
+    if (code != SQLITE_OK || size <= wal->size_min)
+        return code;
+    if (stat(store->path, &about) != 0)
+        return SQLITE_IOERR;
+    if (wal->size_min < about.st_size)
+        wal->size_min = about.st_size;
     if (size <= about.st_size)
         return SQLITE_OK;
     uint64_t growth = (uint64_t)(size - about.st_size);

@@ -111,7 +111,14 @@ static void done(void *context);
 static void start(struct bruit_uv *uv)
 {
     uv->store.is_busy = true;
-    br_uv_work_start(&uv->store.work, uv->loop, work, done, uv);
+    if (uv->store.worker.run == NULL)
+        br_uv_worker_init(&uv->store.worker, uv->loop, work, done, uv);
+    br_uv_worker_run(&uv->store.worker);
+}
+
+static void on_store_closed(void *context)
+{
+    br_uv_handle_closed(context);
 }
 
 static void done(void *context)
@@ -139,7 +146,7 @@ static void done(void *context)
     if (status == 0)
         pull(uv);
     if (status != 0 || store->count == 0)
-        br_uv_handle_closed(uv);
+        br_uv_worker_close(&store->worker, on_store_closed);
     else
         start(uv);
 }
@@ -168,9 +175,12 @@ void br_uv_store_close(struct bruit_uv *uv)
         return;
     if (!store->is_busy) {
         pull(uv);
-        if (store->count == 0)
+        if (store->count > 0)
+            start(uv);
+        else if (store->worker.run != NULL)
+            br_uv_worker_close(&store->worker, on_store_closed);
+        else
             return;
-        start(uv);
     }
     uv->handle_count++;
 }

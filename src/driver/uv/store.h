@@ -24,7 +24,7 @@ struct br_uv_store {
     size_t bytes;
     uint64_t told;       /* up to this token the engine has its answer */
     bruit_time retry_at; /* of a batch that failed; 0: none has */
-    struct br_uv_work work;
+    struct br_uv_worker worker; /* all zero before the first batch */
     bool is_busy; /* the batch is another thread's */
     int status;   /* what the other thread's attempt gave */
 };

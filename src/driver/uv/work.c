@@ -10,6 +10,9 @@
 
 #include "base/check.h"
 
+#include <signal.h>
+#include <unistd.h>
+
 enum { RUNNING, FINISHED, ABANDONED, HALF_GONE };
 
 static bool leave_running(struct br_uv_work *work, int state)
@@ -72,4 +75,85 @@ void br_uv_work_abandon(struct br_uv_work *work)
     BR_ASSERT(work->has_thread);
     (void)pthread_detach(work->thread);
     uv_close((uv_handle_t *)&work->finished, on_work_closed);
+}
+
+/* ------------------------------------------------------------------ work that repeats */
+
+static void run_once(struct br_uv_worker *worker)
+{
+    worker->run(worker->context);
+    worker->has_work = false;
+    (void)uv_async_send(&worker->finished); /* cannot fail */
+}
+
+static void *run_worker(void *argument)
+{
+    struct br_uv_worker *worker = argument;
+    for (uv_sem_wait(&worker->wakeup); worker->has_work; uv_sem_wait(&worker->wakeup))
+        run_once(worker);
+    return NULL;
+}
+
+/* The thread takes only the signals of its own faults. Otherwise a program's sigwait() would miss some. */
+static bool start_worker(struct br_uv_worker *worker)
+{
+    static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGSYS, SIGTRAP};
+    sigset_t blocked, before;
+    if (uv_sem_init(&worker->wakeup, 0) != 0)
+        return false;
+    (void)sigfillset(&blocked); /* these calls fail only for invalid arguments */
+    for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++)
+        (void)sigdelset(&blocked, faults[i]);
+    (void)pthread_sigmask(SIG_BLOCK, &blocked, &before);
+    bool has_started = pthread_create(&worker->thread, NULL, run_worker, worker) == 0;
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (has_started)
+        worker->process = getpid();
+    else
+        uv_sem_destroy(&worker->wakeup);
+    return has_started;
+}
+
+static void on_run_finished(uv_async_t *async)
+{
+    struct br_uv_worker *worker = async->data;
+    if (!worker->has_work)
+        worker->done(worker->context);
+}
+
+void br_uv_worker_init(struct br_uv_worker *worker, uv_loop_t *loop, br_uv_work_fn *run, br_uv_work_fn *done,
+                       void *context)
+{
+    *worker = (struct br_uv_worker){.run = run, .done = done, .context = context};
+    /* Cannot fail: it allocates nothing, and each loop has its wakeup descriptor from the start. */
+    (void)uv_async_init(loop, &worker->finished, on_run_finished);
+    worker->finished.data = worker;
+}
+
+void br_uv_worker_run(struct br_uv_worker *worker)
+{
+    BR_ASSERT(!worker->has_work);
+    worker->has_work = true;
+    if (worker->process == getpid() || start_worker(worker))
+        uv_sem_post(&worker->wakeup);
+    else
+        run_once(worker);
+}
+
+static void on_worker_closed(uv_handle_t *handle)
+{
+    struct br_uv_worker *worker = handle->data;
+    worker->closed(worker->context);
+}
+
+void br_uv_worker_close(struct br_uv_worker *worker, br_uv_work_fn *closed)
+{
+    BR_ASSERT(!worker->has_work);
+    if (worker->process == getpid()) {
+        uv_sem_post(&worker->wakeup);
+        (void)pthread_join(worker->thread, NULL); /* an idle thread waits for no disk */
+        uv_sem_destroy(&worker->wakeup);
+    }
+    worker->closed = closed;
+    uv_close((uv_handle_t *)&worker->finished, on_worker_closed);
 }

@@ -36,4 +36,27 @@ void br_uv_work_start(struct br_uv_work *work, uv_loop_t *loop, br_uv_work_fn *r
  */
 void br_uv_work_abandon(struct br_uv_work *work);
 
+/* For work that repeats often. The thread starts with the first run, and sleeps between runs. */
+struct br_uv_worker {
+    br_uv_work_fn *run, *done, *closed;
+    void *context;
+    uv_async_t finished;
+    uv_sem_t wakeup;
+    pthread_t thread;
+    pid_t process;        /* in which the thread runs, or 0. The child of a fork must start its own thread. */
+    atomic_bool has_work; /* passes the data of `run` between the threads; a wakeup without work ends the thread */
+};
+
+void br_uv_worker_init(struct br_uv_worker *worker, uv_loop_t *loop, br_uv_work_fn *run, br_uv_work_fn *done,
+                       void *context);
+
+/*
+ * Calls `run` on the thread, and then `done` on a later turn of the loop. The worker is idle again when `done` begins.
+ * At the limit of threads, `run` is called before this function returns.
+ */
+void br_uv_worker_run(struct br_uv_worker *worker);
+
+/* Ends the thread of an idle worker. `closed` is called later on the loop, and may free the worker. */
+void br_uv_worker_close(struct br_uv_worker *worker, br_uv_work_fn *closed);
+
 #endif

@@ -5,6 +5,7 @@
 #include "driver/uv/fake_engine.h"
 
 #include <pthread.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 /* The program's disk: a journal of what is durable, a gate that a test can shut, and a status to answer with. */
@@ -15,6 +16,7 @@ static struct {
     int status;
     size_t waiting; /* calls that stand at the gate */
     size_t calls;
+    size_t threads;   /* that have called */
     size_t sizes[64]; /* of each call */
     char journal[65536];
 } disk;
@@ -57,6 +59,9 @@ static int disk_write(void *context, const struct bruit_store_op *ops, size_t co
     assert_ptr_equal(context, &disk);
     assert_false(pthread_equal(pthread_self(), loop_thread));
     uv_mutex_lock(&disk.lock);
+    static _Thread_local bool has_called;
+    disk.threads += !has_called;
+    has_called = true;
     disk.waiting++;
     while (disk.is_shut)
         uv_cond_wait(&disk.changed, &disk.lock);
@@ -133,6 +138,54 @@ static void test_writes_of_one_turn_are_one_batch(void **state)
     assert_int_equal(stats.store_batches, 1);
     assert_int_equal(stats.store_ops, 2);
     assert_int_equal(stats.store_failed, 0);
+    rig_with_disk_end(&rig);
+}
+
+static void store_and_wait(struct rig *rig)
+{
+    fake_store(fake, "a", "1");
+    bruit_uv_kick(rig->uv);
+    rig_run(rig, all_is_stored);
+}
+
+static void test_one_thread_writes_all_batches(void **state)
+{
+    (void)state;
+    struct rig rig;
+    rig_with_disk(&rig);
+    for (int i = 0; i < 20; i++)
+        store_and_wait(&rig);
+    assert_int_equal(disk.calls, 20);
+    assert_int_equal(disk.threads, 1);
+    rig_with_disk_end(&rig);
+}
+
+/* A program takes its loop into a child, which lacks the disk's thread. One child only closes, and one writes first. */
+static void test_the_child_of_a_fork_waits_for_no_thread_of_its_parent(void **state)
+{
+    (void)state;
+#ifdef __SANITIZE_THREAD__
+    skip(); /* ThreadSanitizer allows no new thread in such a child */
+#endif
+    struct rig rig;
+    rig_with_disk(&rig);
+    store_and_wait(&rig);
+    for (size_t writes = 0; writes < 2; writes++) {
+        int status;
+        pid_t child = fork();
+        if (child == 0) {
+            (void)alarm(60);
+            (void)setenv("CMOCKA_TEST_ABORT", "1", 1);
+            assert_int_equal(uv_loop_fork(&rig.loop), 0);
+            if (writes > 0)
+                store_and_wait(&rig);
+            rig_with_disk_end(&rig);
+            _exit(disk.calls != 1 + writes);
+        }
+        assert_int_equal(waitpid(child, &status, 0), child);
+        assert_int_equal(status, 0);
+    }
+    store_and_wait(&rig);
     rig_with_disk_end(&rig);
 }
 
@@ -332,6 +385,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_without_a_store_the_engine_is_told_so),
         cmocka_unit_test(test_writes_of_one_turn_are_one_batch),
+        cmocka_unit_test(test_one_thread_writes_all_batches),
+        cmocka_unit_test(test_the_child_of_a_fork_waits_for_no_thread_of_its_parent),
         cmocka_unit_test(test_an_answer_may_ask_for_more),
         cmocka_unit_test(test_a_slow_disk_stops_nobody_and_gathers_writes),
         cmocka_unit_test(test_nothing_is_written_without_what_failed_before),
