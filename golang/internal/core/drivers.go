@@ -5,6 +5,7 @@ package core
 // #include "driver/disk/frames.c"
 // #include "driver/disk/load.c"
 // #include "driver/disk/seal.c"
+// #include "driver/disk/slices.c"
 // #include "driver/disk/sqlite.c"
 // #include "driver/disk/tables.c"
 // #include "driver/disk/wal.c"

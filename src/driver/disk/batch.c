@@ -21,7 +21,7 @@ void br_batch_encode(struct br_blob *out, const struct bruit_store_op *ops, size
     }
 }
 
-static bool read_op(struct br_reader *r, struct bruit_store_op *op)
+bool br_batch_read(struct br_reader *r, struct bruit_store_op *op)
 {
     if (br_reader_left(r) == 0)
         return false;
@@ -49,15 +49,14 @@ static int compare_in_time(const void *left, const void *right)
     return order != 0 ? order : (a->token > b->token) - (a->token < b->token);
 }
 
-int br_batch_merge(struct br_batch *out, struct bruit_bytes encoded, const struct bruit_store_op *later,
-                   size_t count)
+int br_batch_sort(struct br_batch *out, struct bruit_bytes encoded, const struct bruit_store_op *later, size_t count)
 {
     struct bruit_store_op op;
     struct br_reader r;
     size_t earlier = 0;
     *out = (struct br_batch){0};
     br_reader_init(&r, encoded);
-    while (read_op(&r, &op))
+    while (br_batch_read(&r, &op))
         earlier++;
     if (r.failed)
         return BRUIT_EFORMAT;
@@ -66,16 +65,25 @@ int br_batch_merge(struct br_batch *out, struct bruit_bytes encoded, const struc
         return BRUIT_ENOMEM;
     br_reader_init(&r, encoded);
     for (size_t i = 0; i < earlier + count; i++) {
-        if (!read_op(&r, &ops[i]))
+        if (!br_batch_read(&r, &ops[i]))
             ops[i] = later[i - earlier];
         ops[i].token = i;
     }
     qsort(ops, earlier + count, sizeof *ops, compare_in_time);
-    for (size_t i = 0; i < earlier + count; i++)
-        if (i + 1 == earlier + count || br_batch_compare(&ops[i], &ops[i + 1]) != 0)
-            ops[out->count++] = ops[i];
-    out->ops = ops;
+    *out = (struct br_batch){.ops = ops, .count = earlier + count};
     return 0;
+}
+
+int br_batch_merge(struct br_batch *out, struct bruit_bytes encoded, const struct bruit_store_op *later,
+                   size_t count)
+{
+    int error = br_batch_sort(out, encoded, later, count);
+    size_t kept = 0;
+    for (size_t i = 0; i < out->count; i++)
+        if (i + 1 == out->count || br_batch_compare(&out->ops[i], &out->ops[i + 1]) != 0)
+            out->ops[kept++] = out->ops[i];
+    out->count = kept;
+    return error;
 }
 
 void br_batch_release(struct br_batch *batch)

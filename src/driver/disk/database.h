@@ -2,6 +2,7 @@
 #ifndef BR_DRIVER_DISK_DATABASE_H
 #define BR_DRIVER_DISK_DATABASE_H
 
+#include "base/bytes.h"
 #include "driver/disk/api.h"
 #include "driver/disk/seal.h"
 #include "driver/disk/sqlite.h"
@@ -30,9 +31,11 @@ struct br_sqlite {
 #undef MEMBER
     sqlite3 *database;
     sqlite3_stmt *find, *put, *del, *append, *begin, *commit, *reseal;
-    size_t log_size, log_ops; /* what the log holds; the operations only since the start */
+    size_t log_size, log_ops; /* what the log holds */
     size_t record_size_max;   /* of the largest record that was read or written */
+    size_t folded_count;      /* operations that the current fold has written to the table */
     size_t replaced_count;    /* records of the table that the current fold has found there */
+    size_t distinct_size;     /* while filling: an estimate of the log's bytes without repeated keys */
     bool is_scattered;        /* the keys of the last fold were spread over the table */
     bool is_filling;          /* and most of them were new */
     bool is_in_use;           /* it was opened without an error */
@@ -45,6 +48,7 @@ struct br_sqlite {
     dev_t device; /* of the file that is open: these two say which one it is */
     ino_t inode;
     char path[PATH_MAX];
+    uint8_t sampled_keys[8192]; /* for `distinct_size`: a bit for each hash */
 };
 
 static inline int br_database_execute(struct br_sqlite *store, const char *sql)
@@ -65,6 +69,13 @@ static inline int br_database_run(struct br_sqlite *store, sqlite3_stmt *stateme
         code = store->step(statement);
     int last = store->reset(statement);
     return code == SQLITE_DONE ? last : code;
+}
+
+/* The bytes are valid until the next step. */
+static inline struct bruit_bytes br_database_column(struct br_sqlite *store, sqlite3_stmt *statement, int index)
+{
+    const void *data = store->column_blob(statement, index); /* before its size: it may change the form */
+    return br_bytes(data, (size_t)store->column_bytes(statement, index));
 }
 
 /* Reads `count` numbers from the first row that `sql` gives. No row is SQLITE_CORRUPT. */

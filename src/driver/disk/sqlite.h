@@ -1,7 +1,8 @@
 /*
  * The state on disk: an SQLite file with the table `state` (space, key, value, and a checksum of these), and the table
  * `log` of the batches since (batch.h). A batch is appended to the log, so it costs the same for scattered keys as for
- * ordered ones. The log is folded into `state` when it is large, and when the file is closed.
+ * ordered ones. The log is folded into `state` when it is large, and when the file is closed. Only a newcomer's long
+ * log outlasts a close.
  *
  * That is format 2. Format 1 has no log; opening such a file migrates it, and leaves a copy as state.db.format-1. A
  * third table proves that all rows are from one moment (seal.h). Release 0.3 lacks it, and opens the file all the same.

@@ -3,12 +3,13 @@
 
 #include "base/bytes.h"
 #include "codec/crc32.h"
-#include "driver/disk/batch.h"
 #include "driver/disk/database.h"
+#include "driver/disk/slices.h"
 
 #include <bruit/error.h>
 
 #include <stdlib.h>
+#include <string.h>
 
 /*
  * The log is folded into the table at this size. A larger one shares more pages among scattered keys, but writes wait
@@ -22,11 +23,16 @@
 #define SCATTERED_FOLD_FACTOR 3
 #define LOG_OPS_MAX 32768
 /*
- * A newcomer gets the keys in the order of their hashes, so what it writes grows with the square of its store, divided
- * by the size of the log. A fold of this log needs 16 MiB, of the 24 that an agent in a container keeps in reserve.
+ * A newcomer gets the keys in the order of their hashes, so each fold would rewrite all that it has. Its log grows
+ * while most keys in the log are distinct. Writes wait for the fold, and the agent gives up on them after 5 s. A busy
+ * machine needed that long for twice these limits.
  */
-#define FILLING_LOG_SIZE_MAX (12u << 20)
-#define FILLING_LOG_OPS_MAX 49152
+#define FILLING_LOG_SIZE_MAX (48u << 20)
+#define FILLING_LOG_OPS_MAX 262144
+/* A longer log stays when the file is closed, because a stopped agent waits only 5 s for its disk. */
+#define CLOSING_LOG_SIZE_MAX (12u << 20)
+/* One key in so many is sampled. The longest log then sets an eighth of the bits in `sampled_keys`. */
+#define KEYS_PER_SAMPLE 32
 /* A batch of so many bytes, with values this large on average, fills its pages itself. It skips the log. */
 #define DIRECT_SIZE_MIN 65536
 #define DIRECT_VALUE_MIN 1024
@@ -41,49 +47,16 @@ static int sum_of(struct bruit_bytes space, struct bruit_bytes key, struct bruit
     return (int)(br_crc32(space) ^ br_crc32(key) ^ br_crc32(value));
 }
 
-static struct bruit_bytes column(struct br_sqlite *store, sqlite3_stmt *statement, int index)
+static void count_distinct_keys(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
 {
-    const void *data = store->column_blob(statement, index); /* before its size: it may change the form */
-    return br_bytes(data, (size_t)store->column_bytes(statement, index));
-}
-
-/* The rows of the log, and the last operation on each key. */
-struct log_content {
-    struct br_blob rows;
-    struct br_batch merged; /* borrows from `rows` */
-    uint64_t total;         /* for the seal */
-};
-
-static void release_log(struct log_content *log)
-{
-    br_batch_release(&log->merged);
-    br_blob_release(&log->rows);
-}
-
-/* Reads all rows of the log, and merges them with `count` later operations. The caller releases `log`. */
-static int read_log(struct br_sqlite *store, struct log_content *log, const struct bruit_store_op *later,
-                    size_t count)
-{
-    struct br_blob *rows = &log->rows;
-    sqlite3_stmt *statement;
-    int code = store->prepare_v2(store->database, "SELECT number, batch, sum FROM log ORDER BY number", -1,
-                                 &statement, NULL);
-    if (code != SQLITE_OK)
-        return code;
-    (void)br_blob_reserve(rows, store->log_size);
-    for (int number = 1; code != SQLITE_CORRUPT && (code = store->step(statement)) == SQLITE_ROW; number++) {
-        struct bruit_bytes batch = column(store, statement, 1);
-        if (store->column_int(statement, 0) != number ||
-            store->column_int(statement, 2) != (int)br_crc32(batch))
-            code = SQLITE_CORRUPT;
-        log->total += br_seal_weight(store->column_int(statement, 2));
-        br_blob_add(rows, batch);
+    for (const struct bruit_store_op *op = ops; op < ops + count; op++) {
+        uint32_t hash = br_crc32(op->key), place = hash / KEYS_PER_SAMPLE;
+        uint8_t *byte = &store->sampled_keys[place / 8 % sizeof store->sampled_keys], bit = (uint8_t)(1u << place % 8);
+        if (hash % KEYS_PER_SAMPLE != 0 || op->is_delete || (*byte & bit) != 0)
+            continue;
+        *byte |= bit;
+        store->distinct_size += KEYS_PER_SAMPLE * br_batch_op_size(op);
     }
-    (void)store->finalize(statement); /* says the same as the last step */
-    if (code != SQLITE_DONE)
-        return code;
-    int error = rows->failed ? BRUIT_ENOMEM : br_batch_merge(&log->merged, br_blob_bytes(rows), later, count);
-    return error == 0 ? SQLITE_OK : error == BRUIT_ENOMEM ? SQLITE_NOMEM : SQLITE_CORRUPT;
 }
 
 /* A walk over the table and the log together, in the order of keys. */
@@ -91,10 +64,20 @@ struct walk {
     br_sqlite_record_fn fn;
     void *context;
     int error; /* of `fn` */
-    struct log_content log;
+    int code;  /* of reading the log */
+    struct br_slices log;
     size_t next;
     uint64_t state_total; /* for the seal */
 };
+
+static bool has_next_in_log(struct walk *walk)
+{
+    while (walk->code == SQLITE_OK && walk->next == walk->log.merged.count && walk->log.has_more) {
+        walk->code = br_slices_next(&walk->log);
+        walk->next = 0;
+    }
+    return walk->next < walk->log.merged.count;
+}
 
 /* Passes on the records of the log up to `record` (NULL: all), and that one unless the log has replaced it. */
 static void walk_to(struct walk *walk, const struct bruit_store_op *record)
@@ -102,16 +85,18 @@ static void walk_to(struct walk *walk, const struct bruit_store_op *record)
     int order = -1;
     if (walk->fn == NULL)
         return;
-    while (walk->error == 0 && order < 0 && walk->next < walk->log.merged.count) {
+    while (walk->error == 0 && order < 0 && has_next_in_log(walk)) {
         const struct bruit_store_op *op = &walk->log.merged.ops[walk->next];
         order = record == NULL ? -1 : br_batch_compare(op, record);
         if (order > 0)
             break;
         walk->next++;
+        if (walk->log.store->is_filling) /* or the first write after a start would fold a long log */
+            count_distinct_keys(walk->log.store, op, 1);
         if (!op->is_delete)
             walk->error = walk->fn(walk->context, op->space, op->key, op->value);
     }
-    if (walk->error == 0 && record != NULL && order != 0)
+    if (walk->error == 0 && walk->code == SQLITE_OK && record != NULL && order != 0)
         walk->error = walk->fn(walk->context, record->space, record->key, record->value);
 }
 
@@ -130,9 +115,9 @@ static int walk_table(struct br_sqlite *store, struct walk *walk)
     if (code != SQLITE_OK)
         return code;
     while (code != SQLITE_CORRUPT && walk->error == 0 && (code = store->step(statement)) == SQLITE_ROW) {
-        struct bruit_store_op record = {.space = column(store, statement, 0),
-                                        .key = column(store, statement, 1),
-                                        .value = column(store, statement, 2)};
+        struct bruit_store_op record = {.space = br_database_column(store, statement, 0),
+                                        .key = br_database_column(store, statement, 1),
+                                        .value = br_database_column(store, statement, 2)};
         int sum = store->column_int(statement, 3);
         walk->state_total += br_seal_weight(sum);
         note_record_size(store, &record);
@@ -144,16 +129,17 @@ static int walk_table(struct br_sqlite *store, struct walk *walk)
     (void)store->finalize(statement); /* says the same as the last step */
     if (code == SQLITE_DONE)
         walk_to(walk, NULL);
-    return code == SQLITE_DONE || walk->error != 0 ? SQLITE_OK : code;
+    return code == SQLITE_DONE || walk->error != 0 ? walk->code : code;
 }
 
 int br_tables_walk(struct br_sqlite *store, br_sqlite_record_fn fn, void *context, int *error)
 {
     struct walk walk = {.fn = fn, .context = context};
-    int code = read_log(store, &walk.log, NULL, 0);
+    int code = br_slices_first(&walk.log, store, NULL, 0);
     if (code == SQLITE_OK)
         code = walk_table(store, &walk);
-    release_log(&walk.log);
+    store->log_ops = walk.log.op_count;
+    br_slices_release(&walk.log);
     *error = walk.error;
     if (code != SQLITE_OK || walk.error != 0)
         return code;
@@ -236,39 +222,61 @@ static int write_op(struct br_sqlite *store, const struct bruit_store_op *op, st
     return br_database_run(store, statement, code);
 }
 
-/* One transaction on the table `state`. With `empties_log`, the table has all that the log has afterwards. */
-static int write_to_table(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count,
-                          bool empties_log)
+static int write_ops(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count, struct br_seal *seal)
+{
+    int code = SQLITE_OK;
+    for (size_t i = 0; i < count && code == SQLITE_OK; i++)
+        code = write_op(store, &ops[i], seal);
+    store->folded_count += count;
+    return code;
+}
+
+/* One transaction on the table `state`. */
+static int write_to_table(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
 {
     struct br_seal seal;
     int code = begin_transaction(store, &seal);
-    if (code == SQLITE_OK && empties_log) { /* first, so that the records take its pages instead of new ones */
-        seal.log_total = 0;
-        code = br_database_execute(store, "DELETE FROM log");
+    return end_transaction(store, &seal, code == SQLITE_OK ? write_ops(store, ops, count, &seal) : code);
+}
+
+/* One transaction that writes the current slice and all further ones to the table, and empties the log. */
+static int move_to_table(struct br_sqlite *store, struct br_slices *log)
+{
+    struct br_seal seal;
+    int code = begin_transaction(store, &seal);
+    while (code == SQLITE_OK && log->has_more) {
+        code = write_ops(store, log->merged.ops, log->merged.count, &seal);
+        if (code == SQLITE_OK)
+            code = br_slices_next(log);
     }
-    for (size_t i = 0; i < count && code == SQLITE_OK; i++)
-        code = write_op(store, &ops[i], &seal);
+    if (code == SQLITE_OK && seal.log_total != 0) /* early, so that records take its pages instead of new ones */
+        code = br_database_execute(store, "DELETE FROM log");
+    seal.log_total = 0;
+    if (code == SQLITE_OK)
+        code = write_ops(store, log->merged.ops, log->merged.count, &seal);
     code = end_transaction(store, &seal, code);
-    if (code == SQLITE_OK && empties_log)
-        store->log_size = store->log_ops = 0;
+    if (code == SQLITE_OK) {
+        store->log_size = store->log_ops = store->distinct_size = 0;
+        memset(store->sampled_keys, 0, sizeof store->sampled_keys);
+    }
     return code;
 }
 
 /* Writes the log and `ops` to the table in the order of keys, so that a page passes through the small cache once. */
 static int fold_log(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
 {
-    struct log_content log = {0};
-    store->replaced_count = 0;
-    int code = read_log(store, &log, ops, count);
+    struct br_slices log;
+    uint64_t size = store->log_size;
+    store->folded_count = store->replaced_count = 0;
+    int code = br_slices_first(&log, store, ops, count);
     if (code == SQLITE_OK && log.total != store->seal.log_total)
         code = SQLITE_CORRUPT; /* the file was changed under us, and a new seal must not cover that */
     if (code == SQLITE_OK)
-        code = write_to_table(store, log.merged.ops, log.merged.count, log.total != 0);
-    store->is_scattered = log.rows.size >= LOG_SIZE_MAX / 2 &&
-                          store->wal.commit_size > SCATTERED_FOLD_FACTOR * (uint64_t)log.rows.size;
+        code = move_to_table(store, &log);
+    store->is_scattered = size >= LOG_SIZE_MAX / 2 && store->wal.commit_size > SCATTERED_FOLD_FACTOR * size;
     /* A long log is scattered by the factor only once the table is long too, so filling lasts while keys are new. */
-    store->is_filling = (store->is_scattered || store->is_filling) && store->replaced_count < log.merged.count / 2;
-    release_log(&log);
+    store->is_filling = (store->is_scattered || store->is_filling) && store->replaced_count < store->folded_count / 2;
+    br_slices_release(&log);
     return code;
 }
 
@@ -294,6 +302,8 @@ static int append_to_log(struct br_sqlite *store, const struct bruit_store_op *o
     br_blob_release(&row);
     store->log_size += size; /* also after an error: nobody knows then */
     store->log_ops += count;
+    if (store->is_filling)
+        count_distinct_keys(store, ops, count);
     return end_transaction(store, &seal, code);
 }
 
@@ -306,7 +316,7 @@ static int write_in_steps(struct br_sqlite *store, const struct bruit_store_op *
         step = step < count ? step : count;
         int code = br_wal_checkpoint(store, true);
         if (code == SQLITE_OK)
-            code = write_to_table(store, ops, step, false);
+            code = write_to_table(store, ops, step);
         if (code == SQLITE_OK) {
             ops += step;
             count -= step;
@@ -343,16 +353,37 @@ static bool delete_in_log(struct br_batch *log, const struct bruit_store_op *del
     return has_found;
 }
 
+static int find_in_log(struct br_sqlite *store, const struct bruit_store_op *deletes, size_t count, bool *has_found)
+{
+    struct br_slices log;
+    int code = br_slices_first(&log, store, NULL, 0);
+    for (; code == SQLITE_OK; code = br_slices_next(&log)) {
+        *has_found = delete_in_log(&log.merged, deletes, count);
+        if (*has_found || !log.has_more)
+            break;
+    }
+    br_slices_release(&log);
+    return code;
+}
+
 /* The log overrides the table, so a fold may take many transactions, as long as the last one empties the log. */
-static int fold_in_steps(struct br_sqlite *store, struct br_batch *log)
+static int fold_in_steps(struct br_sqlite *store, const struct bruit_store_op *deletes, size_t count)
 {
     if (store->seal.log_total == 0)
         return SQLITE_OK;
-    qsort(log->ops, log->count, sizeof *log->ops, compare_deletes_first);
-    int code = write_in_steps(store, log->ops, log->count);
+    struct br_slices log;
+    int code = br_slices_first(&log, store, NULL, 0);
+    for (; code == SQLITE_OK; code = br_slices_next(&log)) {
+        (void)delete_in_log(&log.merged, deletes, count); /* the slice is written in either case */
+        qsort(log.merged.ops, log.merged.count, sizeof *log.merged.ops, compare_deletes_first);
+        code = write_in_steps(store, log.merged.ops, log.merged.count);
+        if (code != SQLITE_OK || !log.has_more)
+            break;
+    }
+    br_slices_release(&log);
     if (code == SQLITE_OK)
         code = br_wal_checkpoint(store, true);
-    return code == SQLITE_OK ? write_to_table(store, NULL, 0, true) : code;
+    return code == SQLITE_OK ? move_to_table(store, &(struct br_slices){0}) : code;
 }
 
 /*
@@ -361,16 +392,15 @@ static int fold_in_steps(struct br_sqlite *store, struct br_batch *log)
  */
 static int write_without_room(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
 {
-    struct log_content log = {0};
     size_t deletes = 0;
     while (deletes < count && ops[deletes].is_delete)
         deletes++;
     int code = write_in_steps(store, ops, deletes);
-    if (code == SQLITE_OK)
-        code = read_log(store, &log, NULL, 0);
-    if (code == SQLITE_OK && (delete_in_log(&log.merged, ops, deletes) || deletes < count))
-        code = fold_in_steps(store, &log.merged);
-    release_log(&log);
+    bool must_fold = deletes < count;
+    if (code == SQLITE_OK && !must_fold)
+        code = find_in_log(store, ops, deletes, &must_fold);
+    if (code == SQLITE_OK && must_fold)
+        code = fold_in_steps(store, ops, deletes);
     return code == SQLITE_OK ? write_in_steps(store, ops + deletes, count - deletes) : code;
 }
 
@@ -380,14 +410,13 @@ int br_tables_write(struct br_sqlite *store, const struct bruit_store_op *ops, s
 {
     size_t size = 0;
     for (size_t i = 0; i < count; i++)
-        size += BR_BATCH_HEAD_SIZE + ops[i].space.size + ops[i].key.size + ops[i].value.size;
-    size_t log_size_max = store->is_filling     ? FILLING_LOG_SIZE_MAX
-                          : store->is_scattered ? 2 * LOG_SIZE_MAX
-                                                : LOG_SIZE_MAX;
-    size_t log_ops_max = store->is_filling ? FILLING_LOG_OPS_MAX : LOG_OPS_MAX;
+        size += br_batch_op_size(&ops[i]);
+    bool may_grow = store->distinct_size > store->log_size / 2;
+    size_t log_size_max = may_grow ? FILLING_LOG_SIZE_MAX : store->is_scattered ? 2 * LOG_SIZE_MAX : LOG_SIZE_MAX;
+    size_t log_ops_max = may_grow ? FILLING_LOG_OPS_MAX : LOG_OPS_MAX;
     bool fits_log = store->log_size + size <= log_size_max && store->log_ops + count <= log_ops_max &&
                     store->log_size + size <= store->wal.room / LOG_SHARE_OF_ROOM;
-    bool is_direct = size >= DIRECT_SIZE_MIN && size >= count * DIRECT_VALUE_MIN;
+    bool is_direct = !may_grow && size >= DIRECT_SIZE_MIN && size >= count * DIRECT_VALUE_MIN;
     int code = fits_log && !is_direct ? append_to_log(store, ops, count, size) : fold_log(store, ops, count);
     return code == SQLITE_FULL ? write_without_room(store, ops, count) : code;
 }
@@ -415,6 +444,7 @@ int br_tables_begin(struct br_sqlite *store)
     int64_t size = 0;
     int code = br_database_query(store, "SELECT total(length(batch)) FROM log", &size, 1);
     store->log_size = (size_t)size;
+    store->is_filling = store->log_size > CLOSING_LOG_SIZE_MAX;
     if (code == SQLITE_OK)
         code = br_database_prepare(store, "SELECT sum FROM state WHERE space = ?1 AND key = ?2", &store->find);
     if (code == SQLITE_OK)
@@ -432,7 +462,7 @@ int br_tables_begin(struct br_sqlite *store)
 
 void br_tables_finish(struct br_sqlite *store)
 {
-    if (store->log_size > 0)
+    if (store->log_size > 0 && store->log_size <= CLOSING_LOG_SIZE_MAX)
         (void)fold_log(store, NULL, 0); /* if not, the next start reads the log */
     if (mark_seal(store, false) == SQLITE_OK)
         return;

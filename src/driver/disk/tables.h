@@ -16,7 +16,7 @@ int br_tables_begin(struct br_sqlite *store);
 /* As br_sqlite_write(). */
 int br_tables_write(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count);
 
-/* Folds the log, and marks the file as closed, as far as the disk allows. */
+/* Folds a short log, and marks the file as closed, as far as the disk allows. */
 void br_tables_finish(struct br_sqlite *store);
 
 /* Frees what br_tables_begin() has prepared, if anything. */

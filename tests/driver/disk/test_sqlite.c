@@ -10,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "driver/disk/database.h"
+#include "driver/disk/slices.h"
 
 /* The compiler refuses a declaration of ours that differs from the real one. */
 #include <sqlite3.h>
@@ -170,25 +171,117 @@ static void test_only_scattered_keys_get_a_longer_log(void **state)
     br_sqlite_close(store);
 }
 
-/* A newcomer gets 30 MB in the order of their hashes. Each fold rewrites the whole table, so there must be few. */
-static void test_a_newcomer_folds_its_log_rarely(void **state)
+#define MODEL_KEYS 26000
+
+/* What the store should have for each key: the number of its last write, or 0. */
+static struct {
+    unsigned versions[MODEL_KEYS], writes, next;
+} model;
+
+/* Writes `count` values of 1 kB, or deletes them, under keys that are `step` apart. Returns the number of folds. */
+static unsigned write_modelled(struct br_sqlite *store, unsigned count, unsigned step, bool is_delete)
 {
-    static char keys[500][12], value[1000];
+    static char keys[500][12];
+    static unsigned values[500][240];
     struct bruit_store_op ops[500];
     unsigned folds = 0;
-    (void)state;
-    memset(value, 'v', sizeof value - 1);
-    struct br_sqlite *store = open_store();
-    for (unsigned i = 0; i < 30000; i++) {
-        (void)snprintf(keys[i % 500], sizeof keys[0], "%08x", i * 2654435761u);
-        ops[i % 500] = put("kv", keys[i % 500], value);
-        if (i % 500 < 499)
+    for (unsigned i = 0; i < count; i++) {
+        unsigned key = (12345 + i * step) % MODEL_KEYS, at = i % 500;
+        (void)snprintf(keys[at], sizeof keys[0], "%08u", key);
+        ops[at] = put("kv", keys[at], is_delete ? NULL : "");
+        ops[at].value = br_bytes(values[at], is_delete ? 0 : sizeof values[0]);
+        values[at][0] = model.versions[key] = is_delete ? 0 : ++model.writes;
+        if (at < 499)
             continue;
         assert_int_equal(br_sqlite_write(store, ops, 500, why), 0);
         folds += store->log_size == 0;
     }
-    assert_in_range(folds, 3, 5);
+    return folds;
+}
+
+static unsigned take_next_version(void)
+{
+    while (model.next < MODEL_KEYS && model.versions[model.next] == 0)
+        model.next++;
+    return model.next < MODEL_KEYS ? model.versions[model.next++] : 0;
+}
+
+static int expect_version(void *context, struct bruit_bytes space, struct bruit_bytes key, struct bruit_bytes value)
+{
+    unsigned version = take_next_version();
+    (void)context;
+    (void)space;
+    (void)key;
+    assert_memory_equal(value.data, &version, sizeof version);
+    return 0;
+}
+
+static void expect_model(struct br_sqlite *store)
+{
+    model.next = 0;
+    assert_int_equal(br_sqlite_read(store, expect_version, NULL, why), 0);
+    assert_int_equal(take_next_version(), 0);
+}
+
+/* A newcomer gets 25 MB in the order of their hashes. It folds only until it has noticed that they are scattered. */
+static struct br_sqlite *fill_newcomer(void)
+{
+    struct br_sqlite *store = open_store();
+    assert_in_range(write_modelled(store, MODEL_KEYS, 16069, false), 1, 3);
+    assert_true(store->log_size > 16u << 20);
+    return store;
+}
+
+/* The long log also has replaced and deleted keys, and one key with a third of all writes. */
+static void test_a_newcomers_log_outlasts_a_restart(void **state)
+{
+    struct br_slices log;
+    (void)state;
+    struct br_sqlite *store = fill_newcomer();
+    assert_int_equal(write_modelled(store, 1000, 37, false), 0);
+    assert_int_equal(write_modelled(store, 1000, 41, true), 0);
+    assert_int_equal(write_modelled(store, 12000, 0, false), 0);
+    assert_int_equal(br_slices_first(&log, store, NULL, 0), SQLITE_OK);
+    while (log.rows.size <= 16u << 20 && log.has_more)
+        assert_int_equal(br_slices_next(&log), SQLITE_OK);
+    assert_true(log.rows.size <= 16u << 20);
+    br_slices_release(&log);
     br_sqlite_close(store);
+    store = open_store();
+    expect_model(store);
+    assert_int_equal(write_modelled(store, 500, 43, false), 0);
+    assert_true(store->log_size > 16u << 20);
+    br_sqlite_close(store);
+}
+
+static void test_a_newcomers_log_stops_growing_when_keys_repeat(void **state)
+{
+    (void)state;
+    struct br_sqlite *store = fill_newcomer();
+    while (write_modelled(store, 500, 79, false) == 0)
+        assert_true(store->log_size < 46u << 20);
+    expect_model(store);
+    br_sqlite_close(store);
+}
+
+static int (*real_step)(sqlite3_stmt *);
+static struct br_sqlite *full_store;
+
+static int refuse_to_append(sqlite3_stmt *statement)
+{
+    return statement == full_store->append ? SQLITE_FULL : real_step(statement);
+}
+
+/* The log cannot take deletes of its own keys, so every slice is folded without these keys. */
+static void test_a_newcomer_deletes_when_its_log_has_no_room(void **state)
+{
+    (void)state;
+    full_store = fill_newcomer();
+    real_step = full_store->step;
+    full_store->step = refuse_to_append;
+    assert_int_equal(write_modelled(full_store, 500, 79, true), 1);
+    expect_model(full_store);
+    br_sqlite_close(full_store);
 }
 
 static int expect_bytes(void *context, struct bruit_bytes space, struct bruit_bytes key,
@@ -740,7 +833,9 @@ int main(void)
         TEST(test_the_last_operation_of_a_batch_wins),
         TEST(test_the_log_wins_over_the_table),
         cmocka_unit_test_setup_teardown(test_only_scattered_keys_get_a_longer_log, setup_in_memory, teardown),
-        cmocka_unit_test_setup_teardown(test_a_newcomer_folds_its_log_rarely, setup_in_memory, teardown),
+        TEST(test_a_newcomers_log_outlasts_a_restart),
+        TEST(test_a_newcomers_log_stops_growing_when_keys_repeat),
+        TEST(test_a_newcomer_deletes_when_its_log_has_no_room),
         cmocka_unit_test_setup_teardown(test_other_defaults_of_sqlite_change_nothing, setup_in_memory, teardown),
         TEST(test_keeps_any_bytes),
         TEST(test_a_reader_may_refuse),
