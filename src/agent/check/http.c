@@ -78,7 +78,7 @@ static void prepare_http(struct br_transfer *transfer)
         BR_TRANSFER_SET(transfer, NOBODY, 1L);
     } else if (!transfer->is_method_dropped) {
         if (br_word_is_one_of(config->method, "POST|PUT|PATCH") || config->body[0] != 0)
-            br_transfer_set_body(transfer, br_bytes_string(config->body));
+            BR_TRANSFER_SET(transfer, POSTFIELDS, config->body); /* no copy: the runner outlives its transfer */
         BR_TRANSFER_SET(transfer, CUSTOMREQUEST, config->method);
     }
     br_transfer_default_header(transfer, "Accept: text/plain, text/*, */*");

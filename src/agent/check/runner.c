@@ -182,8 +182,8 @@ static struct br_runner *allocate_runner(struct br_runner_config config)
     size_t size = 0;
     size_t count = measure_list(config.args, &size);
     count += measure_list(config.headers, &size);
-    (void)measure_list(
-        (const char *[]){config.target, config.method, config.body, config.tls_server_name, NULL}, &size);
+    const char *own_body = config.borrows_body ? NULL : config.body;
+    (void)measure_list((const char *[]){config.target, config.method, config.tls_server_name, own_body, NULL}, &size);
     struct br_runner *runner = calloc(1, sizeof *runner + count * sizeof(char *) + size);
     if (runner == NULL)
         return NULL;
@@ -193,7 +193,8 @@ static struct br_runner *allocate_runner(struct br_runner_config config)
     config.headers = copy_config_list(&space, config.headers);
     config.target = copy_config_text(&space, config.target);
     config.method = copy_config_text(&space, config.method);
-    config.body = copy_config_text(&space, config.body);
+    if (own_body != NULL)
+        config.body = copy_config_text(&space, own_body);
     config.tls_server_name = copy_config_text(&space, config.tls_server_name);
     BR_ASSERT(space.texts == (char *)space.pointers + size);
     runner->config = config;

@@ -29,6 +29,7 @@ struct br_runner_config {
     const char *method;         /* HTTP, optional: GET by default */
     const char *const *headers; /* HTTP: lines such as "Name: value" */
     const char *body;           /* HTTP, optional */
+    bool borrows_body;          /* the caller keeps `body` until br_runner_stop(), so a large one needs no copy */
     bool disable_redirects;     /* HTTP */
 
     bool use_tls;                /* gRPC, TCP */
