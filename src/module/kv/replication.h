@@ -373,6 +373,7 @@ struct br_kv_sync {
     bool was_ignored;          /* the last one began with a peer that did not answer */
     bool is_in_use;            /* we or a peer have had a write */
     bruit_node yielded_to;     /* the last newcomer that we asked to compare with us instead */
+    uint64_t yielded_keys;     /* the keys that the newcomer had then */
     bruit_time differed_at;    /* when a peer's digest last differed from ours */
     bruit_time met_at;         /* when a peer last joined or returned */
     bruit_time began_at;       /* of the last one, or of the present one */

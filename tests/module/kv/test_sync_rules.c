@@ -444,6 +444,24 @@ static void test_a_newcomer_that_lacks_1024_keys_is_left_to_compare_but_only_onc
     (void)EXPECT_ONE(1, BR_KV_BRANCHES);
 }
 
+/* Each walk would visit all our keys, and a larger store would be walked more often during its copy. */
+static void test_a_newcomer_is_left_to_compare_while_it_gains_1024_keys(void **state)
+{
+    (void)state;
+    options.sync_interval = 10 * S;
+    begin(1);
+    for (uint64_t keys = 0; keys < 4096; keys += 1024)
+        push_theirs(keys + 1, keys + 1024);
+    assert_int_equal(await(BR_KV_DIGEST, 15 * S), 1);
+    for (uint64_t keys = 0; keys <= 2048; keys += 1024) {
+        answer_with(0, keys, 0, BR_KV_NEW);
+        EXPECT_NONE(1, BR_KV_BRANCHES);
+        assert_in_range(time_until(BR_KV_DIGEST, 15 * S), 4990 * MS, 10010 * MS);
+    }
+    answer_with(0, 2048 + 1023, 0, BR_KV_NEW);
+    (void)EXPECT_ONE(1, BR_KV_BRANCHES);
+}
+
 /* ---- mirrors ---- */
 
 /* n0 lacks `count` keys of n1, and has learnt which. */
@@ -664,6 +682,7 @@ int main(void)
         TEST(test_a_push_removes_the_values_of_others_that_it_calls_gone),
         TEST(test_a_write_that_is_not_durable_is_not_pushed_and_leaves_the_comparison_incomplete),
         TEST(test_a_newcomer_that_lacks_1024_keys_is_left_to_compare_but_only_once),
+        TEST(test_a_newcomer_is_left_to_compare_while_it_gains_1024_keys),
         TEST(test_mirrors_share_the_keys_if_256_are_missing),
         TEST(test_a_mirror_with_other_values_is_dismissed_and_the_peer_is_asked),
         TEST(test_a_silent_mirror_loses_its_share_after_a_second),

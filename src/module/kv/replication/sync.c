@@ -408,15 +408,18 @@ static void give_turn(struct br_kv *kv)
 
 /*
  * All members compare with a newcomer at once. Each would walk its whole tree only to learn that the newcomer lacks
- * it. So we just ask the newcomer to compare with us; but only once, because it may be unable to catch up.
+ * it. So we just ask the newcomer to compare with us; but again only if it has gained keys since, because it may be
+ * unable to catch up.
  */
 static bool yield_to_newcomer(struct br_kv *kv, uint8_t flags)
 {
     struct br_kv_sync *sync = &kv->sync;
-    if (!(flags & BR_KV_NEW) || br_kv_catchup_is_active(kv) || sync->cause == BR_KV_SYNC_TURN ||
-        sync->yielded_to == sync->node || sync->digest.key_count + NEWCOMER_KEYS > sync->ours.key_count)
+    bool is_stuck = sync->yielded_to == sync->node && sync->digest.key_count < sync->yielded_keys + NEWCOMER_KEYS;
+    if (!(flags & BR_KV_NEW) || br_kv_catchup_is_active(kv) || sync->cause == BR_KV_SYNC_TURN || is_stuck ||
+        sync->digest.key_count + NEWCOMER_KEYS > sync->ours.key_count)
         return false;
     sync->yielded_to = sync->node;
+    sync->yielded_keys = sync->digest.key_count;
     give_turn(kv);
     br_kv_sync_end_meeting(kv); /* in its turn, it pushes what we lack */
     release_sync(kv);
