@@ -14,6 +14,9 @@
  */
 #define BR_RPC_HELD_MAX ((size_t)192 << 20)
 
+/* Each has at most 64 KiB. */
+#define BR_RPC_SPARE_BATCHES_MAX 128
+
 struct br_rpc {
     struct br_uv_listener listener;
     struct br_rpc_options options;
@@ -23,12 +26,14 @@ struct br_rpc {
     size_t clients_max;
     size_t clients_at_refusal; /* fewer than clients_max if the open files ran short */
     size_t surplus_count; /* connections beyond clients_max, which stats.clients does not count */
-    size_t handle_count;  /* listener, timer, flushers and clients; closing the last one frees the server */
+    size_t handle_count;  /* listener, timers, flushers and clients; closing the last one frees the server */
     uv_timer_t turn_timer;
     uv_check_t flusher;          /* writes the batches when the loop has read its sockets */
     uv_idle_t early_flusher;     /* writes those that began at another time, and keeps the loop from sleeping */
     struct br_list unflushed;    /* the clients whose batches wait for a flusher */
-    size_t unflushed_count;
+    size_t unflushed_count, spare_count;
+    struct br_blob spare_batches[BR_RPC_SPARE_BATCHES_MAX]; /* the buffers of recent bursts */
+    uv_timer_t spare_timer;
     unsigned batched;            /* commands since the last after_command() */
     struct br_client *executing; /* the client whose input is being processed, or NULL */
     struct br_list turn_queue;   /* the clients in BR_CLIENT_QUEUED */
@@ -124,6 +129,9 @@ void br_client_answer(struct br_client *client, const struct br_rpc_command *com
 /* output.c: writes the batch now; or before the loop sleeps, after the batches that wait already. */
 void br_client_flush(struct br_client *client);
 void br_client_flush_later(struct br_client *client);
+
+/* output.c: the callback of `spare_timer`. */
+void br_rpc_free_spare_batches(uv_timer_t *timer);
 
 /* output.c: accounts for a buffer whose size changes. Returns whether the client is within BR_RPC_HELD_MAX. */
 bool br_client_account(struct br_client *client, size_t old_size, size_t new_size);

@@ -28,6 +28,10 @@
 /* A larger record is written at once, because a copy for each client would cost as much as the write. */
 #define BATCHED_RECORD_MAX 16384
 
+/* The server keeps buffers of at least a page for this long. */
+#define SPARE_SIZE_MIN 4096
+#define SPARE_LIFETIME_MS 1000
+
 /* The largest answer. A list of 65,536 members has about 20 MB. */
 #define BODY_MAX ((size_t)64 << 20)
 
@@ -228,6 +232,26 @@ static bool queue_write(struct br_client *client, struct br_blob *bytes, struct 
     return fits;
 }
 
+void br_rpc_free_spare_batches(uv_timer_t *timer)
+{
+    struct br_rpc *rpc = timer->data;
+    while (rpc->spare_count > 0)
+        br_blob_release(&rpc->spare_batches[--rpc->spare_count]);
+}
+
+/* free() would return the pages of each burst to the kernel, and the next burst would fault them in again. */
+static void recycle_batch(struct br_rpc *rpc, struct br_blob *bytes)
+{
+    if (bytes->capacity < SPARE_SIZE_MIN || bytes->capacity > BATCH_MAX ||
+        rpc->spare_count == BR_RPC_SPARE_BATCHES_MAX)
+        return;
+    bytes->size = 0;
+    rpc->spare_batches[rpc->spare_count++] = *bytes;
+    *bytes = BR_BLOB_EMPTY;
+    if (!uv_is_active((uv_handle_t *)&rpc->spare_timer))
+        (void)uv_timer_start(&rpc->spare_timer, br_rpc_free_spare_batches, SPARE_LIFETIME_MS, 0);
+}
+
 static void cancel_flush(struct br_client *client)
 {
     client->rpc->unflushed_count -= !br_list_is_empty(&client->flush_link);
@@ -251,6 +275,8 @@ static void write_batch(struct br_client *client, struct br_record *record, stru
         size_t written = result > 0 ? (size_t)result : 0;
         if (written < size && !queue_write(client, &bytes, record, written, stream))
             br_client_cut_off(client, cuts, "its unread output takes too much memory");
+        if (written == size && client->has_batched_records)
+            recycle_batch(client->rpc, &bytes);
     }
     client->has_batched_records = false;
     br_blob_release(&bytes);
@@ -352,6 +378,8 @@ void br_client_send_record(struct br_call *call, struct br_record *record)
         return;
     }
     BR_ASSERT_SLOW(record->shared != NULL || is_well_formed(&record->body));
+    if (client->batch.data == NULL && !client->batch.failed && queued_bytes(client) == 0 && client->rpc->spare_count > 0)
+        client->batch = client->rpc->spare_batches[--client->rpc->spare_count];
     br_rpc_write_header(&client->batch, call->seq, "");
     client->has_batched_records = true;
     /* A client that is behind queues each record by itself, so that the limits above count it. */
