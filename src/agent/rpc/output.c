@@ -25,6 +25,12 @@
 #define BATCH_MAX 65536
 #define BATCHES_MAX ((size_t)8 << 20)
 
+/*
+ * The same for streams that cannot resume: events and the log. RECORDS_MAX does not count a batch, and the agent's
+ * memory must stay flat in a flood of events. With the next header, such a batch fits one page.
+ */
+#define LOSSY_BATCH_MAX 4000
+
 /* A larger record is written at once, because a copy for each client would cost as much as the write. */
 #define BATCHED_RECORD_MAX 16384
 
@@ -378,13 +384,15 @@ void br_client_send_record(struct br_call *call, struct br_record *record)
         return;
     }
     BR_ASSERT_SLOW(record->shared != NULL || is_well_formed(&record->body));
-    if (client->batch.data == NULL && !client->batch.failed && queued_bytes(client) == 0 && client->rpc->spare_count > 0)
+    if (client->batch.data == NULL && !client->batch.failed && queued_bytes(client) == 0 &&
+        client->rpc->spare_count > 0)
         client->batch = client->rpc->spare_batches[--client->rpc->spare_count];
     br_rpc_write_header(&client->batch, call->seq, "");
     client->has_batched_records = true;
+    bool is_full = !has_batch_room(client, record->body.size) ||
+                   (call->command->resume == NULL && client->batch.size + record->body.size > LOSSY_BATCH_MAX);
     /* A client that is behind queues each record by itself, so that the limits above count it. */
-    if (queued_bytes(client) > 0 || record->body.failed || record->body.size > BATCHED_RECORD_MAX ||
-        !has_batch_room(client, record->body.size)) {
+    if (queued_bytes(client) > 0 || record->body.failed || record->body.size > BATCHED_RECORD_MAX || is_full) {
         write_batch(client, record, call);
         return;
     }
