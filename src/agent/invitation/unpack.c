@@ -159,13 +159,12 @@ static bool has_an_authority_of(const struct br_invitation *invitation, struct b
     return is_found;
 }
 
-static bool is_host_of_group(const struct br_invitation *invitation, const char *folder)
+static bool is_host_of_group(const struct br_invitation *invitation, const char *path)
 {
-    char path[PATH_MAX], why[BR_WHY_MAX];
+    char why[BR_WHY_MAX];
     struct br_json_file file;
     struct br_blob list = BR_BLOB_EMPTY;
     bool is_found = false;
-    (void)snprintf(path, sizeof path, "%s/%s", folder, kinds[CERTIFICATE].name);
     if (br_json_file_read(&file, path, why) == 0 &&
         br_pem_read_list(br_blob_bytes(&file.text), BR_PEM_CERTIFICATE, &list) == 0)
         for (struct bruit_bytes rest = br_blob_bytes(&list), one; br_items_take(&rest, &one);)
@@ -201,7 +200,7 @@ static int judge_earlier_member(const struct br_invitation *invitation, const ch
     br_json_file_release(&authorities);
     if (error != 0)
         return error;
-    if (invitation->group[0] != 0 && is_host_of_group(invitation, folder))
+    if (invitation->group[0] != 0 && is_host_of_group(invitation, br_blob_string(&files->paths[CERTIFICATE])))
         return BR_UNPACKED_BEFORE;
     return has_content(&files->paths[CERTIFICATE], br_blob_bytes(&files->texts[CERTIFICATE])) ? BR_UNPACKED_BEFORE
                                                                                               : BR_UNPACKED_OTHER;
