@@ -312,6 +312,12 @@ static void test_strangers_get_no_answer(void **state)
     br_write_u8(&wr, 1);
     br_write_u8(&wr, 'x');
     peer_raw(p, br_writer_bytes(&wr));
+    br_writer_init(&wr, buffer, sizeof buffer);
+    br_write_u8(&wr, BR_USER);
+    br_kv_begin_extension(&wr, BR_KV_FLOOD, world_bytes("x"));
+    br_write_bytes(&wr, br_bytes("\0\0\0", 3)); /* no number, nothing more, nobody stranded */
+    br_kv_write_item(&wr, &(struct br_kv_write){.key = world_bytes("theirs"), .dot = {77, 1}, .hlc = 1}, true);
+    peer_raw(p, br_writer_bytes(&wr));
     assert_int_equal(peer_send(p), 0);
     world_settle(w, 0);
     assert_null(kv_get(w, 0, "theirs"));

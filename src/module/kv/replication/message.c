@@ -248,15 +248,23 @@ static bruit_node read_sender(const struct br_kv *kv, bruit_node sender, struct 
     return sender == 0 || sender == named ? named : 0;
 }
 
+/* Failed members count. Any other name may be that of another cluster's member, whose peer had our address. */
+static bool names_listed_member(const struct br_kv *kv, struct br_reader r)
+{
+    struct bruit_status_member member;
+    return bruit_status_find(bruit_host_engine(kv->host), br_kv_read_from(&r), &member) == 0;
+}
+
 /* An unknown name is no fault here: broadcasts may overtake the news of a join, and our own notices come back. */
 static void on_extension(struct br_kv *kv, bruit_node sender, struct br_reader *r)
 {
     struct br_kv_session session;
     br_kv_read_session(r, &session);
+    struct br_reader at_name = *r;
     bruit_node from = read_sender(kv, sender, r);
     uint8_t extension = br_read_u8(r);
     bool is_like_gossip = sender == 0 && (extension == BR_KV_FLOOD || extension == BR_KV_FLOOD_DETOUR);
-    switch (from != 0 || is_like_gossip ? extension : 0) {
+    switch (from != 0 || (is_like_gossip && names_listed_member(kv, at_name)) ? extension : 0) {
     case BR_KV_OFFER: br_kv_on_offer(kv, from, r); break;
     case BR_KV_PULL:
         if (br_kv_flush_lets_fetch(kv, from))
