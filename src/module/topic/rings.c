@@ -221,7 +221,12 @@ void br_topic_blind_rings(struct br_topic *t, int64_t duration)
 static bool is_unreached(const struct br_topic *t, bruit_node node)
 {
     const struct br_topic_peer *peer = br_topic_peer_find(t, node);
-    return t->foreign != 0 && t->feeds.count > 0 && peer != NULL && peer->has_failed && stands_on_rings(t, node);
+    struct bruit_member member;
+    if (t->foreign == 0 || t->feeds.count == 0 || peer == NULL || !peer->has_failed || !stands_on_rings(t, node))
+        return false;
+    /* No other order of the rings would reach a member that restarts, or that all others miss too. */
+    return bruit_host_is_staying(t->host, node) && bruit_member_get(bruit_host_engine(t->host), node, &member) == 0 &&
+           member.state == BRUIT_ALIVE;
 }
 
 /* A detour of our own would not do: the neighbour may know of no feed, and so dial nobody, while the members that

@@ -1,6 +1,7 @@
 /* Topics among sites with long and thin lines between them. The member n is at the site n % net.sites, and n0
  * publishes. Every reader checks that it gets each message once and in order, without a gap. */
 #include "codec/serf.h"
+#include "module/topic/state.h"
 #include "support/world.h"
 
 #include <bruit/topic.h>
@@ -278,6 +279,20 @@ static void test_the_rings_ignore_zones_only_while_a_neighbour_is_unreachable(vo
     }
 }
 
+static void test_the_rings_keep_their_zones_while_a_neighbour_restarts(void **state)
+{
+    (void)state;
+    begin(33, 3, true);
+    (void)publish(10, 1000, S);
+    assert_int_equal(bruit_stop(w->nodes[1].engine, BRUIT_STOP_RESTART, 30 * S, S, w->now), 0);
+    world_settle(w, 1);
+    world_run(w, 100 * MS);
+    world_kill(w, 1);
+    (void)publish(20, 1000, S);
+    const struct br_topic *topic = bruit_engine_module(w->nodes[0].engine, &bruit_topic_module);
+    assert_int_equal(topic->blind_until, 0);
+}
+
 static void test_messages_reach_100_members_in_100_zones(void **state)
 {
     (void)state;
@@ -299,6 +314,7 @@ int main(void)
         TEST(test_a_slow_member_does_not_win_its_zone_back),
         TEST(test_messages_go_round_a_line_that_is_down),
         TEST(test_the_rings_ignore_zones_only_while_a_neighbour_is_unreachable),
+        TEST(test_the_rings_keep_their_zones_while_a_neighbour_restarts),
         TEST(test_messages_reach_100_members_in_100_zones),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
