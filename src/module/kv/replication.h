@@ -374,6 +374,7 @@ struct br_kv_sync {
     bool is_in_use;            /* we or a peer have had a write */
     bruit_node yielded_to;     /* the last newcomer that we asked to compare with us instead */
     uint64_t yielded_keys;     /* the keys that the newcomer had then */
+    uint64_t walked_actors;    /* the digest of the peer's writers, in the last walk that had to leave keys out */
     bruit_time differed_at;    /* when a peer's digest last differed from ours */
     bruit_time met_at;         /* when a peer last joined or returned */
     bruit_time began_at;       /* of the last one, or of the present one */

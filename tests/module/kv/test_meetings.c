@@ -6,6 +6,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -211,6 +212,59 @@ static void test_services_do_not_stand_for_the_key_of_a_cluster_that_is_met_late
     world_free(w);
 }
 
+/* All peers of the sample are alike, but a peer outside the sample might have keys. */
+static void test_an_empty_store_waits_for_the_peers_outside_the_sample(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(1, BR_KV_MEETINGS_MAX + 4);
+    struct bruit_engine *engine = w->nodes[0].engine;
+    struct br_kv *kv = br_kv_of(engine);
+    change_service(w, 1, 0);
+    world_run(w, 5 * S);
+    w->latency = 20 * MS;
+    for (uint32_t i = 1; i < w->count; i++) {
+        char name[16];
+        (void)snprintf(name, sizeof name, "n%u", i);
+        br_kv_sync_member(kv, bruit_member_find(engine, bruit_text(name)), BRUIT_CHANGE_JOINED);
+    }
+    assert_int_not_equal(kv->sync.rest_first, 0);
+    for (uint32_t step = 1; br_kv_may_lack_all(engine); step++) {
+        assert_true(step < 500);
+        change_service(w, 1, step);
+        br_kv_compare_with_rest(engine, w->now);
+        world_settle(w, 0);
+        world_run(w, 20 * MS);
+    }
+    assert_int_equal(kv->sync.rest_first, 0);
+    world_free(w);
+}
+
+/* Each side has two records: n0 the key and its service, n1 both services. */
+static void test_a_failed_comparison_and_a_gossiped_service_do_not_stand_for_a_key(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(1, 1);
+    br_kv_of(w->nodes[0].engine)->options.sync_interval = 0;
+    kv_put(w, 0, "only", "1");
+    world_start(w, world_add(w));
+    kv_tell_time(w, 1, 0);
+    change_service(w, 1, 0);
+    world_run(w, 40 * S);
+    w->latency = 20 * MS;
+    struct br_kv *kv = br_kv_of(w->nodes[1].engine);
+    kv->sync.failures = 1; /* as after a comparison that another peer has not answered */
+    assert_int_equal(world_join(w, 0, 1), 0);
+    for (uint32_t step = 0; kv->store.live_keys < 2; step++) {
+        assert_true(step < 100);
+        change_service(w, 0, step);
+        world_run(w, 10 * MS);
+    }
+    assert_null(kv_get(w, 1, "only"));
+    (void)wait_beside_changes(w, 1);
+    assert_true(kv_has(w, 1, "only", "1"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -222,6 +276,8 @@ int main(void)
         cmocka_unit_test(test_a_member_does_not_vouch_while_a_peer_withholds_a_key),
         cmocka_unit_test(test_a_newcomer_soon_knows_that_a_busy_cluster_has_no_keys),
         cmocka_unit_test(test_services_do_not_stand_for_the_key_of_a_cluster_that_is_met_later),
+        cmocka_unit_test(test_an_empty_store_waits_for_the_peers_outside_the_sample),
+        cmocka_unit_test(test_a_failed_comparison_and_a_gossiped_service_do_not_stand_for_a_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -157,12 +157,14 @@ bool br_kv_sync_has_meetings(const struct br_kv *kv)
     return next_meeting(kv) != NULL;
 }
 
-/* Of the peers that may have the keys which our empty store lacks, the one with the fewest tries; or NULL. */
+/* Of the meetings that stand between our empty store and the keys that it may lack, the one with the fewest tries; or
+ * NULL. Peers outside the sample come only after all meetings, so alike ones count too while such peers are left. */
 static const struct br_kv_meeting *doubtful_meeting(const struct br_kv *kv)
 {
     const struct br_kv_meeting *all = kv->sync.meetings, *next = NULL;
     for (size_t i = 0; i < BR_KV_MEETINGS_MAX && kv->sync.met_while_empty; i++)
-        if (is_meeting_due(kv, &all[i]) && !all[i].is_alike && (next == NULL || all[i].tries < next->tries))
+        if (is_meeting_due(kv, &all[i]) && (!all[i].is_alike || kv->sync.rest_first != 0) &&
+            (next == NULL || all[i].tries < next->tries))
             next = &all[i];
     return next;
 }
@@ -181,16 +183,18 @@ static const struct br_kv_meeting *awaited_meeting(const struct br_kv *kv)
 
 /*
  * Gossip from a cluster that we have just met brings only the latest writes of its writers, so their base stays 0. But
- * beside busy disks no comparison may be complete and raise a base. After such a one, any write of a writer must do.
+ * beside busy disks no comparison may be complete and raise a base. So any write of a writer must do, once we have
+ * walked the tree of a peer with the same writers.
  */
 static bool is_peer_alike(const struct br_kv *kv)
 {
     const struct br_kv_context *ours = &kv->store.context, *theirs = &kv->sync.theirs;
+    bool is_walked = kv->sync.digest.actors == kv->sync.walked_actors;
     for (uint32_t i = 0; i < theirs->slot_count; i++) {
         if (!theirs->actors[i].is_used)
             continue;
         uint64_t id = theirs->actors[i].id;
-        uint64_t known = kv->sync.failures == 0 ? br_kv_context_base(ours, id) : br_kv_context_last(ours, id);
+        uint64_t known = is_walked ? br_kv_context_last(ours, id) : br_kv_context_base(ours, id);
         if (known == 0 && br_kv_context_last(theirs, id) > 0)
             return false;
     }
@@ -204,7 +208,7 @@ bool br_kv_sync_defer_meeting(struct br_kv *kv)
     if (meeting == NULL || meeting->tries == 0 || meeting->is_alike || !is_peer_alike(kv))
         return false;
     meeting->is_alike = true;
-    if (awaited_meeting(kv) == NULL)
+    if (awaited_meeting(kv) == NULL || kv->sync.rest_first != 0)
         return false;
     meeting->tries--;
     return true;

@@ -484,6 +484,8 @@ static void finish_sync(struct br_kv *kv, enum sync_ending ending, const char *o
     br_kv_push_flush(kv);
     if (is_complete)
         note_complete(kv);
+    if (is_walked)
+        sync->walked_actors = sync->digest.actors;
     bool has_all = is_complete || (is_walked && has_all_writes_of_peer(kv));
     sync->lacks_nothing = has_all && sync->began_at >= sync->met_at;
     if (has_all)
