@@ -15,7 +15,7 @@ LONG = ["library.OtherBinaries", "library.GrownStructs", "mixed.MixedCluster", "
         "mixed.CrlWithDistributionPoint", "mixed.ExternalServices", "mixed.ServicesAboveTheLimit",
         "rolling.RollingUpgrade", "rolling.ThereAndBack", "rolling.Rollback", "rolling.Backup",
         "rolling.TiedServices", "rolling.LargeValues", "mixtures.Mixtures",
-        "signed_tokens.SignedTokens", "mixed.AckZones", "groups.Groups"]
+        "signed_tokens.SignedTokens", "mixed.AckZones", "groups.Groups", "patches.Patches"]
 CANNOT_RUN = 77
 
 

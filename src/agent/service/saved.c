@@ -23,6 +23,9 @@
 /* How long a client waits for the disk, and the pause after a failed save. */
 #define SAVE_PATIENCE (BR_JOB_PATIENCE_MS * BRUIT_MILLISECOND)
 
+/* Releases before 0.6 would miss the patches after a crash, so the agent rewrites a file that rests this long. */
+#define QUIET_TIME (30 * BRUIT_SECOND)
+
 /* Each change lists all definitions, so each is printed only once. */
 static void add_definition(struct br_blob *out, struct br_blob *text, const json_t *definition)
 {
@@ -149,6 +152,10 @@ static void on_file_saved(void *context, const char *failure)
         br_patches_release(&store->patches);
         BR_LOG(local->agent, ERROR, "Cannot save the registered services: %s", failure);
     }
+    if (store->patches.count > 0 && local->agent->state != BR_AGENT_STOPPED) {
+        store->quiet_at = br_agent_now(local->agent) + QUIET_TIME;
+        br_local_wake(local, store->quiet_at);
+    }
     bool is_last = local->agent->state == BR_AGENT_STOPPED && store->saving_version == store->version;
     if (failure != NULL && is_last && store->version > store->restored_version)
         report_lost_changes(local);
@@ -191,6 +198,17 @@ void br_local_on_store_due(struct br_local *local)
     local->store->due_at = BRUIT_NEVER;
     release_waiters(local, local->store->version, "the disk of -data-dir does not respond");
     retry_save(local);
+}
+
+void br_local_on_store_quiet(struct br_local *local)
+{
+    struct br_local_store *store = local->store;
+    store->quiet_at = BRUIT_NEVER;
+    if (store->patches.count == 0 || store->saved_version != store->version)
+        return;
+    br_patches_release(&store->patches);
+    store->restored_version = ++store->version;
+    br_local_save(local);
 }
 
 bool br_local_await_save(struct br_local *local, struct br_local_waiter *waiter)
@@ -320,7 +338,7 @@ int br_local_restore(struct br_local *local, char why[BR_WHY_MAX])
     struct br_local_store *store = local->store = calloc(1, sizeof *store + size);
     if (store == NULL)
         return br_why(why, BRUIT_ENOMEM, "out of memory");
-    store->due_at = BRUIT_NEVER;
+    store->due_at = store->quiet_at = BRUIT_NEVER;
     (void)snprintf(store->path, size, "%s/" FILE_NAME, folder);
     int error = br_json_file_read(&file, store->path, why);
     if (error == 0)

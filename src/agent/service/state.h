@@ -99,6 +99,7 @@ struct br_local_store {
     uint64_t version, saving_version, saved_version; /* these count the changes by clients */
     uint64_t restored_version;                       /* up to this one, a failed save loses nothing */
     bruit_time due_at;                               /* the waiters give up, or a failed save is repeated */
+    bruit_time quiet_at;                             /* the file is rewritten without its patches */
     char path[];
 };
 
@@ -324,6 +325,7 @@ int br_local_restore(struct br_local *local, char why[BR_WHY_MAX]);
 /* Starts a save if one is needed and none is running. */
 void br_local_save(struct br_local *local);
 void br_local_on_store_due(struct br_local *local);
+void br_local_on_store_quiet(struct br_local *local);
 
 /* At the stop, when the clients are gone. If this save fails too, the log says so. */
 void br_local_save_last_changes(struct br_local *local);
