@@ -13,7 +13,7 @@ static void read_any(struct bruit_bytes bytes)
     struct br_blob file = BR_BLOB_EMPTY;
     char why[BR_WHY_MAX] = "";
     br_blob_add(&file, bytes);
-    int error = br_patches_apply(&file, why);
+    int error = br_patches_apply(&file, &(bool){false}, why);
     BR_ASSERT((error == 0) == (why[0] == 0));
     br_blob_release(&file);
 }
@@ -46,7 +46,7 @@ static void check_replay(const struct br_blob *first, struct bruit_bytes patch, 
     struct br_blob file = BR_BLOB_EMPTY;
     br_blob_add(&file, br_blob_bytes(first));
     br_blob_add(&file, patch);
-    int error = br_patches_apply(&file, (char[BR_WHY_MAX]){0});
+    int error = br_patches_apply(&file, &(bool){false}, (char[BR_WHY_MAX]){0});
     BR_ASSERT(error == 0);
     br_blob_text(&file, "\n");
     BR_ASSERT(file.size >= wanted.size);

@@ -111,3 +111,16 @@ def test_patches_lengthen_no_ttl(lab: Any) -> None:
     node.start()
     stop(node)
     same(-60_000 < deadline_ms() - before < 400, True)
+
+
+@discovery()
+def test_patches_are_dropped_only_with_a_warning(lab: Any) -> None:
+    node, services, _ = crowded(lab)
+    node.kill()
+    node.start()
+    node.register("second")
+    assert not node.log_since(0, "services.state is incomplete or damaged")
+    node.kill()
+    services.write_text(services.read_text().replace("second", "secant"))
+    node.start()
+    becomes(lambda: len(node.log_since(0, "services.state is incomplete or damaged")), 1)

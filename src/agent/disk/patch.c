@@ -180,18 +180,20 @@ static bool apply_patch_steps(struct br_reader *r, struct bruit_bytes old, struc
     return out->size > 0 && !out->failed;
 }
 
-int br_patches_apply(struct br_blob *content, char why[BR_WHY_MAX])
+int br_patches_apply(struct br_blob *content, bool *has_dropped, char why[BR_WHY_MAX])
 {
     struct br_blob texts[2] = {BR_BLOB_EMPTY, BR_BLOB_EMPTY}; /* source and target, in turns */
     struct br_reader file, line;
     size_t count = 0;
     bool fits = true;
+    *has_dropped = false;
     br_reader_init(&file, br_blob_bytes(content));
     struct bruit_bytes text = read_patch_line(&file);
     uint32_t parent = br_crc32(text);
     while (fits && br_reader_left(&file) > 0) {
         br_reader_init(&line, read_patch_line(&file));
         bool is_patch = br_read_u8(&line) == '@';
+        *has_dropped |= is_patch || (count > 0 && !line.failed); /* JSON without patches may have many lines */
         uint32_t crc = read_patch_number(&line);
         if (!is_patch || br_reader_left(&line) < DIGITS || crc != br_crc32(br_reader_rest(&line)))
             continue; /* if this line is not the last, the next patch lacks its parent */
@@ -199,6 +201,7 @@ int br_patches_apply(struct br_blob *content, char why[BR_WHY_MAX])
         fits = count <= BR_PATCHES_MAX && read_patch_number(&line) == parent && apply_patch_steps(&line, text, target);
         text = br_blob_bytes(target);
         parent = crc;
+        *has_dropped = false;
     }
     bool lacks_memory = texts[count % 2].failed;
     br_blob_release(&texts[(count + 1) % 2]);

@@ -34,10 +34,10 @@ bool br_patches_next(struct br_patches *patches, struct br_blob *content);
 void br_patches_release(struct br_patches *patches);
 
 /*
- * Replaces the content of a file with its latest text, and ignores a torn last patch. Returns 0, or an error with a
- * sentence in `why`.
+ * Replaces the content of a file with its latest text, and sets `has_dropped` if the last patch is torn or damaged.
+ * Returns 0, or an error with a sentence in `why`.
  */
-int br_patches_apply(struct br_blob *content, char why[BR_WHY_MAX]);
+int br_patches_apply(struct br_blob *content, bool *has_dropped, char why[BR_WHY_MAX]);
 
 /* For br_save.write. The first function waits until the disk has the patch. */
 int br_patch_commit(const char *path, struct bruit_bytes patch, char why[BR_WHY_MAX]);

@@ -390,8 +390,11 @@ static json_t *restore_saved_states(struct br_local *local, const char *path)
     char why[BR_WHY_MAX];
     int error = br_json_file_read(&file, path, why);
     file.skips_lines = true;
+    bool has_dropped = false;
     if (error == 0)
-        error = br_patches_apply(&file.text, why);
+        error = br_patches_apply(&file.text, &has_dropped, why);
+    if (error == 0 && has_dropped)
+        BR_LOG(local->agent, WARN, "The last change in " FILE_NAME " is incomplete or damaged, and was dropped");
     if (error == 0)
         error = br_json_file_parse(&file, why);
     if (error == 0 && json_number_value(json_object_get(file.root, "version")) != FILE_VERSION)

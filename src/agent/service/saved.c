@@ -341,8 +341,13 @@ int br_local_restore(struct br_local *local, char why[BR_WHY_MAX])
     store->due_at = store->quiet_at = BRUIT_NEVER;
     (void)snprintf(store->path, size, "%s/" FILE_NAME, folder);
     int error = br_json_file_read(&file, store->path, why);
+    bool has_dropped = false;
     if (error == 0)
-        error = br_patches_apply(&file.text, why);
+        error = br_patches_apply(&file.text, &has_dropped, why);
+    if (error == 0 && has_dropped)
+        BR_LOG(local->agent, WARN,
+               "The last change in " FILE_NAME " is incomplete or damaged, and was dropped. Check the registered "
+               "services, and repeat that change");
     if (error == 0) {
         error = restore_file(local, &file, store->path, why);
         store->restored_version = ++store->version; /* the file must lose what was dropped */
