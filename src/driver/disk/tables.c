@@ -335,12 +335,6 @@ static int compare_names(const void *a, const void *b)
     return br_batch_compare(a, b);
 }
 
-static int compare_deletes_first(const void *left, const void *right)
-{
-    const struct bruit_store_op *a = left, *b = right;
-    return a->is_delete != b->is_delete ? b->is_delete - a->is_delete : br_batch_compare(a, b);
-}
-
 /* Turns the puts of the log that `deletes` remove into deletes. Returns whether there was one. */
 static bool delete_in_log(struct br_batch *log, const struct bruit_store_op *deletes, size_t count)
 {
@@ -366,21 +360,33 @@ static int find_in_log(struct br_sqlite *store, const struct bruit_store_op *del
     return code;
 }
 
+/* Writes either the deletes or the puts of all slices to the table. */
+static int write_log_ops(struct br_sqlite *store, const struct bruit_store_op *deletes, size_t count, bool is_delete)
+{
+    struct br_slices log;
+    int code = br_slices_first(&log, store, NULL, 0);
+    for (; code == SQLITE_OK; code = br_slices_next(&log)) {
+        (void)delete_in_log(&log.merged, deletes, count); /* the slice is written in either case */
+        size_t kept = 0;
+        for (size_t i = 0; i < log.merged.count; i++)
+            if (log.merged.ops[i].is_delete == is_delete)
+                log.merged.ops[kept++] = log.merged.ops[i];
+        code = write_in_steps(store, log.merged.ops, kept);
+        if (code != SQLITE_OK || !log.has_more)
+            break;
+    }
+    br_slices_release(&log);
+    return code;
+}
+
 /* The log overrides the table, so a fold may take many transactions, as long as the last one empties the log. */
 static int fold_in_steps(struct br_sqlite *store, const struct bruit_store_op *deletes, size_t count)
 {
     if (store->seal.log_total == 0)
         return SQLITE_OK;
-    struct br_slices log;
-    int code = br_slices_first(&log, store, NULL, 0);
-    for (; code == SQLITE_OK; code = br_slices_next(&log)) {
-        (void)delete_in_log(&log.merged, deletes, count); /* the slice is written in either case */
-        qsort(log.merged.ops, log.merged.count, sizeof *log.merged.ops, compare_deletes_first);
-        code = write_in_steps(store, log.merged.ops, log.merged.count);
-        if (code != SQLITE_OK || !log.has_more)
-            break;
-    }
-    br_slices_release(&log);
+    int code = write_log_ops(store, deletes, count, true); /* first, because the puts may need their pages */
+    if (code == SQLITE_OK)
+        code = write_log_ops(store, deletes, count, false);
     if (code == SQLITE_OK)
         code = br_wal_checkpoint(store, true);
     return code == SQLITE_OK ? move_to_table(store, &(struct br_slices){0}) : code;

@@ -269,6 +269,9 @@ static struct br_sqlite *full_store;
 
 static int refuse_to_append(sqlite3_stmt *statement)
 {
+    static bool has_put;
+    has_put |= statement == full_store->put;
+    assert_false(has_put && statement == full_store->del); /* a put may need the pages of any delete */
     return statement == full_store->append ? SQLITE_FULL : real_step(statement);
 }
 
@@ -277,6 +280,7 @@ static void test_a_newcomer_deletes_when_its_log_has_no_room(void **state)
 {
     (void)state;
     full_store = fill_newcomer();
+    assert_int_equal(write_modelled(full_store, 1000, 41, true), 0);
     real_step = full_store->step;
     full_store->step = refuse_to_append;
     assert_int_equal(write_modelled(full_store, 500, 79, true), 1);
