@@ -2,6 +2,11 @@
 #include "driver/thread/call.h"
 
 #include "base/check.h"
+#include "base/time.h"
+
+#define LEAD_BYTES 16384 /* a quarter of the least keep_bytes */
+#define LEAD_PERIOD (10 * BRUIT_MILLISECOND)
+#define MESSAGE_OVERHEAD 128 /* roughly what the log adds to a message */
 
 static _Thread_local const struct bruit_thread *current;
 
@@ -91,13 +96,27 @@ static int post_call(struct bruit_thread *thread, struct br_thread_call *call)
     return call->result;
 }
 
+/*
+ * Counts a publish. A borrower never sleeps, so its burst could push messages out of the log before the member's own
+ * readers have run. Beyond a small lead, each publish therefore waits for a turn of the member's thread.
+ */
+static bool may_overrun_readers(struct bruit_thread *thread, size_t size, bruit_time now)
+{
+    if (br_time_since(thread->lead_since, now) > LEAD_PERIOD) {
+        thread->lead_since = now;
+        thread->lead_bytes = 0;
+    }
+    thread->lead_bytes += size + MESSAGE_OVERHEAD;
+    return thread->lead_bytes > LEAD_BYTES && (thread->has_readers || thread->on_event != NULL);
+}
+
 static int borrow_for_call(struct bruit_thread *thread, struct br_thread_call *call)
 {
     struct br_thread_loop *lender = &thread->lender;
     br_thread_loop_borrow(lender);
     bruit_time now = bruit_uv_now(thread->uv);
     if (call->access == BR_THREAD_PUBLISHES) {
-        if (br_thread_loop_is_late(lender, now)) {
+        if (may_overrun_readers(thread, call->size, now) || br_thread_loop_is_late(lender, now)) {
             br_thread_loop_give_back(lender);
             return post_call(thread, call);
         }

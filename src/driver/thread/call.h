@@ -17,6 +17,7 @@
 #include <bruit/uv.h>
 
 #include <limits.h>
+#include <stdatomic.h>
 #include <uv.h>
 
 #define BR_THREAD_WAITS INT_MIN
@@ -33,6 +34,9 @@ struct bruit_thread {
     uv_loop_t loop;
     struct br_thread_loop lender;
     bool has_input_hooks; /* any input may call the program's allocator or modules */
+    atomic_bool has_readers; /* the program has subscribed to a topic, or read one */
+    bruit_time lead_since;
+    uint64_t lead_bytes; /* published since then; see may_overrun_readers() */
     uv_async_t stop;
     uv_timer_t wall_timer;
     struct bruit_uv *uv;
@@ -58,6 +62,7 @@ struct br_thread_call {
     void (*on_end)(void *context);                    /* of a wait; or NULL */
     void *context;
     enum br_thread_access access;
+    size_t size; /* of what the call publishes */
     bool may_wait;
     bruit_time timeout;
 

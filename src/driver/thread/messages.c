@@ -41,12 +41,13 @@ static int repeat_attempt(void *context, struct bruit_engine *engine, const stru
     return attempt->start(attempt->context, engine, bruit_uv_now(attempt->thread->uv));
 }
 
-static int run_attempt(struct attempt attempt, enum br_thread_access access, bruit_time timeout)
+static int run_attempt(struct attempt attempt, enum br_thread_access access, size_t size, bruit_time timeout)
 {
     struct br_thread_call call = {.start = start_attempt,
                                   .on_event = repeat_attempt,
                                   .context = &attempt,
                                   .access = access,
+                                  .size = size,
                                   .may_wait = timeout > 0,
                                   .timeout = timeout};
     int result = br_thread_call_run(attempt.thread, &call);
@@ -75,7 +76,7 @@ int bruit_thread_publish(struct bruit_thread *thread, const char *topic, struct 
     BR_ASSERT(topic != NULL);
     struct publication publication = {bruit_text(topic), payload, br_thread_why()};
     return run_attempt((struct attempt){thread, try_to_publish, &publication, BRUIT_EVENT_TOPIC_WRITABLE},
-                       BR_THREAD_PUBLISHES, timeout);
+                       BR_THREAD_PUBLISHES, publication.topic.size + payload.size, timeout);
 }
 
 static int find_newest(void *cursor, struct bruit_engine *engine, bruit_time now)
@@ -87,6 +88,7 @@ static int find_newest(void *cursor, struct bruit_engine *engine, bruit_time now
 
 int bruit_thread_subscribe(struct bruit_thread *thread, uint64_t *cursor)
 {
+    thread->has_readers = true;
     return bruit_thread_call(thread, find_newest, cursor);
 }
 
@@ -106,6 +108,7 @@ int bruit_thread_topic_subscribe(struct bruit_thread *thread, struct bruit_topic
                                  const char *name, uint32_t flags)
 {
     BR_ASSERT(name != NULL);
+    thread->has_readers = true;
     return bruit_thread_call(thread, start_reader, &(struct subscribing){reader, bruit_text(name), flags});
 }
 
@@ -146,7 +149,8 @@ int bruit_thread_read(struct bruit_thread *thread, uint64_t *cursor, const char 
     struct reading reading = {.prefix = bruit_text(prefix), .out = out};
     reading.cursor = cursor;
     *out = NULL;
-    return run_attempt((struct attempt){thread, try_to_read, &reading, BRUIT_EVENT_TOPIC}, BR_THREAD_READS, timeout);
+    thread->has_readers = true;
+    return run_attempt((struct attempt){thread, try_to_read, &reading, BRUIT_EVENT_TOPIC}, BR_THREAD_READS, 0, timeout);
 }
 
 int bruit_thread_topic_read(struct bruit_thread *thread, struct bruit_topic_reader *reader,
@@ -154,7 +158,8 @@ int bruit_thread_topic_read(struct bruit_thread *thread, struct bruit_topic_read
 {
     struct reading reading = {.cursor = &reader->cursor, .reader = reader, .out = out};
     *out = NULL;
-    return run_attempt((struct attempt){thread, try_to_read, &reading, BRUIT_EVENT_TOPIC}, BR_THREAD_READS, timeout);
+    thread->has_readers = true;
+    return run_attempt((struct attempt){thread, try_to_read, &reading, BRUIT_EVENT_TOPIC}, BR_THREAD_READS, 0, timeout);
 }
 
 /* ---- sending to one member ---- */
@@ -263,7 +268,7 @@ int bruit_thread_receive(struct bruit_thread *thread, bruit_time timeout, struct
 {
     *out = NULL;
     return run_attempt((struct attempt){thread, try_to_receive, (void *)out, BRUIT_EVENT_DIRECT}, BR_THREAD_POSTS,
-                       timeout);
+                       0, timeout);
 }
 
 struct answering {

@@ -87,11 +87,13 @@ static void test_gets_publishes_and_reads_do_not_sleep(void **state)
     uint64_t cursor = 0;
     (void)state;
     assert_int_equal(bruit_thread_put(member, KEY, KEY, 1, PATIENCE), 0);
-    assert_int_equal(bruit_thread_topic_subscribe(member, &reader, "t", 0), 0);
     waits = 0;
     for (int i = 0; i < CALLS; i++)
         assert_int_equal(bruit_thread_publish(member, "t", KEY, PATIENCE), 0);
     assert_in_range(waits, 0, CALLS / 2); /* a publish waits for a thread that is late */
+    assert_int_equal(bruit_thread_topic_subscribe(member, &reader, "t", 0), 0);
+    for (int i = 0; i < CALLS; i++)
+        assert_int_equal(bruit_thread_publish(member, "t", KEY, PATIENCE), 0);
     long before = count_sleeps();
     for (int i = 0; i < CALLS; i++) {
         assert_int_equal(bruit_thread_get(member, KEY, NULL, 0), 3);
@@ -236,6 +238,51 @@ static void test_the_bursts_of_several_threads_arrive_whole_and_in_order(void **
     assert_int_equal(stray_callbacks, 0);
 }
 
+static uint64_t own_cursor;
+static atomic_int own_messages;
+
+static void read_own(struct bruit_thread *member, void *context, const struct bruit_event *event)
+{
+    (void)context;
+    if (event->type != BRUIT_EVENT_TOPIC)
+        return;
+    for (struct bruit_topic_message *m; bruit_thread_read(member, &own_cursor, "", 0, &m) == 0; free(m))
+        own_messages += !m->gap;
+}
+
+static int keep_little(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    struct bruit_topic_options options;
+    (void)context, (void)now;
+    bruit_topic_options_default(&options);
+    options.keep_bytes = 65536;
+    return bruit_topic_configure(engine, &options);
+}
+
+static void publish_much_and_free(struct bruit_thread *member)
+{
+    static const uint8_t zeros[20000];
+    assert_int_equal(bruit_thread_call(member, keep_little, NULL), 0);
+    waits = 0;
+    for (int i = 0; i < CALLS; i++)
+        assert_int_equal(bruit_thread_publish(member, "t", (struct bruit_bytes){zeros, sizeof zeros}, PATIENCE), 0);
+    assert_int_equal(bruit_thread_leave(member, PATIENCE), 0);
+    bruit_thread_free(member);
+}
+
+static void test_a_burst_lets_the_members_own_readers_run(void **state)
+{
+    (void)state;
+    publish_much_and_free(start("a", (struct bruit_thread_options){.on_event = read_own}));
+    assert_int_equal(own_messages, CALLS);
+#ifndef BRUIT_STATIC /* What a reading thread gets depends on the scheduler, so count its chances to run. */
+    struct bruit_thread *member = start("a", (struct bruit_thread_options){0});
+    assert_int_equal(bruit_thread_subscribe(member, &own_cursor), 0);
+    publish_much_and_free(member);
+    assert_true(waits >= CALLS);
+#endif
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -244,6 +291,7 @@ int main(void)
         cmocka_unit_test(test_a_callback_that_uses_another_member_keeps_its_own_trace),
         cmocka_unit_test(test_the_programs_allocator_and_modules_stay_on_the_members_thread),
         cmocka_unit_test(test_the_bursts_of_several_threads_arrive_whole_and_in_order),
+        cmocka_unit_test(test_a_burst_lets_the_members_own_readers_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
