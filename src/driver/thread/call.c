@@ -4,7 +4,8 @@
 #include "base/check.h"
 #include "base/time.h"
 
-#define LEAD_BYTES 16384 /* a quarter of the least keep_bytes */
+/* Borrowers may fill this part of the log in each period, so a reader can be 0.3 s late. */
+#define LEAD_PARTS 32
 #define LEAD_PERIOD (10 * BRUIT_MILLISECOND)
 #define MESSAGE_OVERHEAD 128 /* roughly what the log adds to a message */
 
@@ -107,7 +108,7 @@ static bool may_overrun_readers(struct bruit_thread *thread, size_t size, bruit_
         thread->lead_bytes = 0;
     }
     thread->lead_bytes += size + MESSAGE_OVERHEAD;
-    return thread->lead_bytes > LEAD_BYTES && (thread->has_readers || thread->on_event != NULL);
+    return thread->lead_bytes > bruit_topic_keep_bytes(bruit_uv_engine(thread->uv)) / LEAD_PARTS;
 }
 
 static int borrow_for_call(struct bruit_thread *thread, struct br_thread_call *call)

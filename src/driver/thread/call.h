@@ -17,7 +17,6 @@
 #include <bruit/uv.h>
 
 #include <limits.h>
-#include <stdatomic.h>
 #include <uv.h>
 
 #define BR_THREAD_WAITS INT_MIN
@@ -34,7 +33,6 @@ struct bruit_thread {
     uv_loop_t loop;
     struct br_thread_loop lender;
     bool has_input_hooks; /* any input may call the program's allocator or modules */
-    atomic_bool has_readers; /* the program has subscribed to a topic, or read one */
     bruit_time lead_since;
     uint64_t lead_bytes; /* published since then; see may_overrun_readers() */
     uv_async_t stop;

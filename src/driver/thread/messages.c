@@ -88,7 +88,6 @@ static int find_newest(void *cursor, struct bruit_engine *engine, bruit_time now
 
 int bruit_thread_subscribe(struct bruit_thread *thread, uint64_t *cursor)
 {
-    thread->has_readers = true;
     return bruit_thread_call(thread, find_newest, cursor);
 }
 
@@ -108,7 +107,6 @@ int bruit_thread_topic_subscribe(struct bruit_thread *thread, struct bruit_topic
                                  const char *name, uint32_t flags)
 {
     BR_ASSERT(name != NULL);
-    thread->has_readers = true;
     return bruit_thread_call(thread, start_reader, &(struct subscribing){reader, bruit_text(name), flags});
 }
 
@@ -149,7 +147,6 @@ int bruit_thread_read(struct bruit_thread *thread, uint64_t *cursor, const char 
     struct reading reading = {.prefix = bruit_text(prefix), .out = out};
     reading.cursor = cursor;
     *out = NULL;
-    thread->has_readers = true;
     return run_attempt((struct attempt){thread, try_to_read, &reading, BRUIT_EVENT_TOPIC}, BR_THREAD_READS, 0, timeout);
 }
 
@@ -158,7 +155,6 @@ int bruit_thread_topic_read(struct bruit_thread *thread, struct bruit_topic_read
 {
     struct reading reading = {.cursor = &reader->cursor, .reader = reader, .out = out};
     *out = NULL;
-    thread->has_readers = true;
     return run_attempt((struct attempt){thread, try_to_read, &reading, BRUIT_EVENT_TOPIC}, BR_THREAD_READS, 0, timeout);
 }
 

@@ -303,6 +303,12 @@ int bruit_topic_configure(struct bruit_engine *engine, const struct bruit_topic_
     return 0;
 }
 
+size_t bruit_topic_keep_bytes(const struct bruit_engine *engine)
+{
+    const struct br_topic *t = bruit_engine_module(engine, &bruit_topic_module);
+    return t != NULL ? t->keep_bytes : 0;
+}
+
 static int obtain_own_feed(struct br_topic *t, struct bruit_bytes topic, struct br_topic_feed **out)
 {
     const struct bruit_engine *engine = bruit_host_engine(t->host);

@@ -87,13 +87,11 @@ static void test_gets_publishes_and_reads_do_not_sleep(void **state)
     uint64_t cursor = 0;
     (void)state;
     assert_int_equal(bruit_thread_put(member, KEY, KEY, 1, PATIENCE), 0);
+    assert_int_equal(bruit_thread_topic_subscribe(member, &reader, "t", 0), 0);
     waits = 0;
     for (int i = 0; i < CALLS; i++)
         assert_int_equal(bruit_thread_publish(member, "t", KEY, PATIENCE), 0);
     assert_in_range(waits, 0, CALLS / 2); /* a publish waits for a thread that is late */
-    assert_int_equal(bruit_thread_topic_subscribe(member, &reader, "t", 0), 0);
-    for (int i = 0; i < CALLS; i++)
-        assert_int_equal(bruit_thread_publish(member, "t", KEY, PATIENCE), 0);
     long before = count_sleeps();
     for (int i = 0; i < CALLS; i++) {
         assert_int_equal(bruit_thread_get(member, KEY, NULL, 0), 3);
