@@ -124,3 +124,7 @@ def test_patches_are_dropped_only_with_a_warning(lab: Any) -> None:
     services.write_text(services.read_text().replace("second", "secant"))
     node.start()
     becomes(lambda: len(node.log_since(0, "services.state is incomplete or damaged")), 1)
+    stop(node)
+    services.write_bytes(services.read_bytes() + bytes(100))     # what a lost block leaves of the only patch
+    node.start()
+    becomes(lambda: len(node.log_since(0, "services.state is incomplete or damaged")), 2)

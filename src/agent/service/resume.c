@@ -393,10 +393,10 @@ static json_t *restore_saved_states(struct br_local *local, const char *path)
     bool has_dropped = false;
     if (error == 0)
         error = br_patches_apply(&file.text, &has_dropped, why);
-    if (error == 0 && has_dropped)
-        BR_LOG(local->agent, WARN, "The last change in " FILE_NAME " is incomplete or damaged, and was dropped");
     if (error == 0)
         error = br_json_file_parse(&file, why);
+    if (error == 0 && (has_dropped || file.trailing_line != 0))
+        BR_LOG(local->agent, WARN, "The last change in " FILE_NAME " is incomplete or damaged, and was dropped");
     if (error == 0 && json_number_value(json_object_get(file.root, "version")) != FILE_VERSION)
         error = br_why(why, BRUIT_EFORMAT, "it is not of version %d", FILE_VERSION);
     bruit_time age = time_since_save(file.root);

@@ -344,14 +344,14 @@ int br_local_restore(struct br_local *local, char why[BR_WHY_MAX])
     bool has_dropped = false;
     if (error == 0)
         error = br_patches_apply(&file.text, &has_dropped, why);
-    if (error == 0 && has_dropped)
-        BR_LOG(local->agent, WARN,
-               "The last change in " FILE_NAME " is incomplete or damaged, and was dropped. Check the registered "
-               "services, and repeat that change");
     if (error == 0) {
         error = restore_file(local, &file, store->path, why);
         store->restored_version = ++store->version; /* the file must lose what was dropped */
     }
+    if (error == 0 && (has_dropped || file.trailing_line != 0))
+        BR_LOG(local->agent, WARN,
+               "The last change in " FILE_NAME " is incomplete or damaged, and was dropped. Check the registered "
+               "services, and repeat that change");
     br_json_file_release(&file);
     if (error == 0 || error == BRUIT_ENOENT)
         return 0;
