@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/time.h"
 
-/* Borrowers may fill this part of the log in each period, so a reader can be 0.3 s late. */
+/* Borrowers may fill this part of the log in each period. */
 #define LEAD_PARTS 32
 #define LEAD_PERIOD (10 * BRUIT_MILLISECOND)
 #define MESSAGE_OVERHEAD 128 /* roughly what the log adds to a message */
