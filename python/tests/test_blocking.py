@@ -76,7 +76,7 @@ def test_ctrl_c_ends_a_wait_and_the_member_leaves():
                           f"with m: m.join('{a.addr}'); print(); m.wait(3, {PATIENCE})") as script:
             script.stdout.readline()
             script.send_signal(signal.SIGINT)
-            assert script.communicate()[0].endswith("KeyboardInterrupt\n")
+            assert "\nKeyboardInterrupt\n" in script.communicate()[0]   # a warning follows if the wait had not begun
         wait_until(lambda: a.members[1].state == "left")
 
 
