@@ -40,6 +40,7 @@ struct br_kv_question {
     enum br_kv_kind kind;
     uint32_t id;
     uint32_t attempts;
+    uint32_t holds_left; /* how often we still delay a repetition, although the line has fallen quiet */
     bruit_time asked_at, repeat_at;
     size_t expected;          /* bytes of the answer */
     uint64_t received_before; /* the supplier's `received` at `asked_at` */

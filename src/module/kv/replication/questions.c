@@ -5,6 +5,9 @@
 /* The first repetition; each later one waits twice as long. Long enough for an answer that waits for a budget. */
 #define REPEAT (2 * BRUIT_SECOND)
 #define ATTEMPTS 4
+/* A thin line seems quiet between two large messages, of which the second may be our answer. A repetition then would
+ * bring that answer twice, and the copy would delay the next answer in turn. */
+#define QUIET_HOLDS (BRUIT_SECOND / BR_KV_HOLD)
 /* A mirror has so long for an answer, plus round trips: more for the first, which needs a connection and a slow
  * start. Mirrors that share a thin line with the peer miss this time, and so do not lengthen its queue for long. */
 #define MIRROR_TIMEOUT BRUIT_SECOND
@@ -311,6 +314,10 @@ bool br_kv_questions_tick(struct br_kv *kv)
         if (late->supplier->node != kv->sync.node) {
             br_kv_questions_dismiss(kv, late->supplier);
         } else if (late->kind != BR_KV_DIGEST && br_kv_holds_question(kv, kv->sync.node, late->asked_at)) {
+            late->holds_left = QUIET_HOLDS;
+            late->repeat_at = br_time_add(br_kv_now(kv), BR_KV_HOLD);
+        } else if (late->holds_left > 0) {
+            late->holds_left--;
             late->repeat_at = br_time_add(br_kv_now(kv), BR_KV_HOLD);
         } else if (late->attempts >= ATTEMPTS) {
             return false;
