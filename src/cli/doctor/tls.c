@@ -323,7 +323,7 @@ static void check_authorities(struct br_doctor *doctor, const struct br_reports 
     if (doctor->diagnosis->findings[BR_FAULT_TLS_AUTHORITIES].count > 0) {
         (void)br_doctor_report_check(doctor, "trust", BR_CHECK_WAIT,
                                      "not all members trust the same authorities: do not go on yet");
-    } else if (br_doctor_has_stranded_removals(doctor)) {
+    } else if (own != NULL && br_doctor_has_stranded_removals(doctor)) {
         (void)br_doctor_report_check(doctor, "trust", BR_CHECK_WAIT,
                                      "a dropped CA has removed tokens, which other hosts may still take: give its "
                                      "certificate to \"bruit token sign\"");
