@@ -49,7 +49,7 @@ void br_thread_loop_fini(struct br_thread_loop *loop);
  */
 struct br_thread_loop *br_thread_loop_select(struct br_thread_loop *loop);
 
-/* Runs `events` as uv_run() would. No thread may borrow once the driver has been told to close. */
+/* Runs the libuv loop `events` to its end. No thread may borrow the engine while the driver closes. */
 void br_thread_loop_run(struct br_thread_loop *loop, uv_loop_t *events);
 
 /* On the member's thread: posts waiter->done after this turn. Woken earlier, its next call would wait for the lock. */

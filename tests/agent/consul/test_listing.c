@@ -1,4 +1,4 @@
-/* A copy of the keys ends, and then equals the store, whatever is written between its steps. */
+/* Clients write between the steps of a copy. The copy must still end, and then equal the store. */
 #include "agent/consul/listing.h"
 #include "agent/core/agent.h"
 #include "agent/http/connection.h"
