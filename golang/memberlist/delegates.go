@@ -8,17 +8,13 @@ import "time"
 type Delegate interface {
 	// NodeMeta returns Node.Meta of the local member, at most limit bytes. Create and UpdateNode ask for it.
 	NodeMeta(limit int) []byte
-
 	// NotifyMsg takes a broadcast or a direct message. The bytes are borrowed for the call.
 	NotifyMsg([]byte)
-
 	// GetBroadcasts returns messages for one datagram. Each costs its length plus overhead, and together they may
 	// cost limit. TransmitLimitedQueue implements this.
 	GetBroadcasts(overhead, limit int) [][]byte
-
 	// LocalState returns the application's part of a sync. join is false for the periodic syncs.
 	LocalState(join bool) []byte
-
 	// MergeRemoteState takes what LocalState returned at the other end of a sync.
 	MergeRemoteState(state []byte, join bool)
 }
@@ -49,7 +45,6 @@ type ConflictDelegate interface {
 type PingDelegate interface {
 	// AckPayload returns bytes for the answer to a probe.
 	AckPayload() []byte
-
 	// NotifyPingComplete takes the answer to a direct probe by datagram, with the other member's AckPayload.
 	NotifyPingComplete(other *Node, rtt time.Duration, payload []byte)
 }

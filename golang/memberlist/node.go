@@ -17,7 +17,7 @@ const (
 	StateAlive   NodeStateType = iota
 	StateSuspect               // missed a probe, and still has time to refute
 	StateDead                  // failed
-	StateLeft                  // said goodbye
+	StateLeft                  // sent a leave message
 )
 
 // Node describes a member. The application must not change a Node that the package hands out.

@@ -15,10 +15,8 @@ import (
 type Broadcast interface {
 	// Invalidates reports whether this new broadcast replaces the queued one.
 	Invalidates(queued Broadcast) bool
-
 	// Message returns the bytes to send.
 	Message() []byte
-
 	// Finished is called once, when the broadcast leaves the queue for any reason.
 	Finished()
 }

@@ -14,19 +14,14 @@ import (
 type Transport interface {
 	// FinalAdvertiseAddr turns AdvertiseAddr, which may be empty, and AdvertisePort into what the member announces.
 	FinalAdvertiseAddr(ip string, port int) (net.IP, int, error)
-
 	// WriteTo sends one datagram, and returns the time at which it left.
 	WriteTo(datagram []byte, addr string) (time.Time, error)
-
 	// PacketCh yields the datagrams that arrive.
 	PacketCh() <-chan *Packet
-
 	// DialTimeout opens a stream.
 	DialTimeout(addr string, timeout time.Duration) (net.Conn, error)
-
 	// StreamCh yields the streams that others open.
 	StreamCh() <-chan net.Conn
-
 	// Shutdown stops listening. Memberlist.Shutdown calls it.
 	Shutdown() error
 }
