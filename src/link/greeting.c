@@ -4,10 +4,13 @@
 #include "link/offer.h"
 #include "link/parts.h"
 
-/* An answer with its envelope, or an error message. Whoever sends more is not answering our hello. */
+/*
+ * The largest hello with its envelope, or error message. We drop a peer that sends more, so it cannot fill our
+ * memory.
+ */
 #define ANSWER_SIZE_MAX 4096
 
-/* Without keys nothing is authenticated, and the engine may have no entropy. */
+/* Without keys the engine may have no entropy. We then draw a predictable nonce, as it authenticates nothing. */
 static int draw_link_nonce(struct br_links *links, uint8_t *nonce)
 {
     const struct br_wire *wire = links->wire;
@@ -117,7 +120,10 @@ static void take_answer(struct br_links *links, struct br_link *link, const stru
         links->has_met_older = true;
         links->listener->met_older(links->context, link->slot);
     }
-    /* 0.3 refuses us as long as its own dial hangs, so we must hit the short pause between two of them. */
+    /*
+     * A member of 0.3 refuses us while its own dial hangs. We redial without backoff, or we would miss the short
+     * pause between two of its dials.
+     */
     if (hello.refusal == BR_LINK_CROSSED && hello.receipts == 0 && link->purpose == BR_LINK_DATA)
         br_links_forgive(links, link->slot, BR_LINK_DATA);
     int status = hello.refusal == BR_LINK_WELCOME ? take_hello(links, link, &hello)
@@ -249,7 +255,8 @@ int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_
     }
     end_rivals(links, link);
     struct br_link *older = br_links_find_up(links, slot, link->purpose);
-    if (older != NULL && older->has_receipts) /* If it still works, this spares both the replacement. */
+    /* If the older link still works, our receipt makes the dialler give up the replacement. */
+    if (older != NULL && older->has_receipts)
         br_link_owe_receipt(links, older, BR_LINK_AT_ONCE);
     return 0;
 }

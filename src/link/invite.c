@@ -8,12 +8,21 @@
 #include "base/time.h"
 #include "link/parts.h"
 
-/* A dial takes two round trips, so only distant members are invited without need. Each further pause is doubled. */
+/*
+ * We invite after this time, and double each further pause. A dial takes two round trips, so we invite only distant
+ * members without need.
+ */
 #define INVITE_DELAY (300 * BRUIT_MILLISECOND)
 #define INVITE_DOUBLINGS_MAX 4
-/* How long a dial that the kernel has ended still waits for the member. A crash is reported this much later. */
+/*
+ * After the kernel has ended our dial, we wait this long for the invited member. So the modules hear of a crash
+ * this much later.
+ */
 #define INVITE_WAIT (600 * BRUIT_MILLISECOND)
-/* A dial that has taken this long loses against the other side's, whichever name is smaller. */
+/*
+ * After so many invitations our dial gives way to the other side's, whichever name is smaller. Otherwise a dial
+ * that hangs would keep out one that works.
+ */
 #define INVITE_COUNT_OVERDUE 2
 
 /* ---- we invite ---- */
@@ -108,7 +117,7 @@ void br_links_take_invitation(struct br_links *links, struct bruit_bytes body)
     struct br_link *link = br_links_find_up(links, slot, BR_LINK_DATA);
     if (link != NULL && invitation.stalled == br_link_id(link)) {
         br_link_stall(links, link);
-    } else if (link != NULL) { /* Either the member has lost this link, or the invitation is older than it. */
+    } else if (link != NULL) { /* The member has lost this link, or invited us before it came up. */
         br_link_check(links, link);
     } else if (has_room_to_dial(links) && (link = br_link_dial(links, slot, BR_LINK_DATA)) != NULL) {
         link->is_invited = true;

@@ -1,10 +1,10 @@
 /*
  * Links: connections between two members that stay open (docs/internals/decisions/0023-links.md).
  *
- * A *watch link* is idle; its end is a hint for the failure detector. A *data link* carries the messages of modules,
- * each in a channel of its own. Two members have at most one link of each purpose. Whoever *wants* one dials it, and
- * dials again after a pause if it ends. A link that neither side wants is closed, at once if another
- * needs its place.
+ * A *watch link* is idle; its end is a hint for the failure detector. A *data link* carries the messages of
+ * modules, each in a channel of its own. Two members have at most one link of each purpose. A member that *wants*
+ * one dials it, and dials again after a pause if it ends. A link that neither side wants is closed, at once if
+ * another needs its place.
  *
  *     we dial     OWED -> OPENING -> GREETING -> CONFIRMING -> UP -> CLOSING -> CLOSED
  *     they dial                                  CONFIRMING -> UP -> CLOSING -> CLOSED
@@ -54,8 +54,8 @@ enum br_link_stage {
 
 /* How a link has ended. */
 enum br_link_end {
-    BR_LINK_END_ORDERLY, /* one side meant it: our own bye, a refusal, or a newer link */
-    BR_LINK_END_BYE,     /* the other side has said so */
+    BR_LINK_END_ORDERLY, /* we have said bye, or one side has refused or replaced the link */
+    BR_LINK_END_BYE,     /* the other side has said bye */
     BR_LINK_END_RESTART, /* the other side is about to restart */
     BR_LINK_END_FIN,     /* it was up, and was closed without a bye */
     BR_LINK_END_ERROR,   /* reset, refused by the kernel, timed out, or broken by what came */
@@ -112,9 +112,9 @@ struct br_link {
     uint32_t slot;                  /* of the member; 0 from CLOSING on */
     uint32_t awaited;               /* how many of our records they must have read */
     uint32_t awaited_soon;          /* the same without the unhurried ones at the end */
-    uint32_t receipted;             /* how many they have */
+    uint32_t receipted;             /* how many of our records they have confirmed */
     int dial_error;                 /* the kernel has ended our dial, and we wait for an invited member */
-    uint32_t dial_incarnation;      /* the member's, at that time */
+    uint32_t dial_incarnation;      /* the member's, when our dial ended */
     struct br_link_resume resume;   /* with `says_resume`: our first frame */
     uint16_t common;                /* by bit: our channels that they have too */
     uint16_t resumed;               /* by bit: those that continue from an older link */
@@ -126,7 +126,7 @@ struct br_link {
     uint8_t purpose;                    /* enum br_link_purpose */
     uint8_t stage;                      /* enum br_link_stage */
     bool is_dialled;                    /* by us */
-    bool is_open_withheld;              /* TLS had no memory for it, so the driver never hears of this link */
+    bool is_open_withheld;              /* TLS had no memory to open the link, so the driver never hears of it */
     bool is_chunk_out;                  /* the driver has `out`, and has not said that it is sent */
     bool we_want;
     bool they_want;
@@ -140,12 +140,12 @@ struct br_link {
     bool owes_receipt;  /* at once */
     bool asks_receipt;  /* our next receipt asks for theirs */
     bool is_probed;     /* a module has sent something that they answer */
-    bool is_superseded; /* we have told them how much of it we read, so we read and write no more */
+    bool is_superseded; /* we have told them how far we read this link, and use it no more */
     bool is_invited;    /* we dial because they have asked us to */
     bool has_crossed;   /* their own dial has arrived meanwhile, so the log must not blame a firewall */
     bool owes_invitation;
     bool meets_restart; /* we dialled a member that had announced a restart, so a failure says nothing of the path */
-    bool is_retiring; /* it works, but its TLS is out of date, so a replacement is no news */
+    bool is_retiring; /* we replace the link only for its outdated TLS, so we log no stall */
 };
 
 struct br_link_want {
@@ -229,10 +229,10 @@ struct br_link *br_links_find_stream(const struct br_links *links, uint32_t numb
 
 /* Dials a replacement for a link that is up, unless one is on its way. */
 void br_link_renew(struct br_links *links, struct br_link *link);
-/* Closes a link with a bye. Whoever wants it dials again. */
+/* Closes a link with a bye. A side that wants the link dials again. */
 void br_link_retire(struct br_links *links, struct br_link *link);
 
-/* What has kept links from opening may be gone: ends their pauses. Returns one of their members, or 0 if none. */
+/* An obstacle may be gone, so we dial at once for each failed want. Returns the member of one of them, or 0. */
 uint32_t br_links_redial_all(struct br_links *links);
 
 /* The member is dead or has left: ends its links and wants. */
@@ -269,7 +269,7 @@ int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_
 
 /* ---- stall.c ---- */
 
-/* Something on the way may have forgotten our connections: finds out which data links still deliver. */
+/* A firewall may have forgotten our connections. Finds out which data links still deliver. */
 void br_links_check_all(struct br_links *links);
 /* The same for the data link with one member, if it is up. */
 void br_links_check_member(struct br_links *links, uint32_t slot);

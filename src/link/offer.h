@@ -1,7 +1,7 @@
 /*
- * The *offer*: the first message of a stream or link without TLS says that its sender would accept TLS. So a member at
- * `send` can tell one at `accept` from one at `off`. Others ignore it (docs/spec/wire/tls.md).
- * In the answer to a sync that had one, it says that the sender has notes.
+ * The *offer*: the first message of a stream or link without TLS says that its sender would accept TLS. So a member
+ * at `send` can tell one at `accept` from one at `off`. Other members ignore the offer (docs/spec/wire/tls.md). In
+ * the answer to a sync that had an offer, the offer says that the sender has revocation records.
  *
  * It is the first entry of the message's map, "Tls": true. The same bytes follow a heartbeat state, which has none.
  */

@@ -4,7 +4,7 @@
 
 #include "link/link.h"
 
-/* A link that has been up for this long counts as a success. */
+/* After a link has been up for this long, we forget the failures before it, and redial quickly when it ends. */
 #define BR_LINK_LASTING (30 * BRUIT_SECOND)
 /* A receiver renews the credit of a channel whenever it has consumed this many bytes. Part of the wire. */
 #define BR_LINK_CREDIT_STEP 262144
@@ -24,7 +24,7 @@ static inline bool br_link_is_later(uint32_t count, uint32_t other)
 /* ---- table.c ---- */
 
 void br_link_set_timer(struct br_links *links, bruit_time *timer, bruit_time delay);
-/* Also takes the timer out of the table's deadline, so that it wakes nobody. */
+/* Also takes the timer out of the table's deadline, or the driver would wake the engine for nothing. */
 void br_link_cancel_timer(struct br_links *links, bruit_time *timer);
 /* A link with this member in a stage from `first` to UP, or NULL. */
 struct br_link *br_links_find(const struct br_links *links, uint32_t slot, unsigned purpose,
@@ -47,11 +47,11 @@ void br_link_detach(struct br_links *links, struct br_link *link, enum br_link_s
                     enum br_link_end end, int error);
 /* Takes the link out of the table. The driver has no stream of it any more. */
 void br_link_free(struct br_links *links, struct br_link *link);
-/* We close it: says bye if the other side can read one, and tells the listener. */
+/* Closes the link from our side: says bye if the other side can read one, and tells the listener. */
 void br_link_close(struct br_links *links, struct br_link *link, enum br_link_end end, int error);
 /* Closes the data link of this direction that has been idle for longest. False if each is wanted or busy. */
 bool br_links_close_idle(struct br_links *links, bool is_dialled);
-/* The same as br_link_close() for what the other side did wrong, which is counted. */
+/* The other side has sent something invalid. Counts that, and closes the link. */
 void br_link_drop(struct br_links *links, struct br_link *link, enum bruit_drop reason);
 
 /* ---- wants.c ---- */
@@ -103,7 +103,7 @@ void br_link_verify_channels(const struct br_links *links, const struct br_link 
 
 /* ---- stall.c ---- */
 
-/* Data has come, or they have asked. */
+/* Plans our receipt, because the other side has sent data or has asked for one. */
 void br_link_owe_receipt(struct br_links *links, struct br_link *link, enum br_link_haste haste);
 /* Has a receipt waited so long that it should go with a record that we write anyway? */
 bool br_link_receipt_has_waited(const struct br_links *links, const struct br_link *link);
@@ -113,11 +113,11 @@ void br_link_await(struct br_links *links, struct br_link *link, enum br_link_ha
 void br_link_heard(struct br_links *links, struct br_link *link);
 /* Finds out whether a data link that is up still delivers. */
 void br_link_check(struct br_links *links, struct br_link *link);
-/* It does not: dials its replacement, or closes it if that has failed for too long. */
+/* The link no longer delivers. Dials its replacement, or closes the link if that has failed for too long. */
 void br_link_stall(struct br_links *links, struct br_link *link);
 /* They have welcomed our `link`, which will take the place of `older`. */
 void br_link_supersede(struct br_links *links, struct br_link *link, struct br_link *older);
-/* `link` takes that place now. */
+/* `link` takes the place of `older` now. After a stall, logs that and adjusts our patience with the member. */
 void br_link_note_replaced(struct br_links *links, struct br_link *link, const struct br_link *older);
 /* For a link that is up. */
 void br_link_tick_stall(struct br_links *links, struct br_link *link);

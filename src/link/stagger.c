@@ -26,7 +26,10 @@ void br_link_stagger(struct br_links *links, struct br_link *link)
     link->stagger_at = BRUIT_NEVER;
     for (uint32_t i = 0; i < links->count; i++) {
         struct br_link *other = links->items[i];
-        /* Among three members both ends want each link, so the wants would go round for ever. */
+        /*
+         * Among three members both ends want each link. We leave such links alone, or each repeated want would
+         * cause the next one, for ever.
+         */
         if (other == link || !is_wanted_watch_link(other) || (link->they_want && other->they_want))
             continue;
         bruit_time apart = br_time_since(other->idle_since, link->idle_since);

@@ -20,8 +20,8 @@
 /* One receipt covers all that comes in this time, so a busy link has about one a second. */
 #define RECEIPT_DELAY BRUIT_SECOND
 /*
- * In this time a link that carries announcements of topics mostly carries one back, and the receipt with it. With the
- * patience, a dead link is still replaced within 5 s.
+ * We delay an unhurried receipt so long, because we mostly send an announcement of topics meanwhile, which takes it
+ * along. With STALL_PATIENCE, the sender still replaces a dead link within 5 s.
  */
 #define RECEIPT_DELAY_UNHURRIED (3 * BRUIT_SECOND)
 /*
@@ -29,7 +29,10 @@
  * that are due within this time of each other share one tick.
  */
 #define RECEIPT_SLACK (100 * BRUIT_MILLISECOND)
-/* What the network may add: a round trip, and two retransmissions. With the dial, a replacement takes under 5 s. */
+/*
+ * How long we wait beyond the delay of a receipt, before we call the link stalled: a round trip, and two
+ * retransmissions. With the dial, a replacement takes under 5 s.
+ */
 #define STALL_PATIENCE (1500 * BRUIT_MILLISECOND)
 #define STALL_REDIAL BRUIT_SECOND
 /* A link that is stalled for this long, or for stream_timeout, ends without a replacement. */
@@ -71,7 +74,7 @@ static void wait_at_most(struct br_links *links, struct br_link *link, bruit_tim
         br_link_set_timer(links, &link->stall_at, patience);
 }
 
-/* Without receipts, the probe comes after this time, and has a patience of its own. */
+/* We probe a member without receipts after this time, and probe_link() then allows for the network. */
 static bruit_time patience_for(const struct br_link *link, enum br_link_haste haste)
 {
     return receipt_delay(haste) + (link->has_receipts ? STALL_PATIENCE : 0);
@@ -167,7 +170,7 @@ void br_link_stall(struct br_links *links, struct br_link *link)
     }
     br_link_set_timer(links, &link->stall_at, STALL_REDIAL);
     if (br_links_find_unfinished(links, link->slot, BR_LINK_DATA) == NULL)
-        (void)br_link_dial(links, link->slot, BR_LINK_DATA); /* without room, at the next attempt */
+        (void)br_link_dial(links, link->slot, BR_LINK_DATA); /* without room, we try again after STALL_REDIAL */
 }
 
 void br_link_renew(struct br_links *links, struct br_link *link)
@@ -175,7 +178,7 @@ void br_link_renew(struct br_links *links, struct br_link *link)
     BR_ASSERT(link->stage == BR_LINK_UP);
     link->is_retiring = true;
     if (br_links_find_unfinished(links, link->slot, (enum br_link_purpose)link->purpose) == NULL)
-        (void)br_link_dial(links, link->slot, (enum br_link_purpose)link->purpose); /* the caller asks again */
+        (void)br_link_dial(links, link->slot, (enum br_link_purpose)link->purpose); /* if full, the caller retries */
 }
 
 void br_link_retire(struct br_links *links, struct br_link *link)
@@ -189,7 +192,7 @@ void br_link_supersede(struct br_links *links, struct br_link *link, struct br_l
     BR_ASSERT(older->stage == BR_LINK_UP);
     if (!link->has_receipts || !older->has_receipts)
         return;
-    br_link_stall(links, older); /* so that it ends if `link` never comes up */
+    br_link_stall(links, older); /* or `older` would stay for ever if `link` never came up */
     if (older->stage != BR_LINK_UP)
         return;
     older->is_superseded = true;

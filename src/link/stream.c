@@ -83,7 +83,10 @@ void br_link_closed(struct br_links *links, struct br_link *link, int error)
 
 /* ---- what the driver is told ---- */
 
-/* A pull calls no listener. So a link whose record cannot be written waits for the next tick, which ends it. */
+/*
+ * We must not call the listener while the driver pulls. So if we cannot write a record, we leave it to the next
+ * tick to end the link.
+ */
 static void write_owed(struct br_links *links, struct br_link *link)
 {
     if (link->out.bytes.size == 0 && link->owes_bye)

@@ -147,7 +147,10 @@ struct br_link *br_link_dial(struct br_links *links, uint32_t slot, enum br_link
     return link;
 }
 
-/* A watch link that does not open is a hint, which should not come later than that of a probe. */
+/*
+ * We give a watch link only one probe interval to open. Its failure is a hint for the detector, and would otherwise
+ * come later than that of a probe.
+ */
 void br_link_enter(struct br_links *links, struct br_link *link, enum br_link_stage stage)
 {
     const struct bruit_config *config = &links->core->config;
@@ -189,7 +192,7 @@ static void replace_link(struct br_links *links, struct br_link *link, const str
         resume != NULL && older != NULL && older->has_receipts && resume->older == br_link_id(older);
     if (resume != NULL && link->is_dialled && !(resumes && older->is_superseded)) {
         br_link_close(links, link, BR_LINK_END_ERROR,
-                      BRUIT_ERESET); /* We have given up what they continue. */
+                      BRUIT_ERESET); /* they resume a link that we have given up */
         return;
     }
     if (older == NULL)
@@ -310,7 +313,10 @@ static void expire_link(struct br_links *links, struct br_link *link)
     } else if (link->stage == BR_LINK_UP) {
         close_as_idle(links, link);
     } else {
-        /* A member that has restarted since it refused us may well accept the next dial. */
+        /*
+         * If the member has restarted since it refused our dial, we report a timeout. The old error would tell the
+         * modules that the new process refuses too.
+         */
         bool is_error_current =
             link->dial_error != 0 && link->dial_incarnation == links->core->view.incarnation[link->slot];
         br_link_close(links, link, BR_LINK_END_ERROR, is_error_current ? link->dial_error : BRUIT_ETIMEOUT);

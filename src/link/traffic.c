@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "link/parts.h"
 
-/* TLS adds less than this to a record, which must still fit into one write of the driver. */
+/* We leave so many bytes of a record free for TLS, or the record would not fit into one write of the driver. */
 #define TLS_OVERHEAD 128
 
 #define LINK_PIECE_MAX 16384
@@ -131,7 +131,10 @@ void br_link_offer_resume(struct br_link *link, const struct br_link *older)
         (struct br_link_resume){.older = br_link_id(older), .read = (uint32_t)older->receiving.count};
 }
 
-/* Credits may have been lost too, so both sides begin with the first one again. */
+/*
+ * Queues again what the other side has not read. The old link may have lost credits too, which would block the
+ * channel, so both sides begin with CREDIT_FIRST again.
+ */
 static void rewind_channel(struct br_links *links, struct br_channel *channel, uint32_t read)
 {
     free_receipted(links, channel, read);
@@ -393,7 +396,10 @@ static size_t owed_size(const struct br_links *links, const struct br_link *link
     return owes ? least_of(size, BR_LINK_FRAMES_MAX - (has_tls ? TLS_OVERHEAD : 0)) : 0;
 }
 
-/* An end without a bye is evidence of a crash. So it needs no memory, whose lack may be why the link ends. */
+/*
+ * The other side takes an end without a bye for a sign of our crash. So we allocate nothing for the bye: lack of
+ * memory may be why we close the link.
+ */
 void br_link_write_bye(struct br_link *link)
 {
     BR_ASSERT(link->stage == BR_LINK_CLOSING);
@@ -487,7 +493,10 @@ static void take_credit(struct br_links *links, struct br_link *link, unsigned n
 
 static void take_bye(struct br_links *links, struct br_link *link, uint8_t reason)
 {
-    /* A want goes before the messages that it is for, so a side that found the link idle has read none of them. */
+    /*
+     * The error 0 tells our modules that their messages were not read. We send a want before its messages, so a
+     * side that found the link idle has read none of them.
+     */
     br_link_close(links, link, reason == BYE_RESTART ? BR_LINK_END_RESTART : BR_LINK_END_BYE,
                   reason == BYE_IDLE ? 0 : BRUIT_ECLOSED);
     link->owes_bye = false;
@@ -605,7 +614,8 @@ void br_link_read_records(struct br_links *links, struct br_link *link, struct b
         read_link_record(links, link, &r);
     if (link->stage != BR_LINK_UP)
         return;
-    if (link->has_receipts && link->in_size > 0) /* On a slow path one record can take seconds. */
+    /* On a slow path one record can take seconds. We confirm a part too, or the sender would see a stall. */
+    if (link->has_receipts && link->in_size > 0)
         br_link_owe_receipt(links, link, BR_LINK_SOON);
     br_link_heard(links, link);
     br_link_review(links, link);

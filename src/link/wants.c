@@ -165,7 +165,10 @@ static void dial_link(struct br_links *links, struct br_link_want *want)
         br_links_plan_redial(links, want, takes_links ? BRUIT_EFULL : BRUIT_ENOENT);
 }
 
-/* Without this, a module that talks to many members in turn would fill the table with idle links. */
+/*
+ * Closes idle links for the dials that are due. Otherwise a module that talks to many members in turn would fill
+ * the table with them.
+ */
 static void make_room_to_dial(struct br_links *links)
 {
     uint32_t needed = 0;
