@@ -14,7 +14,7 @@
 #include "codec/addr.h"
 #include "detect/watch/parts.h"
 
-/* A kernel sends only about six ICMP errors at once. */
+/* We ask for an ICMP error only in so many steps, because the member's kernel sends only about six at once. */
 #define ICMP_TRIES 3
 /* After a reset we dial again at once, so often. The listener of a dying process outlives its links by a moment,
  * and resets what it has accepted. */
@@ -104,7 +104,7 @@ void br_confirm_acked(struct br_watch *w, uint32_t slot, uint32_t seq)
         end_exam(w, exam, BR_FOUND_ALIVE);
 }
 
-/* Connections and reports with the old number no longer count. */
+/* Gives the confirmation a new number, so that we ignore the connections and reports that are under way. */
 static void renumber(struct br_watch *w, struct br_confirm *exam)
 {
     w->last_number += w->last_number + 1 == BR_QUORUM_DIAL ? 2 : 1;
@@ -294,7 +294,7 @@ static bool add_asker(struct br_confirm *exam, struct br_asker asker)
     while (i < exam->asker_count && exam->askers[i].slot != asker.slot)
         i++;
     if (i == BR_ASKERS_MAX)
-        return false; /* no room: it gets a report only each time that it asks */
+        return false; /* no room: we report to this watcher only when it asks */
     bool is_new = i == exam->asker_count || exam->askers[i].number != asker.number;
     exam->askers[i] = asker;
     exam->asker_count = (uint8_t)(exam->asker_count + (i == exam->asker_count));
@@ -418,7 +418,7 @@ void br_confirm_report(struct br_watch *w, uint32_t from, uint32_t subject, cons
         }
         if (note->flag == BR_FOUND_ALIVE)
             br_confirm_pass_suspicion_through(w, exam, from);
-        /* Do not pass a witness's finding on to those who asked for our own. */
+        /* Our askers want our own finding, so we do not pass that of a witness on to them. */
         exam->asker_count = 0;
         end_exam(w, exam, (enum br_prober_finding)note->flag);
         return;

@@ -13,7 +13,7 @@
 #include "detect/watch/parts.h"
 #include "member/pick.h"
 
-/* A random target that does not answer twice may be on the other side of the partition. */
+/* We replace the random target after so many tries without a receipt: it may be on the other side of a partition. */
 #define RANDOM_TRIES_MAX 2
 #define RANDOM_TARGET 2
 #define VERDICT_LIFETIME_MIN BRUIT_SECOND
@@ -102,7 +102,7 @@ void br_failures_retarget(struct br_watch *w)
     set_target(w, RANDOM_TARGET, slot);
 }
 
-/* Without memory, gossip alone spreads it. */
+/* Without memory we do not log the verdict, and only gossip spreads it. */
 void br_watch_failure_taken(struct br_watch *w, uint32_t slot, struct bruit_bytes accuser)
 {
     struct br_core *core = w->core;

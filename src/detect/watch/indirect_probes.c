@@ -70,7 +70,8 @@ static void choose_witnesses(struct br_watch *w, struct br_confirm *exam)
             exam->witnesses[i].reported_at >= br_confirm_reports_due(w))
             exam->witnesses[kept++] = exam->witnesses[i];
     exam->witness_count = kept;
-    if (br_is_large_cluster(w->core) && w->roll.stage == BR_QUORUM_MAJORITY) /* unsampled ones may be dead */
+    /* We prefer members that have answered our sample, because the others may be dead and would never report. */
+    if (br_is_large_cluster(w->core) && w->roll.stage == BR_QUORUM_MAJORITY)
         add_witnesses(w, exam, &before, fits_witness_and_has_answered);
     add_witnesses(w, exam, &before, fits_witness);
     exam->asked_at = br_time_max(w->core->now, 1);

@@ -7,7 +7,7 @@
 #include "member/large_cluster.h"
 #include "member/ping.h"
 
-/* A link fails only after about this much silence. */
+/* A kernel reports a watch link as broken only after about this much silence. */
 #define BR_LINK_NOTICE (900 * BRUIT_MILLISECOND)
 
 /* ---- ring.c ---- */

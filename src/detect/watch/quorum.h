@@ -9,16 +9,16 @@
 
 enum mark {
     UNCALLED, /* not pinged; also a member that has joined or refuted since */
-    AWAITED,  /* the leader's count has yet to tell us about it */
+    AWAITED,  /* the leader's count has yet to tell us about the member */
     CALLED,
     PASSED_OVER, /* absent, and another member pings it or confirms its failure */
     DIALLING,
     HELD,    /* a connection has opened, and brought no answer */
     DIALLED, /* no connection opens */
     REFUSED,
-    ENDED, /* it refuses, and our links show that this is a crash */
+    ENDED, /* the member refuses connections, and our links show that this is a crash */
     ANSWERS_BY_STREAM,
-    BRIDGED, /* it answers only through a relay, so it can be no relay or indirect prober */
+    BRIDGED, /* the member answers only through a relay, so it can be no relay or indirect prober */
     PRESENT,
 };
 

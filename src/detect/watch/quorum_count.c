@@ -24,7 +24,10 @@ static bool is_in_count(const struct br_watch *w, uint32_t slot)
 
 /* ---- the caller ---- */
 
-/* The average part fills half of a datagram, which leaves room for the largest. */
+/*
+ * We aim at half a datagram for each part. Hashes divide the members unevenly, and we could not send a part that is
+ * too large.
+ */
 static uint32_t parts_needed(const struct br_watch *w)
 {
     size_t present = 0, fitting = w->core->config.packet_size_max / sizeof(uint32_t);

@@ -24,7 +24,7 @@ void br_quorum_sample_draw(struct br_watch *w)
             roll->marks[slot] = CALLED;
 }
 
-/* A lead of 2.5 standard deviations is clear: 24 of 32, or 79 of 128. */
+/* We trust a lead of 2.5 standard deviations: 24 of 32, or 79 of 128. A smaller one may be chance. */
 enum br_sample br_quorum_sample_judge(const struct br_watch *w)
 {
     int64_t present = 0, absent = 0;

@@ -45,7 +45,7 @@ void br_restarts_member_changed(struct br_watch *w, uint32_t slot)
         if (other->slot == slot && other->incarnation == wait.incarnation)
             return;
     struct restart_wait *place = br_ring_push(&w->restarts);
-    if (place == NULL) /* the probes decide */
+    if (place == NULL) /* without memory, we leave the member to the probes */
         return;
     *place = wait;
     br_watch_set_timer(w, &place->until, w->window_min + BR_LINK_NOTICE);

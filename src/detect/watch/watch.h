@@ -90,7 +90,7 @@ enum br_quorum_stage {
 struct br_quorum_check {
     bruit_time started;
     bruit_time step_at;
-    bruit_time open_until;     /* until then, answers through relays are waited for */
+    bruit_time open_until;     /* until then, we wait for answers through relays */
     bruit_time deferred_until; /* until then, we leave the quorum check to `caller` */
     bruit_time rest_until;     /* no new check before this */
     bruit_time fail_at;        /* in a minority: when the absent fail; else BRUIT_NEVER */
@@ -117,7 +117,7 @@ struct br_failure_log {
     uint32_t first; /* the number of the first entry */
     struct br_failure_target {
         uint32_t slot;
-        uint32_t received; /* it has the entries before this number */
+        uint32_t received; /* the target has the entries before this number */
         uint8_t tries;
         bool is_owed;
     } targets[BR_FAILURE_TARGETS];
@@ -243,7 +243,7 @@ uint32_t br_watch_ack(struct br_watch *w, uint32_t seq);
 void br_watch_probe_answered(struct br_watch *w, bruit_time round_trip);
 /* How long an answer takes, as our latest probes show; 0 until two have been answered. */
 bruit_time br_watch_round_trip(const struct br_watch *w);
-/* How long the answer to one datagram is waited for: a step, or more on slow links. */
+/* How long we wait for the answer to one datagram: a step, or more on slow links. */
 bruit_time br_watch_answer_time(const struct br_watch *w);
 /* Our ping `seq` has come back with "port unreachable". */
 void br_watch_no_port(struct br_watch *w, uint32_t seq);
