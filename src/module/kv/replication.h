@@ -50,7 +50,7 @@ enum {
     BR_KV_PUSH = 8,    /* sent without a question */
     BR_KV_STALE = 16,  /* the sender may hold deleted values of forgotten actors (upgrade.c) */
     BR_KV_FORGOT = 32, /* the sender descends from a store that has forgotten actors */
-    BR_KV_NEW = 64,    /* the sender cannot know whether it does */
+    BR_KV_NEW = 64,    /* the sender cannot know whether BR_KV_FORGOT applies to it */
     BR_KV_BULK = 128,  /* the sender of this question welcomes a larger answer */
 
     BR_KV_WHO = 128, /* in the question BR_KV_DIGEST: the sender can read BR_KV_WITH_ACTOR */
@@ -194,7 +194,10 @@ void br_kv_on_ack(struct br_kv *kv, struct br_reader *r);
 /* A receiver asks for larger answers only while they arrive within this time, so slow links do not time out. */
 #define BR_KV_QUICK (300 * BRUIT_MILLISECOND)
 
-/* A write from the log may be this old, which lengthens its ttl at the receiver by as much. */
+/*
+ * The log keeps a write so long. Its ttl stands still meanwhile, so the value may expire this much later at a
+ * receiver.
+ */
 #define BR_KV_LOG_RETENTION (4 * BRUIT_SECOND)
 
 struct br_kv_log {
@@ -265,7 +268,7 @@ void br_kv_on_batch(struct br_kv *kv, bruit_node from, struct br_reader *r);
 #define BR_KV_PATHS_MAX 128
 #define BR_KV_WANTS_MAX 256
 
-/* Up to so many keys, a list (10 bytes a key) is shorter than a branch (70 bytes). */
+/* We answer with a list for up to so many keys: at 10 bytes a key, it is about as short as a branch of 70 bytes. */
 #define BR_KV_LEAF_KEYS 8
 /* With BR_KV_BULK: a peer that lacks many keys needs the lists anyway, and saves a level of the tree. Older releases
  * remember 16,384 keys, which the lists of one answer must not exceed. */
@@ -286,8 +289,8 @@ enum br_kv_sync_state {
 /* How the peer of a comparison was chosen. */
 enum br_kv_sync_cause {
     BR_KV_SYNC_DRAWN, /* at random */
-    BR_KV_SYNC_NAMED, /* it has joined, or has what we lack */
-    BR_KV_SYNC_TURN,  /* it asked for the comparison, so we do not ask for one in return */
+    BR_KV_SYNC_NAMED, /* the peer has joined, or has what we lack */
+    BR_KV_SYNC_TURN,  /* the peer asked for the comparison, so we do not ask for one in return */
 };
 
 /*

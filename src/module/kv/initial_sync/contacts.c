@@ -52,7 +52,7 @@ void br_kv_contacts_require_list(struct br_kv *kv, bool is_source)
     BR_ASSERT(br_kv_catchup_is_active(kv));
     struct br_kv_catchup *c = kv->catchup;
     uint32_t members = br_kv_contact_peek(kv, kv->sync.node).members;
-    if (br_host_knows_only_rumours(kv->host)) /* an earlier demand is not met, so this one replaces it */
+    if (br_host_knows_only_rumours(kv->host)) /* this demand replaces an earlier one that is still open */
         c->has_required_list = false;
     bool is_required = br_host_awaits_state(kv->host) && is_source && may_source_know_more(kv, members);
     c->has_required_list |= is_required;

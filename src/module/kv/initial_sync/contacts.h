@@ -5,19 +5,19 @@
 #include "module/kv/initial_sync/state.h"
 
 struct br_kv_contact {
-    uint32_t members; /* how many it lists. If we list fewer, an unknown member may have keys */
+    uint32_t members; /* how many the peer lists. If we list fewer, an unknown member may have keys */
     uint8_t pings;
     bool is_seed;
     bool has_answered;
     bool is_synced;
-    bool has_source; /* it is catching up, and has found a synced peer */
+    bool has_source; /* the peer is catching up, and has found a synced peer */
     uint8_t doubt;   /* its BR_KV_IN_DOUBT and BR_KV_LOST_SOURCE */
     bool is_compared;
     bool has_failed;  /* a comparison with it has ended incomplete */
-    bool is_outdated; /* it hides its state from us (module/kv/upgrade.c) */
+    bool is_outdated; /* the peer hides its state from us (module/kv/upgrade.c) */
 };
 
-/* NULL without memory: the peer is then ignored. */
+/* Returns NULL without memory, and the caller then ignores the peer. */
 struct br_kv_contact *br_kv_contact_of(struct br_kv *kv, bruit_node node);
 /* All zero for a peer of which nothing is known. */
 struct br_kv_contact br_kv_contact_peek(const struct br_kv *kv, bruit_node node);

@@ -158,7 +158,7 @@ bool bruit_kv_is_held_back(const struct bruit_engine *engine, char *why, size_t 
         br_text_char(&text, (char)clause.data[i]);
     br_text_string(&text, ". A cluster may exist, so it waits until that is mended. -start-empty (start_empty in a "
                           "library) lets it into no cluster, and is only for founding one");
-    (void)br_text_end(&text); /* may be cut */
+    (void)br_text_end(&text); /* a short buffer truncates the sentence */
     return true;
 }
 

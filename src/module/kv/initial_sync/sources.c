@@ -15,7 +15,10 @@
 #define FIRST_COMPARISON (10 * BRUIT_SECOND)
 /* A source then has 6.4 s for its first answer. With more, few sources could be tried within BR_KV_GIVE_UP. */
 #define DOUBLINGS_MAX 5
-/* A member of our zone answers only after gossip has told it of us. A far copy waits so long for that. */
+/*
+ * We delay a copy from another zone so long. A member of our zone answers only after gossip has told it of us, and
+ * we would fetch across the line what we can get nearby.
+ */
 #define NEAR_WAIT (2 * BRUIT_SECOND)
 #define NEAR_PINGS 8
 /* A member of our zone that answers pings, but delivers no keys, must not interrupt the far copy for ever. */
@@ -44,7 +47,7 @@ void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes
         c->has_lost_store |= br_host_runs_0_4(kv->host, node);
     }
     if (br_kv_catchup_is_awaited(kv) && c->round_at == BRUIT_NEVER && changes & BRUIT_CHANGE_JOINED)
-        c->round_at = br_kv_now(kv); /* for the census */
+        c->round_at = br_kv_now(kv); /* the next round asks the new member whether it has a store */
     if (br_kv_catchup_is_done(kv) || !(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) ||
         !bruit_host_is_peer(kv->host, node))
         return;
@@ -76,7 +79,7 @@ static bool is_in_own_zone(const struct br_kv *kv, bruit_node node)
     return br_kv_share_zone(kv, bruit_member_self(bruit_host_engine(kv->host)), node);
 }
 
-/* A member without the tag does not know which peers are near. */
+/* Without a tag `zone` of our own we keep any source, because we cannot tell which peers are near. */
 static bool wants_near_source(const struct br_kv *kv)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
@@ -130,7 +133,7 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
         br_kv_catchup_on_progress(kv);
     if (!kv->catchup->has_any_answer)
         kv->catchup->give_up_at = br_time_max(kv->catchup->give_up_at, br_time_add(br_kv_now(kv), FIRST_COMPARISON));
-    if (!contact->has_answered) /* its answers may have gone to our former address so far */
+    if (!contact->has_answered) /* the peer's answers may have gone to our former address so far */
         br_kv_sync_on_first_answer(kv, from);
     contact->has_answered = kv->catchup->has_any_answer = true;
     contact->members = members;
@@ -141,7 +144,7 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
     br_kv_obstacle_note_peer(kv, from, !contact->is_synced && (flags & BR_KV_HELD_BACK));
     if (br_kv_catchup_is_awaited(kv))
         br_kv_obstacle_note_acceptance(kv, from, contact->is_compared && (flags & BR_KV_ACCEPTS));
-    if (!contact->is_synced && kv->catchup->source == from) /* it has restarted */
+    if (!contact->is_synced && kv->catchup->source == from) /* our source has restarted */
         kv->catchup->source = 0;
     bool is_nearer = wants_near_source(kv) && is_in_own_zone(kv, from) && !contact->has_failed;
     if (!contact->is_synced || !(is_nearer || may_interrupt(kv, from)))

@@ -10,13 +10,22 @@
 #include "base/check.h"
 #include "module/kv/replication/targets.h"
 
-/* What a target may take beyond the time of its line. */
+/* We wait so long for a receipt, beyond the round trips to the target, before we send to its stand-ins too. */
 #define FLOOD_PATIENCE (200 * BRUIT_MILLISECOND)
-/* A bad line stalls again and again. If we forgot that at once, the members behind it would feel each stall. */
+/*
+ * We keep the stand-ins of a slow target so long. A bad line stalls again and again, and each stall would otherwise
+ * delay the members behind the target.
+ */
 #define FLOOD_SLOW_TIME (2 * BRUIT_SECOND)
-/* A target may have had no memory for its receipt. */
+/*
+ * After this long we stop waiting for a receipt, and send the batches again: the target may have had no memory to
+ * answer.
+ */
 #define FLOOD_RESEND_TIME (10 * BRUIT_SECOND)
-/* Until its first receipt, we take another zone to be on another continent. */
+/*
+ * Until the first receipt from another zone, we assume the round trip to another continent. With less, we would
+ * take a distant contact for late.
+ */
 #define FLOOD_FAR_ROUND_TRIP (300 * BRUIT_MILLISECOND)
 #define FLOOD_FLIGHTS_MAX 64
 /* On a long line, the bytes of so many full batches may be under way: at most the credit of a link. */
@@ -70,7 +79,10 @@ static bool is_target_slow(const struct br_kv *kv, const struct br_kv_target *ta
 {
     if (target->flight_count == 0 || target->flights[0].datagrams != 0 || target->stands_for != 0)
         return false;
-    /* A second copy for another zone shares the line with the first, so a contact gets the time of TCP's slow start. */
+    /*
+     * We allow a contact the round trips of TCP's slow start. A copy for its stand-in would share the line to that
+     * zone, and only slow the first copy down.
+     */
     bruit_time line = round_trip_to(target) * (target->source != 0 ? 4 : 1);
     return br_time_since(target->flights[0].sent_at, br_kv_now(kv)) > FLOOD_PATIENCE + line + 2 * target->allowance;
 }
@@ -134,7 +146,7 @@ static bool send_in_flood(struct br_kv *kv, bruit_node to, struct br_writer w, b
 static void announce_flood(struct br_kv *kv, const struct br_kv_target *target, bool has_more)
 {
     struct br_writer w = write_flood_batch(kv, target, &(struct br_kv_flight){0}, 0, has_more);
-    (void)send_in_flood(kv, target->node, w, false); /* lost: the next batch tells */
+    (void)send_in_flood(kv, target->node, w, false); /* if this is lost, our next batch says the same */
 }
 
 void br_kv_flood_report_stranded(struct br_kv *kv)
@@ -198,13 +210,16 @@ static bool send_batch_as_datagram(struct br_kv *kv, struct br_kv_target *t)
     return true;
 }
 
-/* A near target has one batch under way, and a far one a batch for each round. */
+/*
+ * We keep one batch under way to a near target. A far one gets a batch in each round, or each write would also wait
+ * for the previous receipt.
+ */
 static uint32_t flights_allowed(const struct br_kv_target *target)
 {
     return 1 + (uint32_t)(round_trip_to(target) / BR_KV_FLOOD_INTERVAL);
 }
 
-/* On a long line, one batch for the whole window would leave the line idle until its receipt. */
+/* We divide the window into several batches. With only one, a long line would be idle until the receipt came. */
 static uint32_t batches_in_window(const struct br_kv_target *target)
 {
     return flights_allowed(target) < FLOOD_WINDOW_BATCHES ? flights_allowed(target) : FLOOD_WINDOW_BATCHES;
@@ -250,8 +265,11 @@ static void send_batches(struct br_kv *kv, struct br_kv_target *t)
     while (t->position < br_kv_log_end(kv) && t->flight_count < FLOOD_FLIGHTS_MAX) {
         if (send_batch_as_datagram(kv, t))
             continue;
-        (void)bruit_host_link_open(kv->host, t->node); /* refused: the target turns late */
-        /* A link takes several round trips. Meanwhile the target must not vouch for its store, as for a backup. */
+        (void)bruit_host_link_open(kv->host, t->node); /* without a link, the target turns late and gets stand-ins */
+        /*
+         * A link takes several round trips to open. So we tell the target at once that more follows, or it would
+         * take its store for current, and a backup there would lack our writes.
+         */
         if ((was_idle || t->flight_count > 0) && !t->is_late && !bruit_host_link_is_up(kv->host, t->node))
             announce_flood(kv, t, true);
         if (!send_batch_on_link(kv, t))
@@ -262,10 +280,11 @@ static void send_batches(struct br_kv *kv, struct br_kv_target *t)
 void br_kv_target_serve(struct br_kv *kv, struct br_kv_target *t)
 {
     bruit_time now = br_kv_now(kv);
-    br_kv_log_expire(kv); /* after a long pause of this process, it has writes that were replaced long ago */
+    /* After a long pause of this process, we would otherwise send writes that were replaced long ago. */
+    br_kv_log_expire(kv);
     if (t->flight_count > 0 && br_time_since(t->owed_since, now) > FLOOD_RESEND_TIME) {
         br_kv_target_rewind(t, t->position);
-        t->owed_since += FLOOD_RESEND_TIME / 2; /* it stays late */
+        t->owed_since += FLOOD_RESEND_TIME / 2; /* we do not reset it, so that the target stays late */
     }
     repeat_datagrams(kv, t);
     t->position = next_flight(kv, t, 0, 0).end;
@@ -288,7 +307,7 @@ void br_kv_flood_send_receipt(struct br_kv *kv, bruit_node to, uint64_t end, boo
     br_kv_write_number(&w, end);
     /* If kv_rate keeps us from passing the writes on, we must turn late, so that the sender goes round us. */
     br_write_u8(&w, br_kv_disk_is_busy(&kv->disk) || is_out_of_budget(kv, is_on_link));
-    (void)send_in_flood(kv, to, w, is_on_link); /* lost: the batch comes again */
+    (void)send_in_flood(kv, to, w, is_on_link); /* if this is lost, the sender repeats the batch */
 }
 
 /*
@@ -330,7 +349,8 @@ void br_kv_on_flood_receipt(struct br_kv *kv, bruit_node from, struct br_reader 
         return;
     struct br_kv_flight flight = target->flights[index];
     remove_flight(target, index);
-    while (flight.datagrams == 0 && index-- > 0) /* the link keeps the order, so earlier receipts were never sent */
+    /* The link keeps the order, so we need not wait for receipts of earlier batches: the target has sent none. */
+    while (flight.datagrams == 0 && index-- > 0)
         if (target->flights[index].datagrams == 0)
             remove_flight(target, index);
     if (is_busy) {

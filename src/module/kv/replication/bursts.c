@@ -23,11 +23,14 @@
 
 #define MS BRUIT_MILLISECOND
 
-/* The delay that each hop adds to a steady flow. Without a link, each batch costs a connection. */
+/*
+ * We ask a source that had no more writes again after this time, which each hop adds to a steady flow. Without a
+ * link, each batch costs us a connection.
+ */
 #define POLL_INTERVAL (20 * MS)
 /* Followers poll an idle source so long. A source that was idle for half of it offers its next write at once. */
 #define LINGER (400 * MS)
-/* Further offers are for members that missed the first one, or have a slow source. */
+/* We repeat our offer this often, for members that missed the first one or have a slow source. */
 #define OFFER_INTERVAL BRUIT_SECOND
 #define IDLE_TIME (2 * OFFER_INTERVAL)
 /* We leave a source that still lacks what another peer offered this long ago. */
@@ -38,7 +41,10 @@
 #define BATCH_SIZE_MIN 16384
 
 #define FEEDS_MAX 256
-/* All these batches together fit into the queue of the disk, and into the streams that one peer may open. */
+/*
+ * We pull at most so many batches at once. More might not fit into the queue of our disk, or into the streams that
+ * one peer may open.
+ */
 #define PULLS_MAX 6
 
 enum feed_state { IDLE, WAITING, PULLING };
@@ -270,7 +276,10 @@ void br_kv_on_offer(struct br_kv *kv, bruit_node from, struct br_reader *r)
     struct br_kv_dot dot;
     br_kv_read_dot(r, &dot);
     uint64_t base = br_kv_context_base(&kv->store.context, dot.actor);
-    /* At the start of a burst, gossip may have brought the offered write already; more will follow. */
+    /*
+     * We follow an offer even if gossip has brought the offered write already, or we would miss the rest of the
+     * burst.
+     */
     if (r->failed || dot.actor == kv->store.actor || dot.counter < base)
         return;
     struct br_kv_feed *feed = open_feed(kv, dot.actor);
@@ -335,7 +344,7 @@ static void on_source_drained(struct br_kv *kv, struct br_kv_feed *feed)
     if (has_spare(feed) && (idle >= LINGER || br_time_since(feed->spare_at, now) >= SOURCE_LAG_MAX)) {
         set_source(kv, feed, feed->spare);
         continue_feed(kv, feed);
-    } else if (idle >= LINGER || (br_kv_can_flood(kv) && !has_spare(feed))) { /* more would come as a flood */
+    } else if (idle >= LINGER || (br_kv_can_flood(kv) && !has_spare(feed))) { /* the source floods the rest */
         stop_following(kv, feed);
     } else {
         enter_state(kv, feed, WAITING, POLL_INTERVAL + idle / 2);

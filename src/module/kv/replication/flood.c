@@ -69,7 +69,7 @@ bool br_kv_flood_on_link(struct br_kv *kv, bruit_node node)
     if (target == NULL)
         return false;
     for (uint32_t i = 0; i < target->flight_count; i++)
-        if (target->flights[i].datagrams == 0) /* the batch may be lost */
+        if (target->flights[i].datagrams == 0) /* an earlier link may have lost this batch */
             br_kv_target_rewind(target, target->position);
     kv->flood.due_at = br_kv_now(kv);
     return true;
@@ -108,7 +108,8 @@ bool br_kv_flood_has_actor(const struct br_kv *kv, uint64_t actor)
 static struct br_kv_dot *add_passed(struct br_kv *kv, uint64_t actor)
 {
     struct br_kv_flood *f = &kv->flood;
-    if (br_table_count(&f->passed_by_actor) == FLOOD_ACTORS_MAX) { /* a flood may last for months */
+    /* A flood may last for months, so we start anew before the table grows without bound. */
+    if (br_table_count(&f->passed_by_actor) == FLOOD_ACTORS_MAX) {
         br_table_fini(&f->passed_by_actor);
         br_table_init(&f->passed_by_actor, kv->alloc);
     }
@@ -148,7 +149,10 @@ static bool keep_flooding(struct br_kv *kv)
     return f->targets != NULL;
 }
 
-/* What gossip would have carried waits for no round. We close the segment, so that it still fits into a datagram. */
+/*
+ * Without load we send at once, or a single write would be slower than by gossip. We close the segment, so that
+ * later writes do not make it too large for a datagram.
+ */
 static void hurry_flood(struct br_kv *kv)
 {
     if (br_kv_flood_is_loaded(kv) || kv->flood.targets == NULL)
@@ -186,7 +190,11 @@ static void merge_flooded_write(struct br_kv *kv, bruit_node from, uint64_t adop
     if (!advance_passed(kv, write.dot) && !merged.is_news && !is_adopted)
         return;
     bruit_node source = is_adopted ? bruit_member_self(bruit_host_engine(kv->host)) : from;
-    if (write.dot.actor != kv->flood.last_actor) /* one fast writer leaves gossip free for the others */
+    /*
+     * We count only changes of the writer as load, or one fast writer would make all others flood, although gossip
+     * is free for them.
+     */
+    if (write.dot.actor != kv->flood.last_actor)
         (void)br_kv_count_load(kv, item);
     kv->flood.last_actor = write.dot.actor;
     (void)br_kv_log_queue(kv, source, item, br_reader_left(r)); /* without memory, the members behind us see a gap */
@@ -218,7 +226,8 @@ void br_kv_on_flood(struct br_kv *kv, bruit_node from, bool is_on_link, uint64_t
         f->ahead = has_more ? from : 0;
         f->ahead_until = has_more ? br_time_add(br_kv_now(kv), BRUIT_SECOND) : BRUIT_NEVER;
     }
-    if (br_reader_left(r) >= BR_KV_BULK_MAX / 2) /* waiting for the round would fill no batch any further */
+    /* We pass a large batch on at once: waiting for the round would only delay it. */
+    if (br_reader_left(r) >= BR_KV_BULK_MAX / 2)
         f->due_at = br_kv_now(kv);
     while (!r->failed && br_reader_left(r) > 0)
         merge_flooded_write(kv, from, adopted, r);
@@ -248,7 +257,8 @@ void br_kv_flood_tick(struct br_kv *kv)
 {
     struct br_kv_flood *f = &kv->flood;
     bruit_time now = br_kv_now(kv);
-    if (f->ahead_until <= now) { /* the rest has fallen out of that neighbour's log */
+    /* The neighbour has announced more, and sent nothing. Its log may have dropped the writes, so we compare. */
+    if (f->ahead_until <= now) {
         br_kv_sync_soon(kv, f->ahead, 0);
         f->ahead = 0;
         f->ahead_until = BRUIT_NEVER;

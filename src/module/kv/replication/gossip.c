@@ -109,7 +109,7 @@ void br_kv_announce_write(struct br_kv *kv, struct br_kv_dot dot, struct bruit_b
     BR_ASSERT(size <= BR_KV_VALUE_MAX);
     uint8_t bytes[HEAD_MAX + BR_KV_KEY_MAX + 64];
     struct br_writer w;
-    size = size < BR_KV_SMALL_VALUE_MAX ? size : BR_KV_SMALL_VALUE_MAX; /* older releases read no more */
+    size = size < BR_KV_SMALL_VALUE_MAX ? size : BR_KV_SMALL_VALUE_MAX; /* older releases reject more */
     br_writer_init(&w, bytes, sizeof bytes);
     br_kv_write_head(&w, BR_KV_MESSAGE, BR_KV_ANNOUNCE);
     br_kv_write_announce(&w, &(struct br_kv_announce){.key = key, .dot = dot, .size = (uint32_t)size});
@@ -173,7 +173,7 @@ void br_kv_send_ack(struct br_kv *kv, const struct bruit_addr *to, uint64_t ack,
     br_kv_write_ack(&w, &(struct br_kv_ack){.ack = ack, .dot = dot, .status = status});
     br_kv_write_from(&w, br_kv_own_name(kv));
     BR_ASSERT(!w.failed);
-    (void)br_kv_send_addr(kv, to, br_writer_bytes(&w)); /* lost: we are asked again */
+    (void)br_kv_send_addr(kv, to, br_writer_bytes(&w)); /* if this is lost, the writer asks again */
 }
 
 void br_kv_on_ack(struct br_kv *kv, struct br_reader *r)
@@ -224,7 +224,7 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
         return;
     }
     if (tell.ack != 0 &&
-        from == 0) { /* we may have got the address of another cluster's member */
+        from == 0) { /* the writer may be of another cluster, whose member had our address, so we merge nothing */
         bruit_host_drop(kv->host, BRUIT_DROP_KV_STRANGER);
         return;
     }

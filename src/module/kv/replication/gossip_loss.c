@@ -1,14 +1,15 @@
 /*
- * The gossip of a write is used up within half a second. A cut that outlasts it and fails nobody would leave the write
- * to the periodic comparisons, because no member returns. There are two signs of such a cut. After either we ping, and
- * act on the first answer:
+ * The gossip of a write is used up within half a second. A partition that outlasts it and fails nobody would leave
+ * the write to the periodic comparisons, because no member returns. There are two signs of such a partition. After
+ * either we ping, and act on the first answer:
  *
  *     sign                                   we ping         and then
  *     no peer has passed our write back      random peers    offer our writes, which spreads them like a burst
  *     a peer has left a probe unanswered     that peer       compare with it, which helps whichever side was cut off
  *
- * A member can also miss the writes of others in a cut between two of its probes, and nobody gets a sign. So when a
- * store rests after a change, it sends its digest to its successor on the ring, which compares if it differs.
+ * A member can also miss the writes of others in a partition between two of its probes, and nobody gets a sign. So
+ * when a store rests after a change, it sends its digest to its successor on the ring, which compares if it
+ * differs.
  *
  * All of this only saves time. No guarantee depends on it.
  */
@@ -17,11 +18,17 @@
 
 /* A write is overdue after one to two pauses. The pause is that of the rounds of gossip, but no shorter than this. */
 #define SILENCE_PAUSE_MIN (200 * BRUIT_MILLISECOND)
-/* The pause grows by itself after each so many rounds of pings. */
+/* We lengthen the pause by its first value after each so many rounds of pings. */
 #define SILENCE_ROUNDS_A_STEP 12
-/* 24 s in a LAN. A longer cut fails members, and their return brings comparisons. */
+/*
+ * We stop pinging after so many rounds, 24 s in a LAN. A longer partition fails members, and we compare with them
+ * when they return.
+ */
 #define SILENCE_ROUNDS_MAX 48
-/* A cut that hides both a write and this digest also hides a probe, of which a LAN has one a second. */
+/*
+ * We send our digest so many pauses after the last change. A partition that hides both the write and the digest
+ * also hides a probe, of which a LAN has one a second, and so gives the second sign.
+ */
 #define SILENCE_REST_PAUSES 5
 
 #define SILENCE_TOP_BIT (UINT64_C(1) << 63)
@@ -32,7 +39,10 @@ static bruit_time after_pauses(const struct br_kv *kv, uint32_t count)
     return br_time_add(br_kv_now(kv), br_time_mul(pause, count));
 }
 
-/* A catch-up and a stop choose their own peers, and a failed comparison has its backoff. */
+/*
+ * We add no comparison during the initial sync or a shutdown, which choose their own peers, or in the backoff after
+ * a failed comparison.
+ */
 static bool may_add_comparison(const struct br_kv *kv)
 {
     return kv->options.sync_interval != 0 && kv->sync.is_in_use && !br_kv_catchup_is_active(kv) && !kv->is_leaving &&
@@ -81,8 +91,9 @@ void br_kv_loss_on_echo(struct br_kv *kv, struct br_kv_dot dot, bool has_earlier
 }
 
 /*
- * We are in no partition, so it is congestion that keeps our writes from coming back. If a flood relieves it, offers
- * would only add to it. Otherwise they must stay, or the lost writes would wait for anti-entropy for seconds.
+ * Writes of others reach us under load, so ours fail to come back because of congestion, and not of a partition. If
+ * we can flood, we stop waiting for them, as our offers would add to the congestion. If we cannot, we still offer
+ * them, or lost writes would wait seconds for anti-entropy.
  */
 void br_kv_loss_on_news(struct br_kv *kv)
 {
@@ -111,7 +122,10 @@ void br_kv_loss_on_change(struct br_kv *kv)
 
 /* ---- the end of a silence ---- */
 
-/* The first question of a comparison may be lost in the cut too, and would be repeated only after seconds. */
+/*
+ * We replace a comparison that still waits for its first answer. The partition may have swallowed its question,
+ * which we would repeat only after seconds.
+ */
 static void compare_after_silence(struct br_kv *kv, bruit_node peer)
 {
     if (kv->sync.state == BR_KV_SYNC_IDLE || kv->sync.state == BR_KV_SYNC_DIGEST)
@@ -125,7 +139,7 @@ void br_kv_loss_on_pong(struct br_kv *kv, bruit_node from)
     struct br_kv_loss *s = &kv->silence;
     BR_ASSERT(from != 0);
     BR_ASSERT((s->overdue & ~s->unheard) == 0);
-    if (s->rounds == 0) /* it answers a ping with another purpose */
+    if (s->rounds == 0) /* we have pinged this peer for another purpose */
         return;
     if (s->overdue != 0) {
         br_kv_broadcast_offer(kv, s->newest);

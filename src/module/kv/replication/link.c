@@ -22,7 +22,8 @@ bool br_kv_holds_question(struct br_kv *kv, bruit_node peer, bruit_time asked_at
 {
     if (br_time_since(asked_at, br_kv_now(kv)) >= HOLD_MAX || !br_host_is_receiving_slowly(kv->host, peer))
         return false;
-    br_kv_expect_large(kv, peer, SIZE_MAX); /* a stream ends after stream_timeout, however well it is going */
+    /* We open a link, because the engine ends a stream after stream_timeout, even while its bytes arrive. */
+    br_kv_expect_large(kv, peer, SIZE_MAX);
     return true;
 }
 

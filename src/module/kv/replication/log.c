@@ -178,7 +178,10 @@ static void add_segment(const struct br_kv *kv, struct batch *batch, const struc
     }
 }
 
-/* Without budget the batch is empty, and the peer pulls again. Parked questions go first, or they would starve. */
+/*
+ * Without budget we send an empty batch, and the peer pulls again. We do so too while questions are parked, or
+ * batches would leave no budget for their answers.
+ */
 size_t br_kv_log_allowed_size(struct br_kv *kv, uint64_t wanted)
 {
     uint64_t most = BR_KV_BULK_MAX;
@@ -195,7 +198,7 @@ void br_kv_on_pull(struct br_kv *kv, bruit_node from, struct br_reader *r)
     if (r->failed)
         return;
     br_kv_loss_on_echo(kv, pull.after, true);
-    /* After a long pause of this process, the log has writes that were replaced long ago. */
+    /* After a long pause of this process, we would otherwise send writes that were replaced long ago. */
     br_kv_log_expire(kv);
     struct batch batch = {.to = from, .last = pull.after, .size_wanted = br_kv_log_allowed_size(kv, pull.extent)};
     struct br_kv_position answer = {.after = pull.after};

@@ -248,7 +248,10 @@ static bruit_node read_sender(const struct br_kv *kv, bruit_node sender, struct 
     return sender == 0 || sender == named ? named : 0;
 }
 
-/* Failed members count. Any other name may be that of another cluster's member, whose peer had our address. */
+/*
+ * We merge a flood's datagram from any listed member, even a failed one. An unknown sender may belong to another
+ * cluster, of which a member had our address, and its writes must stay out of our store.
+ */
 static bool names_listed_member(const struct br_kv *kv, struct br_reader r)
 {
     struct bruit_status_member member;

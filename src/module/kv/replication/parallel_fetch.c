@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "module/kv/core.h"
 
-/* With fewer missing keys, one answer of the peer usually brings them all. */
+/* We ask no mirrors for fewer missing keys, because one answer of the peer usually brings them all. */
 #define MISSING_KEYS_MIN 256
 #define SHARE_MAX 1024
 
@@ -52,7 +52,11 @@ void br_kv_mirrors_choose(struct br_kv *kv)
     if (sync->mirror_count > 0 || !lacks_many_keys(sync))
         return;
     sync->mirror_count = br_kv_draw_from_zone(kv, sync->node, drawn, BR_KV_MIRRORS_MAX);
-    if (sync->mirror_count == 0 && !br_kv_share_zone(kv, self, sync->node)) /* each host may be a zone */
+    /*
+     * If a far peer is alone in its zone, we draw from all zones. Otherwise a cluster in which each host is a zone
+     * would have no mirrors.
+     */
+    if (sync->mirror_count == 0 && !br_kv_share_zone(kv, self, sync->node))
         sync->mirror_count = br_kv_draw_from_zone(kv, 0, drawn, BR_KV_MIRRORS_MAX);
     for (uint32_t i = 0; i < sync->mirror_count; i++)
         sync->suppliers[1 + i] = (struct br_kv_supplier){.node = drawn[i], .window = BR_KV_CHUNK};
@@ -79,7 +83,8 @@ bool br_kv_mirrors_ask(struct br_kv *kv, uint32_t share)
     bool has_asked = false;
     for (uint32_t i = 1; i <= kv->sync.mirror_count; i++) {
         struct br_kv_supplier *mirror = &kv->sync.suppliers[i];
-        if (mirror->received == 0 && !br_kv_is_line_long(kv)) /* a slow start is too short to matter */
+        /* On a short line TCP's slow start is brief, so we let a new mirror begin with the peer's window. */
+        if (mirror->received == 0 && !br_kv_is_line_long(kv))
             mirror->window = kv->sync.suppliers[0].window;
         uint32_t count = br_kv_may_ask(kv, mirror) ? raise_share(&kv->sync, share < SHARE_MAX ? share : SHARE_MAX) : 0;
         has_asked |= count > 0 && br_kv_ask_keys(kv, mirror, count);
@@ -94,7 +99,7 @@ static bool merge_mirrored_key(struct br_kv *kv, const struct br_kv_wanted *want
     uint64_t version = 0;
     for (uint32_t i = 0; i < key->write_count; i++) {
         if (key->writes[i].is_delete)
-            return false; /* the state does not cover tombstones */
+            return false; /* `state` omits tombstones, so we cannot tell whether the peer has this one */
         version ^= br_kv_sibling_hash(wanted->hash, key->writes[i].dot, key->writes[i].hlc);
     }
     if (br_kv_short(version, kv->sync.salt) != wanted->state ||
@@ -129,5 +134,5 @@ void br_kv_mirrors_on_keys(struct br_kv *kv, struct br_reader *r, struct br_kv_q
 {
     struct mirror_answer answer = {.question = question};
     if (!br_kv_read_keys(kv, r, on_mirrored_key, &answer) || 2 * answer.merged <= question->capacity - question->count)
-        br_kv_questions_dismiss(kv, question->supplier); /* it costs more than it brings */
+        br_kv_questions_dismiss(kv, question->supplier); /* this mirror brings too few of the peer's keys */
 }

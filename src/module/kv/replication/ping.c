@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "module/kv/core.h"
 
-/* With two thirds of the peers dead, all of so many pings go to the dead once in 650 searches. */
+/* We ping so many peers at once. With two thirds of the peers dead, we then find none once in 650 searches. */
 #define SEARCH_WIDTH 16
 
 enum hop { HOP_ASKER_TO_RELAY, HOP_RELAY_TO_OWNER, HOP_OWNER_TO_RELAY, HOP_RELAY_TO_ASKER };

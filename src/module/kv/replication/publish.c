@@ -32,7 +32,10 @@ void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item)
 {
     BR_ASSERT(br_kv_is_exposed(kv, dot));
     struct bruit_bytes bytes = br_kv_item_bytes(item);
-    /* Announced values are all fetched at once. On a slow line, several huge ones would time out together. */
+    /*
+     * We treat a huge value as a burst. Peers fetch all announced values at once, so on a slow line several huge
+     * ones would time out together.
+     */
     bool is_burst = br_kv_item_is_huge(bytes) ||
                     (br_kv_fits_datagram(kv, bytes) ? count_write(&kv->paces.small, SMALL_COST, br_kv_now(kv))
                                                     : count_write(&kv->paces.large, LARGE_COST, br_kv_now(kv)));

@@ -2,11 +2,17 @@
 #include "base/check.h"
 #include "module/kv/core.h"
 
-/* The first repetition; each later one waits twice as long. Long enough for an answer that waits for a budget. */
+/*
+ * We repeat a question after this time, and double the wait each time. With less, we would repeat questions that
+ * only wait for the peer's budget.
+ */
 #define REPEAT (2 * BRUIT_SECOND)
 #define ATTEMPTS 4
-/* A thin line seems quiet between two large messages, of which the second may be our answer. A repetition then would
- * bring that answer twice, and the copy would delay the next answer in turn. */
+/*
+ * We wait so many more holds before we repeat a question. A thin line seems quiet between two large messages, of
+ * which the second may be our answer. A repetition would bring that answer twice, and the copy would delay the
+ * next.
+ */
 #define QUIET_HOLDS (BRUIT_SECOND / BR_KV_HOLD)
 /* A mirror has so long for an answer, plus round trips: more for the first, which needs a connection and a slow
  * start. Mirrors that share a thin line with the peer miss this time, and so do not lengthen its queue for long. */
@@ -16,9 +22,15 @@
 
 /* A supplier gets one more open question for each so much of the round trip. */
 #define ROUND_TRIP_STEP (10 * BRUIT_MILLISECOND)
-/* Beyond that of a satellite, a round trip is a queue, which must not widen the window. */
+/*
+ * We assume at most the round trip of a satellite. A longer one comes from a queue, which a wider window would
+ * lengthen further.
+ */
 #define ROUND_TRIP_MAX (700 * BRUIT_MILLISECOND)
-/* A supplier with a budget keeps no more questions waiting. Without a link, each answer takes one of its streams. */
+/*
+ * We keep at most so many questions open. A supplier with a budget would drop further ones, and without a link each
+ * answer takes one of its few streams.
+ */
 #define OPEN_ON_LINK_MAX BR_KV_PARKED_MAX
 #define OPEN_WITHOUT_LINK_MAX (BRUIT_PEER_STREAMS_MAX / 2)
 
@@ -57,7 +69,10 @@ bool br_kv_may_ask(const struct br_kv *kv, const struct br_kv_supplier *supplier
            supplier->expected + wanted_answer_size(kv, supplier) / 2 <= supplier->window;
 }
 
-/* The second round trip lets the window grow as fast as that of TCP does in its slow start. */
+/*
+ * We set the window to what the supplier delivers within `patience`. That includes two round trips, or our window
+ * would grow more slowly than that of TCP in its slow start.
+ */
 static void adjust_window(struct br_kv *kv, const struct br_kv_question *answered)
 {
     struct br_kv_supplier *supplier = answered->supplier;
@@ -77,7 +92,8 @@ static void adjust_window(struct br_kv *kv, const struct br_kv_question *answere
 static bruit_time answer_due_at(const struct br_kv *kv, const struct br_kv_question *question)
 {
     BR_ASSERT(question->attempts > 0);
-    bruit_time dialling = question->expected > BR_KV_CHUNK / 4 ? 2 * kv->sync.round_trip : 0; /* of two streams */
+    /* A large question and its answer may each need a stream, so we allow the time to open both. */
+    bruit_time dialling = question->expected > BR_KV_CHUNK / 4 ? 2 * kv->sync.round_trip : 0;
     if (question->supplier->node == kv->sync.node)
         return br_time_add(br_kv_now(kv), dialling + (REPEAT << (question->attempts - 1)));
     bruit_time trips = question->supplier->received == 0 ? MIRROR_FIRST_ROUND_TRIPS : MIRROR_ROUND_TRIPS;
@@ -88,7 +104,7 @@ static void send_question(struct br_kv *kv, struct br_kv_question *question)
 {
     BR_ASSERT(question->attempts < ATTEMPTS);
     br_kv_budget_take(&kv->budget, question->message->size);
-    (void)br_kv_send(kv, question->supplier->node, br_buf_bytes(question->message)); /* lost: repeated */
+    (void)br_kv_send(kv, question->supplier->node, br_buf_bytes(question->message)); /* if this is lost, we repeat it */
     question->attempts++;
     question->repeat_at = answer_due_at(kv, question);
 }
@@ -160,7 +176,10 @@ bool br_kv_ask_archive(struct br_kv *kv)
     return ask_question(kv, &sync->suppliers[0], BR_KV_ARCHIVE, &w, count, 0);
 }
 
-/* If we lack an eighth of the keys, most short lists differ, and long lists cost no more bytes. */
+/*
+ * If we lack an eighth of the keys, we ask for long lists and save a level of the tree. Most short lists would
+ * differ anyway, so the long ones cost no more bytes.
+ */
 bool br_kv_ask_branches(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
@@ -196,8 +215,10 @@ static void write_wants(struct br_kv *kv, struct br_writer *w, const struct br_k
         br_kv_write_want(w, &(struct br_kv_want){.hash = wanted->hash});
 }
 
-/* The supplier fills its answer up to one of two limits. We get the sizes between them by the number of keys, once
- * an answer has shown how large a key is. */
+/*
+ * The supplier knows only two limits for its answer, BR_KV_CHUNK and BR_KV_BULK_MAX. To stay within our window, we
+ * limit the number of keys, once an answer has shown how large a key is.
+ */
 bool br_kv_ask_keys(struct br_kv *kv, struct br_kv_supplier *supplier, uint32_t count_max)
 {
     struct br_kv_sync *sync = &kv->sync;

@@ -5,13 +5,13 @@
 
 /* The first delay after an incomplete comparison. */
 #define AGAIN (1 * BRUIT_SECOND)
-/* Time for pushed keys, which come over a stream, to arrive before we take our turn. */
+/* We wait so long before we take our turn, or we would fetch keys that the peer is pushing over a stream. */
 #define TURN_DELAY (200 * BRUIT_MILLISECOND)
-/* Time for messages under way to fill a gap, before a comparison does. */
+/* We wait so long before we compare because of a gap: messages under way usually fill it. */
 #define GAP_DELAY BRUIT_SECOND
 /* A store that has never seen a write compares so much less often. Peers with data still find it. */
 #define UNUSED_FACTOR 30
-/* After a silent peer, or the failure of one member in HURRY_SHARE, comparisons follow each other quickly so long. */
+/* We compare in quick succession for so long after a peer was silent, or one member in HURRY_SHARE has failed. */
 #define HURRY_TIME (10 * BRUIT_SECOND)
 #define HURRY_SHARE 8
 /* Between comparisons with peers that came together. BR_KV_MEETINGS_MAX of them fit into the 5 s of a backup. */
@@ -51,7 +51,7 @@ void br_kv_send_turn(struct br_kv *kv, bruit_node node)
     br_kv_write_digest(&w, &ours);
     br_kv_write_trailer(kv, &w);
     BR_ASSERT(!w.failed);
-    (void)br_kv_send(kv, node, br_writer_bytes(&w)); /* lost: they will compare by themselves */
+    (void)br_kv_send(kv, node, br_writer_bytes(&w)); /* if this is lost, the peer compares at its usual time */
 }
 
 /* The usual interval, a quarter more or less, so that members do not fall into step. */
@@ -157,8 +157,11 @@ bool br_kv_sync_has_meetings(const struct br_kv *kv)
     return next_meeting(kv) != NULL;
 }
 
-/* Of the meetings that stand between our empty store and the keys that it may lack, the one with the fewest tries; or
- * NULL. Peers outside the sample come only after all meetings, so alike ones count too while such peers are left. */
+/*
+ * Our store was empty when it met these peers, so it may lack all their keys. Returns the meeting with the fewest
+ * tries that may still bring them, or NULL. Alike peers count too while peers outside the sample are left, because
+ * we reach those only after all meetings.
+ */
 static const struct br_kv_meeting *doubtful_meeting(const struct br_kv *kv)
 {
     const struct br_kv_meeting *all = kv->sync.meetings, *next = NULL;
@@ -182,9 +185,10 @@ static const struct br_kv_meeting *awaited_meeting(const struct br_kv *kv)
 }
 
 /*
- * Gossip from a cluster that we have just met brings only the latest writes of its writers, so their base stays 0. But
- * beside busy disks no comparison may be complete and raise a base. So any write of a writer must do, once we have
- * walked the tree of a peer with the same writers.
+ * Has the peer as many keys as we have, and no writer that is new to us? We know a writer if its base is above 0.
+ * One write is not enough, because gossip from a cluster that we have just met brings the latest writes without the
+ * older keys. But beside busy disks no comparison may complete and raise a base, and a client would wait for ever.
+ * So one write is enough once we have walked the tree of a peer with the same writers.
  */
 static bool is_peer_alike(const struct br_kv *kv)
 {
@@ -201,7 +205,10 @@ static bool is_peer_alike(const struct br_kv *kv)
     return kv->sync.digest.key_count == kv->store.live_keys;
 }
 
-/* While services keep changing, no two stores are equal, and each walk takes most of a second (decision 0140). */
+/*
+ * We put off the walk with an alike peer while a client waits for other meetings. While services keep changing, no
+ * two stores are equal, and each walk would cost that client most of a second (decision 0140).
+ */
 bool br_kv_sync_defer_meeting(struct br_kv *kv)
 {
     struct br_kv_meeting *meeting = find_meeting(kv, kv->sync.node);
@@ -267,7 +274,7 @@ void br_kv_sync_end_meeting(struct br_kv *kv)
         meeting->node = 0;
 }
 
-/* A new or returning peer probably has another state than we have. */
+/* We plan a comparison with a new or returning peer, because each side has probably missed writes of the other. */
 void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
     if (changes & BRUIT_CHANGE_FAILED)
@@ -294,7 +301,10 @@ void br_kv_sync_on_first_answer(struct br_kv *kv, bruit_node node)
     kv->sync.questions->repeat_at = br_kv_now(kv);
 }
 
-/* In a busy cluster, gaps and turns name a peer all the time, and would starve the client that waits. */
+/*
+ * A meeting for which a client waits goes first. In a busy cluster, gaps and turns name another peer all the time,
+ * and would starve that client.
+ */
 bruit_node br_kv_sync_planned_peer(const struct br_kv *kv)
 {
     const struct br_kv_meeting *awaited = awaited_meeting(kv);
@@ -312,7 +322,10 @@ void br_kv_sync_choose_peer(struct br_kv *kv, bruit_node named)
         sync->node = due->node;
         sync->cause = BR_KV_SYNC_NAMED;
     } else {
-        /* Writes under way make far stores differ, and each member would fetch them across the line once more. */
+        /*
+         * During a flood we prefer a peer of our zone. Writes under way make far stores differ, and each member
+         * would fetch them across the line once more.
+         */
         bool stays_near = kv->flood.targets != NULL && br_kv_now(kv) >= sync->hurry_until && br_kv_floods_by_zone(kv);
         sync->node = stays_near ? br_kv_random_near_peer(kv) : br_kv_random_peer(kv);
         sync->cause = BR_KV_SYNC_DRAWN;
@@ -329,7 +342,10 @@ void br_kv_sync_choose_peer(struct br_kv *kv, bruit_node named)
     sync->next_is_turn = false;
 }
 
-/* Exponential backoff: most obstacles pass soon, but a full store fails every time. */
+/*
+ * We back off exponentially. Most obstacles pass soon, but a full store fails every time, and would keep its peers
+ * busy.
+ */
 static bruit_time retry_delay(struct br_kv *kv)
 {
     BR_ASSERT(kv->sync.failures > 0);

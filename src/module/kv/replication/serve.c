@@ -19,7 +19,7 @@
 #include "base/check.h"
 #include "module/kv/core.h"
 
-/* Questions that wait for the disk are looked at again after this. */
+/* We look again after this time at the questions that wait for our disk. */
 #define DISK_WAIT (20 * BRUIT_MILLISECOND)
 
 /* A stale store that is asked for its state compares with the asker after this time. Many members ask at once, and
@@ -40,9 +40,12 @@ static void send_answer(struct br_kv *kv, bruit_node to, const struct br_writer 
 {
     BR_ASSERT(to != 0);
     if (w->failed)
-        return; /* without memory: asked again */
+        return; /* we have no memory, and the peer will ask again */
     br_kv_budget_take(&kv->budget, br_writer_size(w));
-    /* The answers to a whole window may wait on the link. On a stream, each would begin with a slow start. */
+    /*
+     * We let the answers to a whole window queue on the link. Otherwise the rest would take streams, each with a
+     * slow start of its own.
+     */
     if (br_writer_size(w) > bruit_host_message_room(kv->host) &&
         br_host_link_send_within(kv->host, to, br_writer_bytes(w), BR_KV_WINDOW_MAX) == 0)
         kv->bytes_out += br_writer_size(w);
@@ -251,8 +254,10 @@ _Static_assert(BR_KV_BEGIN_MAX + BR_KV_KEY_MAX + 128 + (20 + SIBLING_MOST) * BR_
                    BRUIT_STREAM_MESSAGE_MAX,
                "the largest key fits a message");
 
-/* The peer has found that a key differs, but has the same dots as we have. They may name other writes
- * (actor_forks.c). */
+/*
+ * The peer has found that a key differs, but has the same dots as we have. A forked actor may have given them to
+ * other writes (actor_forks.c). So we send all siblings, or the key would differ for ever.
+ */
 static void add_twins(const struct br_kv *kv, struct br_kv_key_delta *delta, const struct br_kv_want *want)
 {
     const struct br_kv_store *s = &kv->store;
@@ -450,7 +455,7 @@ void br_kv_serve(struct br_kv *kv, bruit_node from, const struct br_kv_session *
     BR_ASSERT(!(session->flags & (BR_KV_ANSWER | BR_KV_PUSH)));
     if (kv->server.parked_count == 0 && may_answer(kv))
         answer_question(kv, from, message);
-    else if (session->id == 0 || !is_parked(kv, from, session)) /* else a repetition */
+    else if (session->id == 0 || !is_parked(kv, from, session)) /* else the peer repeats a parked question */
         park_question(kv, from, session->id, message);
 }
 

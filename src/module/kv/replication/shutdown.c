@@ -22,7 +22,10 @@
 
 #include <bruit/status.h>
 
-/* Gossip usually brings the last writes within the first pauses. The pause doubles up to the second value. */
+/*
+ * Our pause between two rounds of questions doubles from the first value to the second. It begins short, because
+ * gossip usually brings our last writes to a peer at once.
+ */
 #define HANDOVER_PAUSE_MIN (10 * BRUIT_MILLISECOND)
 #define HANDOVER_PAUSE_MAX (250 * BRUIT_MILLISECOND)
 #define HANDOVER_ASKED_AT_ONCE 4
@@ -158,7 +161,7 @@ void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
     h->owes_archive = context->archive.count > 0;
     h->is_done = !has_seen_writes(kv);
     h->missing = UINT64_MAX;
-    h->first_id = h->next_id = kv->sync.id ^ UINT32_C(0x80000000); /* far from those of comparisons */
+    h->first_id = h->next_id = kv->sync.id ^ UINT32_C(0x80000000); /* or we would mistake the answers of a comparison */
     h->pause = HANDOVER_PAUSE_MIN;
     h->owed = context->actor_count == 0 ? NULL : br_alloc_array(kv->alloc, context->actor_count, sizeof *h->owed);
     h->owed_count = h->owed == NULL ? 0 : context->actor_count;
@@ -247,7 +250,7 @@ static uint64_t count_unseen_of(const struct br_kv *kv, const struct peer_contex
 static uint64_t count_unseen(const struct br_kv *kv, const struct peer_context *theirs)
 {
     const struct br_kv_flush *h = &kv->handover;
-    uint64_t missing = h->owed == NULL ? count_unseen_of(kv, theirs, h->written) : 0; /* without memory */
+    uint64_t missing = h->owed == NULL ? count_unseen_of(kv, theirs, h->written) : 0; /* we had no memory for `owed` */
     for (uint32_t i = 0; i < h->owed_count; i++)
         missing += count_unseen_of(kv, theirs, h->owed[i]);
     return missing > 0 ? missing : h->owes_archive && theirs->has_archive && !shares_archive(kv, theirs);
@@ -452,7 +455,7 @@ static bool read_missing(struct br_kv *kv, enum br_kv_kind kind, bruit_node from
 static void pass_over_peer(struct br_kv *kv, bruit_node peer)
 {
     struct br_kv_flush *h = &kv->handover;
-    if (!set_handover_mark(kv, peer, HANDOVER_STOPS_TOO)) /* we ask it again */
+    if (!set_handover_mark(kv, peer, HANDOVER_STOPS_TOO)) /* without memory for the mark, we ask the peer again */
         return;
     h->ask_at = 0;
     if (h->heir == peer) {

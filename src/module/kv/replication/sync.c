@@ -74,7 +74,7 @@ static void start_sync(struct br_kv *kv, bruit_node named)
     struct br_kv_sync *sync = &kv->sync;
     br_kv_sync_choose_peer(kv, named);
     if (sync->node == 0)
-        return; /* planned again when there is somebody */
+        return; /* we plan a comparison again when a peer joins */
     br_kv_start(kv);
     sync->is_incomplete = false;
     sync->is_in_archive = sync->lacks_archive = false;
@@ -216,7 +216,7 @@ static void on_paths(struct br_kv *kv, struct br_reader *r, struct br_kv_questio
         finish_sync(kv, SYNC_FAILED, "an answer that cannot be read");
         return;
     }
-    kv->sync.is_incomplete |= question->count > 0; /* they left some out */
+    kv->sync.is_incomplete |= question->count > 0; /* the peer has left some paths out */
     continue_sync(kv);
 }
 
@@ -282,7 +282,7 @@ void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_k
     size_t size = br_reader_left(r);
     struct br_kv_question *question = br_kv_question_take(kv, from, session->id, size);
     if (question == NULL)
-        return; /* old */
+        return; /* we no longer wait for this answer */
     if (sync->state == BR_KV_SYNC_DIGEST)
         sync->life = life;
     if (from != sync->node)
@@ -329,7 +329,7 @@ static bool may_ask_peer(const struct br_kv *kv)
     return sync->path_count + sync->wanted_count > 0 && br_kv_may_ask(kv, &sync->suppliers[0]);
 }
 
-/* Keys come first, to keep their list short. */
+/* We ask for keys before further paths, or our list of wanted keys would grow with the peer's store. */
 static bool ask_peer(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
@@ -421,7 +421,7 @@ static bool yield_to_newcomer(struct br_kv *kv, uint8_t flags)
     sync->yielded_to = sync->node;
     sync->yielded_keys = sync->digest.key_count;
     give_turn(kv);
-    br_kv_sync_end_meeting(kv); /* in its turn, it pushes what we lack */
+    br_kv_sync_end_meeting(kv); /* in its turn, the newcomer pushes what we lack */
     release_sync(kv);
     br_kv_sync_soon(kv, 0, kv->options.sync_interval / 2);
     return true;

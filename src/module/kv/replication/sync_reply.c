@@ -9,11 +9,17 @@
 #include "base/check.h"
 #include "module/kv/core.h"
 
-/* More than the answers of an honest peer to a whole window of questions bring. */
+/*
+ * We queue at most so many paths and keys, so that a peer cannot fill our memory. The answers of an honest peer to
+ * a whole window of questions bring fewer.
+ */
 #define PATHS_WAIT_MAX 262144
 #define WANTED_MAX 262144
 
-/* Pushes have no back-pressure, and many members may push the same keys. The peer fetches the rest in its turn. */
+/*
+ * We stop pushing after so many bytes, and the peer fetches the rest in its turn. Pushes have no back-pressure, so
+ * many members with the same keys could swamp the peer.
+ */
 #define PUSHED_MAX (BR_KV_CHUNK / 2)
 
 /* After so many refusals the store is full. The comparison then skips new keys, but still finds deletes. */
@@ -54,13 +60,13 @@ static void push_delta(struct br_kv *kv, const struct br_kv_key_delta *delta)
     if (sync->pushed >= PUSHED_MAX || br_kv_upgrade_hides_from(kv, sync->peer_flags))
         return;
     size_t size = br_kv_key_delta_size(kv, delta);
-    if (size > BR_KV_CHUNK) /* the peer may be fetching it already */
+    if (size > BR_KV_CHUNK) /* we push no large key, because the peer may be fetching it already */
         return;
     if (sync->push_size > 0 && sync->push_size + size > BR_KV_CHUNK)
         br_kv_push_flush(kv);
     size_t most = sync->push_size + size + BR_KV_BEGIN_MAX;
     if (!grow_push(kv, most < BR_KV_CHUNK ? BR_KV_CHUNK : most))
-        return; /* they get it by the next comparison */
+        return; /* without memory, the peer gets the key by the next comparison */
     br_writer_init(&w, sync->push, sync->push_capacity);
     if (sync->push_size == 0)
         br_kv_begin_session(kv, &w, BR_KV_KEYS, 0,

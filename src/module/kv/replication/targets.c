@@ -10,11 +10,17 @@
 
 #include "base/check.h"
 
-/* A member's traits may arrive without an event. */
+/* We choose our targets again after this time, because no event may tell us of a member's new traits. */
 #define FLOOD_CHOICE_TIME BRUIT_SECOND
-/* Positions of a few rounds. A late member may have confirmed these, and not passed them on. */
+/*
+ * We start a stand-in so many positions, a few rounds, before the late target's last receipt. That target may have
+ * confirmed those writes, and never passed them on.
+ */
 #define FLOOD_REWIND 24
-/* TCP repairs a loss within this time, and a detour would only add to the congestion that has caused it. */
+/*
+ * We give a silent target with a link this much longer before we take a detour. TCP repairs a loss within this
+ * time, and a detour would add to the congestion that has caused the loss.
+ */
 #define FLOOD_LINK_GRACE BRUIT_SECOND
 
 static struct br_kv_target *find_flood_target(struct br_kv_target *targets, uint32_t count, bruit_node node)
@@ -108,7 +114,8 @@ void br_kv_targets_choose(struct br_kv *kv)
 {
     struct br_kv_flood *f = &kv->flood;
     struct br_kv_zone_contact contacts[BR_KV_CONTACTS_MAX];
-    if (br_kv_now(kv) < f->choose_at || (kv->is_leaving && f->target_count > 0)) /* we could open no new link */
+    /* While we leave we keep our targets, because we could open no link to a new one. */
+    if (br_kv_now(kv) < f->choose_at || (kv->is_leaving && f->target_count > 0))
         return;
     struct target_choice choice = {.count_max = BR_KV_TREE_TARGETS_MAX};
     f->choose_at = br_time_add(br_kv_now(kv), FLOOD_CHOICE_TIME);
@@ -119,7 +126,11 @@ void br_kv_targets_choose(struct br_kv *kv)
     for (const struct br_kv_target *t = choice.items; t < choice.items + choice.count; t++)
         if (t->is_late)
             (void)choose_neighbours(kv, &choice, t); /* without memory, the next choice does it */
-    if (find_flood_target(choice.items, choice.count, f->stranded_by) == NULL) /* it could never take the name back */
+    /*
+     * We forget a stranded member when the neighbour that named it is no target any more. That neighbour would
+     * never take the name back, and we would send to the member until the flood ends.
+     */
+    if (find_flood_target(choice.items, choice.count, f->stranded_by) == NULL)
         f->stranded = 0;
     (void)choose_target(kv, &choice, f->stranded, NULL);
     choose_contacts(kv, &choice, contacts);
@@ -128,7 +139,10 @@ void br_kv_targets_choose(struct br_kv *kv)
     br_kv_flood_plan_round(kv);
 }
 
-/* The contacts come last, and so are preferred: a neighbour shares our lines to the other zones. */
+/*
+ * We take the last target that answers, and so prefer a contact. A neighbour shares our lines to the other zones,
+ * and would probably meet the same fault.
+ */
 void br_kv_targets_choose_detour(struct br_kv *kv)
 {
     struct br_kv_flood *f = &kv->flood;

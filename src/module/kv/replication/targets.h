@@ -26,7 +26,7 @@ struct br_kv_target {
 
     bruit_time round_trip;  /* the shortest answer time; 0: unknown */
     bruit_time answer_time; /* of the last batch */
-    bruit_time allowance;   /* how long batches queue for its stand-ins. Going round the target cannot save that. */
+    bruit_time allowance;   /* how long our batches queue for its stand-ins; the target may take as long */
     bruit_time owed_since;  /* the target has lacked writes, and confirmed none, since then; or BRUIT_NEVER */
     bruit_time slow_until;
     bool has_backlog; /* the window or the last batch was full */
@@ -37,7 +37,10 @@ struct br_kv_target {
 
 /* ---- flood.c ---- */
 
-/* With three neighbours this makes 240 batches and receipts a second. A hop adds half of it to the delay. */
+/*
+ * We send a round of batches this often. With three neighbours that makes 240 batches and receipts a second, and
+ * each hop delays a write by half of this time on average.
+ */
 #define BR_KV_FLOOD_INTERVAL (25 * BRUIT_MILLISECOND)
 
 void br_kv_flood_plan_round(struct br_kv *kv);
@@ -67,7 +70,10 @@ void br_kv_target_rewind(struct br_kv_target *target, uint64_t position);
 bool br_kv_target_is_silent(const struct br_kv *kv, const struct br_kv_target *target, bruit_time grace);
 /* Judges whether the target is late, and sends what its window allows. */
 void br_kv_target_serve(struct br_kv *kv, struct br_kv_target *target);
-/* Names a late neighbour without a link to the others, in case that no batch follows. */
+/*
+ * If we have no link to a late neighbour, names it to our idle neighbours in an empty batch. They would otherwise
+ * hear of it only with our next write.
+ */
 void br_kv_flood_report_stranded(struct br_kv *kv);
 void br_kv_flood_send_receipt(struct br_kv *kv, bruit_node to, uint64_t end, bool is_on_link);
 
