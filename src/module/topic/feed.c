@@ -22,7 +22,10 @@
 #define FEED_IDLE_MAX (3600 * BR_TOPIC_SECOND)
 #define FEED_FORGET_INTERVAL (60 * BR_TOPIC_SECOND)
 #define FEED_BOOKMARKS_MAX 1024 /* 32 kB, which each new feed searches */
-/* A search for room walks the table, so one that fails is not repeated at once. */
+/*
+ * After a search for room has failed, we wait so long before the next. Each walks the whole table, and every
+ * refused message would start one.
+ */
 #define FEED_SWEEP_PAUSE (100 * BR_TOPIC_MS)
 #define FEED_TRACE_PAUSE (10 * BR_TOPIC_SECOND)
 
@@ -96,7 +99,7 @@ static void leave_bookmark(struct br_topic *t, const struct br_topic_feed *feed)
 {
     BR_ASSERT(feed->kept.count == 0);
     struct br_topic_bookmark *bookmark = feed->head > 0 ? push_bookmark(t) : NULL;
-    if (bookmark != NULL) /* without it, the feed would begin at its first message again */
+    if (bookmark != NULL) /* without memory for one, the feed begins at its first message again */
         *bookmark = (struct br_topic_bookmark){.id = feed->id,
                                                .head = feed->head,
                                                .lost_born = feed->lost_born,

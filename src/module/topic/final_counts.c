@@ -13,7 +13,10 @@
 #include "base/plain.h"
 #include "module/topic/state.h"
 
-/* So many datagrams go at once, and then one with each call. That is 1 Mbit/s for up to a second. */
+/*
+ * We send so many datagrams at once, and then one with each call, so that a thin uplink does not drop them. That is
+ * 1 Mbit/s for up to a second.
+ */
 #define COUNTS_BURST 16
 #define COUNTS_DATAGRAMS_MAX 128
 /* The pause before the second pass. It doubles, so that one full queue does not drop all copies. */
@@ -121,7 +124,7 @@ static bool send_counts(struct br_topic *t, uint8_t peer, uint32_t *next, bool s
         feed->counted = (feed->counted & ~(UINT32_C(1) << peer)) | (uint32_t)is_last << peer;
     }
     BR_ASSERT(!w.failed);
-    if (size > head) /* if it fails, there are the other passes and the link */
+    if (size > head) /* if this send fails, the later passes and the link bring the counts */
         (void)bruit_host_send(t->host, &member.addr, br_bytes(buffer, size));
     return size > head;
 }
@@ -140,9 +143,9 @@ static void send_warning(struct br_topic *t, const struct br_topic_peer *peer, b
     write_counts_head(t, &w);
     write_count_frame(&w, &frame);
     BR_ASSERT(!w.failed);
-    (void)bruit_host_send(t->host, &member.addr, br_writer_bytes(&w)); /* repeated */
+    (void)bruit_host_send(t->host, &member.addr, br_writer_bytes(&w)); /* if this is lost, we repeat it */
     if (is_new && peer->is_open)
-        (void)br_topic_send(t, peer->node, &frame); /* a full link leaves it to the datagrams */
+        (void)br_topic_send(t, peer->node, &frame); /* if the link is full, only the datagrams tell the peer */
 }
 
 /* How many datagrams the due counts fill for one neighbour, up to one more than the burst. */

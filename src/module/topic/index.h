@@ -15,7 +15,7 @@ struct br_topic_index {
     uint32_t count;
     uint32_t capacity;
     struct br_table table;
-    uint8_t secret[16]; /* keys come from the network */
+    uint8_t secret[16]; /* for the hash, or a peer could choose keys that collide */
 };
 
 void br_topic_index_init(struct br_topic_index *index, struct br_alloc *alloc, uint64_t secret);

@@ -6,9 +6,12 @@
 #include "base/check.h"
 #include "module/topic/state.h"
 
-/* A message that comes late still stays this long, for our readers. */
+/* We keep a message at least so long after its arrival, or a late one would expire before our readers got it. */
 #define TOPIC_STAY_MIN (10 * BR_TOPIC_SECOND)
-/* The publisher waits this long for neighbours that take nothing. */
+/*
+ * We hold our publisher back at most so long while no neighbour takes anything, or stuck neighbours would block it
+ * for ever.
+ */
 #define TOPIC_BACKLOG_PATIENCE (900 * BR_TOPIC_MS)
 
 /* ---- pending entries ---- */
@@ -131,7 +134,7 @@ static void evict_oldest(struct br_topic *t)
     if (feed != NULL && br_topic_entry_at(&feed->kept, 0) == entry) {
         br_ring_pop(&feed->kept);
         feed->lost_born = br_topic_later(feed->lost_born, br_topic_latest_birth(t, entry));
-        if (feed->partial == NULL && feed->waiting.count == 0) /* otherwise its room is reserved */
+        if (feed->partial == NULL && feed->waiting.count == 0) /* else a pending message needs the reserved room */
             br_ring_trim(&feed->kept, 0);
     }
     br_alloc_free(&t->alloc, entry, sizeof *entry + entry->size);

@@ -119,7 +119,7 @@ static void topic_on_link_message(void *self, bruit_node from, struct bruit_byte
         br_topic_take_hello(t, from, &frame.hello);
     else if (frame.type == BR_TOPIC_MARKS)
         br_topic_take_marks(t, frame.marks);
-    else if (frame.type != BR_TOPIC_OTHER && peer != NULL && peer->is_open) /* else of an ended session */
+    else if (frame.type != BR_TOPIC_OTHER && peer != NULL && peer->is_open) /* else its session has ended */
         br_topic_receive(t, (uint8_t)(peer - t->peers), &frame);
     br_topic_flush(t);
 }
@@ -168,7 +168,10 @@ static void topic_on_member(void *self, bruit_node node, uint32_t changes)
     br_topic_member_changed(self, node, changes);
 }
 
-/* A link that opened on a busy host has measured too much. */
+/*
+ * We lower the round trip by the acks of probes. A link that opened on a busy host has measured too much, and we
+ * would take a near neighbour for a far one.
+ */
 static void topic_on_ack(void *self, bruit_node node, bruit_time rtt, struct bruit_bytes payload)
 {
     struct br_topic_peer *peer = br_topic_peer_find(self, node);

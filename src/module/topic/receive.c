@@ -69,11 +69,16 @@ static void take_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint
         edge->from = have->offer;
     if (have->declines && feed->parent == peer) {
         br_topic_orphan(t, feed);
-        if (feed->partial == NULL) /* our children may well get the large message before us */
+        /* We release our children, which may well get the large message elsewhere before we do. */
+        if (feed->partial == NULL)
             br_topic_dismiss(t, feed, 0);
     }
     br_topic_note_held(t, feed, peer);
-    if (t->peers[peer].is_stopping) /* or an old have could withdraw a count whose datagram has overtaken it */
+    /*
+     * We heed `is_last` only after the neighbour's hello has said that it stops. An older have could otherwise
+     * withdraw a count whose datagram has overtaken it.
+     */
+    if (t->peers[peer].is_stopping)
         br_topic_note_last(t, feed, t->peers[peer].node, have);
     if (br_topic_has_cheaper_route(t, feed, peer))
         br_topic_adopt(t, feed, peer);
@@ -117,7 +122,7 @@ static bool is_next_piece(const struct br_topic_feed *feed, const struct br_topi
 {
     if (feed->is_own || piece->number != feed->head + feed->waiting.count + 1)
         return false;
-    if (piece->is_ignored) /* it also replaces the pieces that an earlier parent has sent */
+    if (piece->is_ignored) /* an ignored message also replaces the pieces that an earlier parent has sent */
         return true;
     return piece->index == feed->pieces && (feed->partial == NULL || feed->partial->size == piece->size) &&
            !(edge->is_spoiled && feed->rejected == piece->number);
@@ -194,7 +199,8 @@ static struct br_topic_feed *meet_feed(struct br_topic *t, const struct br_topic
     } else if (br_topic_feed_new(t, frame, born, &feed) != 0) {
         br_topic_raise_notice(t, born);
     } else {
-        estimate_birth(feed, 0, born - stalled, stalled); /* a feed that resumes at a bookmark may get no other */
+        /* A feed that resumes at a bookmark may bring no newer message, so we date its newest one now. */
+        estimate_birth(feed, 0, born - stalled, stalled);
     }
     return feed;
 }

@@ -15,12 +15,15 @@
 #include "module/topic/state.h"
 
 #define RINGS_WANTED_MAX (BR_TOPIC_SIDES + 4)
-/* Members change in bursts, and a new search looks at all of them. */
+/* We wait so long before we search the rings again. Members change in bursts, and each search looks at all of them. */
 #define RINGS_DELAY (10 * BR_TOPIC_MS)
 #define RINGS_RETRY BR_TOPIC_SECOND
 /* How long a member that has forgotten all its feeds greets a new neighbour, which may have missed them. */
 #define RINGS_GREETING_TIME (10 * BRUIT_SECOND)
-/* A neighbour that has crashed is usually declared failed within this time, and then reorders no rings. */
+/*
+ * We wait so long for an unreachable neighbour before we ask all members to ignore zones. A crashed one is usually
+ * declared failed by then, and would otherwise reorder everybody's rings for nothing.
+ */
 #define RINGS_BLIND_DELAY (5 * BR_TOPIC_SECOND)
 /* How long the rings ignore zones after a member has asked for that. The member asks again at half time. */
 #define RINGS_BLIND_TIME (120 * BR_TOPIC_SECOND)
@@ -94,8 +97,10 @@ static bool stands_on_rings(const struct br_topic *t, bruit_node node)
     return bruit_host_can_link(t->host, node) && !(node < t->lacks_capacity && t->lacks[node]);
 }
 
-/* Members must agree on the rings, or some member might be nobody's neighbour. So `lacks`, which differs from member
- * to member, has no say here. */
+/*
+ * Does this member's release know no zones? We disregard `lacks` here, which differs from member to member. Members
+ * must agree on the rings, or some member might be nobody's neighbour.
+ */
 static bool ignores_zones(const struct br_topic *t, bruit_node node)
 {
     return bruit_host_can_link(t->host, node) &&
@@ -210,7 +215,10 @@ void br_topic_set_lacks(struct br_topic *t, bruit_node node, bool lacks)
 void br_topic_blind_rings(struct br_topic *t, int64_t duration)
 {
     int64_t now = br_topic_now(t);
-    /* A small gain may be the echo of our own hello, which would go to and fro for ever. */
+    /*
+     * We ignore a small extension. It may be the echo of our own hello, which two members would pass to and fro for
+     * ever.
+     */
     if (now + duration < br_topic_later(t->blind_until, now) + RINGS_BLIND_TIME / 4)
         return;
     t->are_rings_stale |= t->blind_until == 0;
@@ -224,13 +232,15 @@ static bool is_unreached(const struct br_topic *t, bruit_node node)
     struct bruit_member member;
     if (t->foreign == 0 || t->feeds.count == 0 || peer == NULL || !peer->has_failed || !stands_on_rings(t, node))
         return false;
-    /* No other order of the rings would reach a member that restarts, or that all others miss too. */
+    /* We do not count a member that restarts or is suspected, because no other order of the rings would reach it. */
     return bruit_host_is_staying(t->host, node) && bruit_member_get(bruit_host_engine(t->host), node, &member) == 0 &&
            member.state == BRUIT_ALIVE;
 }
 
-/* A detour of our own would not do: the neighbour may know of no feed, and so dial nobody, while the members that
- * can reach the neighbour see no fault. */
+/*
+ * Asks all members to ignore zones while we cannot reach a neighbour. A detour of our own would not do: the
+ * neighbour may know of no feed, and so dial nobody, while the members that can reach the neighbour see no fault.
+ */
 static void review_blindness(struct br_topic *t)
 {
     int64_t now = br_topic_now(t);

@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 
-/* Longer than a round trip within a site, even among busy hosts. */
+/* Without zones, we call a neighbour far from this round trip on. Within a site even busy hosts are quicker. */
 #define ROUTE_FAR_TRIP (20 * BR_TOPIC_MS)
 /* A longer measurement probably includes a pause or a retransmission, and would make us too patient. */
 #define ROUTE_TRIP_MAX (500 * BR_TOPIC_MS)
@@ -12,9 +12,15 @@
 #define ROUTE_COST_UNIT 100 /* nanoseconds */
 /* A near neighbour is slow if its pieces still come so long after we have left it. */
 #define ROUTE_DRAIN_TIME (100 * BR_TOPIC_MS)
-/* Each return to a slow neighbour delays us by about a second, while staying away costs at most a second copy. */
+/*
+ * We avoid a slow neighbour so long. Each return to it would delay us by about a second, while staying away costs
+ * at most a second copy.
+ */
 #define ROUTE_SLOW_TIME (300 * BR_TOPIC_SECOND)
-/* A neighbour that gets a piece when we do announces it within this time; see SEND_ANNOUNCE_DELAY. */
+/*
+ * We believe that a neighbour keeps up if its have comes within this time after our last piece; see
+ * SEND_ANNOUNCE_DELAY.
+ */
 #define ROUTE_LAG_MAX (400 * BR_TOPIC_MS)
 
 bool br_topic_is_far(const struct br_topic *t, uint8_t peer)
@@ -50,7 +56,8 @@ int64_t br_topic_entry_delay(const struct br_topic *t, uint8_t peer)
         return 0;
     while (side < BR_TOPIC_SIDES && t->nearest[side] != t->peers[peer].node)
         side++;
-    return side * 2 * br_topic_far_trip(t, peer); /* an ask, and TCP's slow start for the first piece */
+    /* Each member before us gets a round trip for its ask, and one for TCP's slow start of the first piece. */
+    return side * 2 * br_topic_far_trip(t, peer);
 }
 
 /* ---- costs ---- */
@@ -60,12 +67,16 @@ uint32_t br_topic_cost(const struct br_topic *t, const struct br_topic_feed *fee
     if (feed->parent == BR_TOPIC_NO_PARENT)
         return feed->cost;
     int64_t cost = feed->edges[feed->parent].cost;
-    if (br_topic_is_far(t, feed->parent)) /* never 0, so the publisher's own zone keeps no entry */
+    /* A far route never costs 0, or a member of the publisher's own zone would keep its far parent. */
+    if (br_topic_is_far(t, feed->parent))
         cost = br_topic_later(cost + feed->toll, 1);
     return (uint32_t)br_topic_earlier(cost, UINT32_MAX);
 }
 
-/* Two entries with equal costs would both remain. */
+/*
+ * Each member adds a small amount of its own to the toll. Two entries with equal costs would both remain, and the
+ * feed would cross the line twice.
+ */
 static int64_t toll_tie_break(const struct br_topic *t, const struct br_topic_feed *feed)
 {
     return (int64_t)((t->own_keys[1].member ^ feed->id) % 1021);
@@ -84,7 +95,10 @@ void br_topic_undercut(const struct br_topic *t, struct br_topic_feed *feed, uin
         feed->toll = br_topic_earlier(feed->toll, cost - feed->edges[feed->parent].cost);
 }
 
-/* A cost moves only with a piece. Otherwise two costs could chase each other round a cycle of parents for ever. */
+/*
+ * We pass a new cost on only with a piece. Otherwise two costs could chase each other round a cycle of parents for
+ * ever.
+ */
 bool br_topic_pass_cost_on(struct br_topic *t, struct br_topic_feed *feed)
 {
     uint32_t cost = br_topic_cost(t, feed);
@@ -105,7 +119,7 @@ void br_topic_note_piece(struct br_topic *t, const struct br_topic_feed *feed, u
 {
     struct br_topic_peer *sender = &t->peers[peer];
     int64_t now = br_topic_now(t);
-    /* A single piece may be the answer to BR_TOPIC_NEXT. */
+    /* We blame a neighbour only from its second piece on, because a single one may answer our BR_TOPIC_NEXT. */
     bool drains = feed->parent != BR_TOPIC_NO_PARENT && feed->parent != peer && sender->piece_at > feed->adopted_at;
     if (drains && now - feed->adopted_at > ROUTE_DRAIN_TIME)
         sender->slow_until = now + ROUTE_SLOW_TIME;
@@ -121,7 +135,10 @@ static bool keeps_up_with_us(const struct br_topic *t, const struct br_topic_fee
     return edge->offer > br_topic_got(feed) || (edge->offer >= edge->told && now - feed->progress_at <= ROUTE_LAG_MAX);
 }
 
-/* An older member tells no cost, so all routes through that member would seem free. */
+/*
+ * We compare no costs while a member of an older release is on the rings. It tells no cost, so all routes through
+ * it would seem free.
+ */
 static bool compares_costs(const struct br_topic *t, uint8_t peer)
 {
     return t->older == 0 && !br_topic_is_far(t, peer) && !t->peers[peer].is_stopping;
@@ -132,7 +149,10 @@ bool br_topic_has_cheaper_route(const struct br_topic *t, const struct br_topic_
     const struct br_topic_edge *edge = &feed->edges[peer];
     if (feed->parent == BR_TOPIC_NO_PARENT || edge->cost >= br_topic_cost(t, feed) || !compares_costs(t, peer))
         return false;
-    /* A member below us in the tree has our cost, but hears of a rise only with the next piece. */
+    /*
+     * We must not adopt a member below us in the tree, because no piece would enter that cycle. Such a member has
+     * our cost, but hears of a rise only with the next piece, and seems cheaper until then.
+     */
     bool may_be_below = edge->mode == BR_TOPIC_PUSH || edge->cost >= feed->cost || edge->offer <= feed->dearer_from;
     return !may_be_below && !edge->has_failed && !edge->has_missed && !edge->is_spoiled &&
            keeps_up_with_us(t, feed, peer);

@@ -77,7 +77,10 @@ static void open_session(struct br_topic *t, struct br_topic_peer *peer)
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
         BR_ASSERT(!feed->edges[index].is_named);
-        /* A feed's first small message announces itself; see send.c. */
+        /*
+         * If the feed has only one message, we owe no have: send.c sends a small message itself, which saves a
+         * round trip.
+         */
         feed->edges[index].owes_ask = feed->head != 1 || feed->owed > 0;
         br_topic_wake(t, feed, index);
         if (feed->head == 1)
@@ -190,7 +193,7 @@ void br_topic_take_hello(struct br_topic *t, bruit_node node, const struct br_to
     if (hello->has_notice && !may_be_echo(t, br_topic_now(t) - hello->notice_age))
         br_topic_raise_notice(t, br_topic_now(t) - hello->notice_age);
     br_topic_blind_rings(t, hello->blind_seconds * BR_TOPIC_SECOND);
-    /* The other side has begun anew, and waits for a hello. So does one that we have not greeted. */
+    /* We answer a member that has begun anew, or that we have not greeted. Its session opens only with our hello. */
     peer->owes_hello |= (hello->is_first && peer->is_open) || !peer->has_greeted;
     if (hello->is_first)
         close_session(t, peer);

@@ -18,7 +18,7 @@
 #define STOP_TRIAL_TIME (250 * BR_TOPIC_MS)
 /* After so long without progress, each feed may have one child more. */
 #define STOP_WIDEN_AFTER (1500 * BR_TOPIC_MS)
-/* After so many members that stop too, we take it that all do. */
+/* After we have met so many members that stop too, we assume that all do, and look for no further heir. */
 #define STOP_ASKED_MAX 256
 /* We assume that a message has arrived if its link is still up so long after we sent it. The engine would have
  * replaced a stuck link by then. */
@@ -52,7 +52,7 @@ void br_topic_note_held(const struct br_topic *t, struct br_topic_feed *feed, ui
 
 static bool is_heir(const struct br_topic *t, const struct br_topic_peer *peer)
 {
-    /* Release 0.3 does not say whether it stops. */
+    /* A member of 0.3 cannot say that it is an heir, so we count it as one unless it has announced a restart. */
     return peer->is_open && !peer->is_stopping && (peer->says_heir || !peer->hands_over) &&
            bruit_host_is_staying(t->host, peer->node);
 }
@@ -158,7 +158,10 @@ bool br_topic_stop_is_crowded(const struct br_topic *t, const struct br_topic_fe
     return feed->owed > 0 && children >= t->stop.children_max;
 }
 
-/* The other children get the feed through the one that is most ahead. */
+/*
+ * We decline all children but the one that is most ahead, which then has our whole uplink. The others get the feed
+ * through that child.
+ */
 static void keep_best_child(struct br_topic *t, struct br_topic_feed *feed)
 {
     BR_ASSERT(feed->owed > 0);

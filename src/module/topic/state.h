@@ -92,20 +92,20 @@ struct br_topic_publisher {
 struct br_topic_edge {
     struct br_list turn; /* in the neighbour's `turns`, while we may owe it a frame */
     uint64_t offer;      /* the position that the neighbour has */
-    uint64_t floor;      /* the position from which it keeps messages */
+    uint64_t floor;      /* the position from which the neighbour keeps messages */
     int64_t lost_born;   /* when the message before `floor` was born */
     uint64_t from;       /* PUSH: the position up to which we have sent. NEXT: the one in its request */
     uint64_t told;       /* the position that we have announced */
     uint32_t cost;       /* of the neighbour's route */
-    uint8_t mode;        /* enum br_topic_mode: what it has asked of us */
-    bool is_named;       /* it knows the feed's names */
+    uint8_t mode;        /* enum br_topic_mode: what the neighbour has asked of us */
+    bool is_named;       /* the neighbour knows the feed's names */
     bool owes_have;
     bool owes_ask;
     bool owes_decline;
-    bool has_failed; /* it was slow or has declined, and has been silent since: no candidate for parent */
-    bool is_spoiled; /* it sent the message that the program has rejected */
-    bool is_refused; /* the message before `floor` was refused, by it or on the way to it */
-    bool has_missed; /* it has a gap in the place of the newest message that it offers */
+    bool has_failed; /* the neighbour was slow or declined; we do not adopt it until it sends again */
+    bool is_spoiled; /* the neighbour sent the message that the program has rejected */
+    bool is_refused; /* the neighbour, or a member before it, refused the message before `floor` */
+    bool has_missed; /* the neighbour has a gap in the place of the newest message that it offers */
 };
 
 /* A neighbour that shuts down has said how far a feed goes, and that it may hold the only full copy. */
@@ -226,8 +226,8 @@ struct br_topic_peer {
     bool is_open;     /* theirs has come */
     bool owes_hello;
     bool is_blocked; /* the link is full */
-    bool has_failed; /* it cannot be reached, or has no room */
-    bool lacks_feed; /* it lacks a feed that we have room for, because a member has refused that feed */
+    bool has_failed; /* we cannot reach the member, or it has no room */
+    bool lacks_feed; /* the member lacks a feed that we have room for, because some member refused it */
     bool hands_over; /* these three are from its last hello */
     bool is_stopping;
     bool says_heir;
@@ -374,7 +374,7 @@ struct br_topic {
     bool has_rings;
     bool are_rings_stale;
     int64_t awake_until; /* we keep our sessions until then, even without feeds */
-    uint8_t *lacks;      /* by node: it has links, but not this module */
+    uint8_t *lacks;      /* by node: the member has links, but not this module */
     uint32_t lacks_capacity;
 };
 

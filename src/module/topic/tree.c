@@ -31,7 +31,7 @@
  */
 #define TREE_LONG_PATIENCE (5 * BR_TOPIC_SECOND)
 #define TREE_RETRY (100 * BR_TOPIC_MS)
-/* Reviews are done together, at most this often. */
+/* We review feeds together, at most this often, or each feed would wake the process by itself. */
 #define TREE_REVIEW_STEP (10 * BR_TOPIC_MS)
 
 static void ask_neighbour(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
@@ -111,8 +111,10 @@ struct tree_choice {
     bool has_hopeful; /* one that is not our child may still get that piece */
 };
 
-/* Near neighbours come first, and far ones in their turn. But a near one that lacks our goal, as our near parent
- * does, probably waits for the same entry. */
+/*
+ * We prefer the lowest rank: near neighbours first, and far ones in their turn. A near one that lacks our goal, as
+ * our near parent does, comes last: it probably waits for the same entry, so we would gain nothing.
+ */
 static int64_t server_rank(const struct br_topic *t, const struct br_topic_feed *feed, uint8_t peer)
 {
     if (br_topic_is_far(t, peer))
@@ -230,7 +232,8 @@ static int64_t await_or_skip(struct br_topic *t, struct br_topic_feed *feed, con
         due = feed->follows_gap ? now : hope_ends(feed, c, parent);
     else
         due = br_topic_later(due, hope_ends(feed, c, edge));
-    if (now < due && is_outrun) { /* we cannot use its later pieces, and the others then announce at once */
+    /* We leave a parent whose later pieces we cannot use. The other neighbours then announce at once. */
+    if (now < due && is_outrun) {
         br_topic_orphan(t, feed);
         return now;
     }
@@ -333,7 +336,10 @@ static int64_t review_feed(struct br_topic *t, struct br_topic_feed *feed)
         feed->behind_since = feed->goal == 0 ? now : feed->wait_since;
         feed->goal = feed->edges[c.best].offer;
         feed->wait_since = now;
-        /* A thin line on our route stays full until we have caught up, so there the patience shrinks in steps. */
+        /*
+         * If our route crosses a long line, we lower our patience only in steps. A thin line stays full until we
+         * have caught up, and another change of parent would add a second copy to it.
+         */
         feed->switches = (uint8_t)(feed->cost > 0 && feed->switches > 0 ? feed->switches - 1 : 0);
     }
     if (feed->partial == NULL && !br_topic_feed_admit(t, feed))

@@ -53,7 +53,7 @@ static void verify_topic_peer(const struct br_topic *t, const struct br_topic_pe
     BR_ASSERT(peer->is_up || !peer->is_open);
     BR_ASSERT(peer->is_open || br_list_is_empty(&peer->turns));
     BR_ASSERT(peer->node != 0 || !peer->we_want);
-    BR_ASSERT(peer->node == 0 || peer->we_want || peer->is_up); /* nothing else would free its place */
+    BR_ASSERT(peer->node == 0 || peer->we_want || peer->is_up); /* nothing else would free the peer's slot */
     BR_ASSERT(peer->is_open || !peer->they_want);
     bool is_flushed = !peer->owes_hello && br_list_is_empty(&peer->turns);
     BR_ASSERT(is_flushed || !peer->is_up || peer->is_blocked);

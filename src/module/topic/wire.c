@@ -85,7 +85,7 @@ static void read_topic_hello(struct br_reader *r, struct br_topic_hello *out)
         out->forgotten = br_topic_read_forgotten(r);
     if (out->has_notice)
         out->notice_age = read_topic_age(r);
-    if (br_reader_left(r) > 0) /* all eight flags are taken */
+    if (br_reader_left(r) > 0) /* no flag announces this field, because all eight are taken */
         out->blind_seconds = br_read_u8(r);
 }
 
