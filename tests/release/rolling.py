@@ -156,21 +156,25 @@ class RollingUpgrade(Cluster):
 
 
 class ThereAndBack(RollingUpgrade):
-    """From 0.3 through 0.4 to this build, back to each, and up again. Each step adds owned keys, and all must stay."""
+    """Up to this build, back, and up again; from 0.3 by way of 0.4. Each step adds owned keys, and all must stay."""
 
-    releases = [RELEASES[2]]
+    releases = [RELEASES[2], RELEASES[-1]]
 
     def roll(self, users: list[Future[None]]) -> None:
-        oldest, newer = (program_of(release, ROOT / "build/released") for release in RELEASES[2:4])
         ours = self.build / "bruit"
-        for step, program in enumerate([newer, ours, newer, ours, oldest, ours]):
+        programs = [ours, self.released_program(), ours]
+        migrates = self.release.version == "0.3"
+        if migrates:
+            between = program_of(RELEASES[3], ROOT / "build/released")
+            programs = [between, ours, between, *programs]
+        for step, program in enumerate(programs):
             for port, other in zip(PORTS, [*PORTS[1:], PORTS[0]], strict=True):
                 self.replace(port, program, users)
                 with self.writable:
                     self.put_owned(self.agents[port], prefix=f"own-{step}")
                     self.put_owned(self.agents[port], self.agents[other], f"given-{step}")
                     self.wait_for_all()
-            if step in (1, 5):
+            if step == len(programs) - 1 or (migrates and step == 1):
                 self.outlast_migration(users)
 
     def outlast_migration(self, users: list[Future[None]]) -> None:

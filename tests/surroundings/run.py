@@ -49,7 +49,7 @@ def parse_options() -> argparse.Namespace:
 def releases_of(options: argparse.Namespace) -> list[Release]:
     """The working tree may still have the version of the last release, so its package gets a higher one."""
     earlier = {"systemd": {"older": RELEASES[1], "old": RELEASES[-1]}, "kubernetes": {"old": RELEASES[2]},
-               "chart": {"old": RELEASES[3]}}
+               "chart": {"old": RELEASES[-1]}}
     return [Release("new", f"{RELEASES[-1].version}.0+next", options.build.resolve(), None),
             *(Release(name, f"{each.version}.0", program_of(each, ROOT / "build/released").parent, each.commit)
               for name, each in earlier.get(options.trial, {}).items())]

@@ -1,4 +1,4 @@
-"""The chart under two kubelets: upgrades from the chart of 0.4, and a dependency with the usual values."""
+"""The chart under two kubelets: upgrades from the last release's chart, and a dependency with the usual values."""
 from chart_values import USUAL
 from client import KEY_COUNT, expect_keys, put_keys
 from kubelets import Cluster
@@ -30,14 +30,14 @@ def fill(console: Host, workload: str) -> None:
 
 def try_upgrades(console: Host) -> None:
     """Each workload comes with the user that its agents have afterwards."""
-    workloads = {"daemonset/bruit": 65532, "statefulset/store": 65532, "daemonset/shop": 1000}
+    workloads = {"daemonset/bruit": 65532, "statefulset/store": 65532, "daemonset/shop-bruit": 1000}
     make_parent(console, OLD_CHART)
     console.run(f"""helm install bruit {OLD_CHART} --set image.tag=old
                     helm install store {OLD_CHART} --set image.tag=old,kind=StatefulSet,replicas=2
                     helm install shop ./shop --set bruit.image.tag=old""")
     for workload in workloads:
         fill(console, workload)
-    say("the chart of 0.4 runs as a DaemonSet, as a StatefulSet, and as a dependency")
+    say("the last release's chart runs as a DaemonSet, as a StatefulSet, and as a dependency")
     objects = ("kubectl get daemonset,statefulset,service,secret,pvc -l app.kubernetes.io/name "
                "-o custom-columns=:metadata.name,:metadata.uid,:spec.selector,:data")
     before = console.run(objects)
