@@ -143,5 +143,5 @@ cat huge | consul snapshot $verb -; done 2>&1 | grep -c 'snapshot of Consul'
 4
 box$ ulimit -v 262144; (consul kv put a @huge; consul kv put -base64 a - < /dev/zero; consul kv import @huge; \
 cat huge | consul kv import -) 2>&1 | grep -oE 'too large|no list' | xargs
-too large too large too large no list
+too large too large no list no list
 """)

@@ -8,14 +8,12 @@
 #include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
 #define EXIT_UNKNOWN_COMMAND 127
 #define ANY_COUNT INT32_MAX
 
-/* From these sizes on, a file is refused unread. The agent judges smaller values, which may come in base64. */
+/* From this size on, the rest of a value stays unread. The agent judges smaller values, which may come in base64. */
 #define VALUE_FILE_LIMIT ((size_t)4 << 20)
-#define EXPORT_FILE_LIMIT ((size_t)1 << 30)
 
 #define FLAG(name, kind, member, argument, initial, help)                                     \
     {                                                                                         \
@@ -189,21 +187,16 @@ static bool may_begin_export(struct bruit_bytes start)
 static const char *read_data_file(FILE *file, enum br_invocation_data kind, struct br_blob *out)
 {
     uint8_t block[4096];
-    struct stat status;
-    size_t limit = kind == BR_DATA_VALUE ? VALUE_FILE_LIMIT : EXPORT_FILE_LIMIT;
-    bool is_too_large = fstat(fileno(file), &status) == 0 && status.st_size >= (off_t)limit;
-    while (!is_too_large && !feof(file)) {
+    while (!feof(file)) {
         br_blob_add(out, br_bytes(block, fread(block, 1, sizeof block, file)));
         if (ferror(file) || out->failed)
             return strerror(errno);
         if (kind == BR_DATA_EXPORT && out->size == sizeof block && !may_begin_export(br_blob_bytes(out)))
             return "it is no list in JSON, as \"consul kv export\" prints it";
-        is_too_large = out->size >= limit;
+        if (kind == BR_DATA_VALUE && out->size >= VALUE_FILE_LIMIT)
+            return "it is too large: a value has at most 512 KiB";
     }
-    if (!is_too_large)
-        return NULL;
-    return kind == BR_DATA_VALUE ? "it is too large: a value has at most 512 KiB"
-                                 : "it is too large: an export must be below 1 GiB, so make one for each prefix";
+    return NULL;
 }
 
 bool br_invocation_read_data(const char *word, enum br_invocation_data kind, struct br_blob *out)
