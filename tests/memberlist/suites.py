@@ -1,0 +1,104 @@
+#!/usr/bin/env python3
+"""Runs the tests of Alertmanager's cluster package, of Serf's library and of memberlist on bruit's package.
+
+The tests are unchanged, and each has a network namespace of its own. Many of them sleep for a fixed time, and fail on
+a busy machine with either library. So a failed test gets a second try alone, and the output names it.
+"""
+import argparse
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+
+import builds
+import outside
+
+# For each suite: the folder of its package, and the number of tests, so that none can go missing unnoticed.
+SUITES = {"alertmanager": ("cluster", 13), "serf": ("serf", 111), "memberlist": (".", 46)}
+
+# These may fail with bruit's package.
+EXCEPTIONS = {
+    "TestSerf_update": "a crash is known at once, so a quick restart shows as failed and joined, and not as an update",
+}
+
+# These fail here with real memberlist too.
+FAIL_WITH_BOTH: dict[str, str] = {}
+
+
+@dataclass
+class Suite:
+    program: Path
+    folder: Path  # where the tests expect to run
+
+    def log(self, test: str) -> Path:
+        return self.program.with_name(test + ".log")
+
+    def run(self, test: str) -> str:
+        """Returns PASS, SKIP, FAIL or CRASH."""
+        with tempfile.TemporaryDirectory() as scratch, self.log(test).open("wb") as output:
+            code = subprocess.call(
+                [*builds.ISOLATED, self.program, "-test.v", "-test.timeout=120s", f"-test.run=^{test}$"],
+                cwd=self.folder, env={**os.environ, "TMPDIR": scratch}, stdout=output, stderr=output)
+        result = re.search(f"--- (PASS|SKIP): {test} ", self.log(test).read_text(errors="replace"))
+        if code == 0 and result:
+            return result[1]
+        return "FAIL" if code == 1 else "CRASH"
+
+    def run_again(self, test: str) -> str:
+        first = self.log(test).rename(self.log(test + ".first"))
+        result = self.run(test)
+        if result == "PASS":
+            print(f"{test} passes only the second time: see {first}")
+        return result
+
+
+def build(name: str, library: str) -> Suite:
+    module = outside.module_of_tests() if name == "memberlist" else builds.copy_of(name)
+    program, package = builds.BUILD / f"tests-of-{name}-with-{library}" / "tests", SUITES[name][0]
+    builds.go(module, library, "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", program, "./" + package)
+    return Suite(program, module / package)
+
+
+def check(name: str, options: argparse.Namespace) -> list[bool]:
+    """Runs a suite, and tells for each test whether its result is acceptable."""
+    suite = build(name, builds.ORIGINAL if options.original else builds.BRUIT)
+    listed = subprocess.check_output([*builds.ISOLATED, suite.program, "-test.list=^Test"], text=True).split()
+    if len(listed) != SUITES[name][1]:
+        sys.exit(f"{name} has {len(listed)} tests, and not {SUITES[name][1]}")
+    tests = [test for test in listed if re.search(options.only, test)]
+    with ThreadPoolExecutor(options.jobs) as pool:
+        results = dict(zip(tests, pool.map(suite.run, tests), strict=True))
+    excused = FAIL_WITH_BOTH if options.original else FAIL_WITH_BOTH | EXCEPTIONS
+    acceptable = []
+    for test, result in results.items():
+        if result == "FAIL" and test not in excused:
+            results[test] = result = suite.run_again(test)
+        is_excused = result == "FAIL" and test in excused
+        if is_excused:
+            print(f"{test} fails {'as an exception' if test in EXCEPTIONS else 'with memberlist too'}: {excused[test]}")
+        elif result != "PASS":
+            print(f"{test}: {result}, see {suite.log(test)}")
+        acceptable.append(is_excused or result in ("PASS", "SKIP"))
+    print(f"{name}: {list(results.values()).count('PASS')} of {len(tests)} pass, {acceptable.count(False)} unexpected",
+          flush=True)
+    return acceptable
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--suite", choices=SUITES, action="append", help="default: all")
+    parser.add_argument("--only", default="", help="a regular expression for the names of tests")
+    parser.add_argument("--original", action="store_true", help="use real memberlist")
+    parser.add_argument("--jobs", type=int, default=4)
+    options = parser.parse_args()
+    builds.require_tools()
+    acceptable = [result for name in options.suite or SUITES for result in check(name, options)]
+    return 0 if acceptable and all(acceptable) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
