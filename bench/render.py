@@ -444,7 +444,7 @@ TABLES = {f.__name__: f for f in (packets, agents, limits, pushpull, converge, f
                                   discovery_rest, processes, machine, program, headlines.summary)}
 TABLES.update({name: functools.partial(kept, name=name)
                for name in (*IN_SIMULATED_TIME, "state", "backup", "writers", "delays", "store", "python",
-                            "tls", "changes", "costs", "regions")})
+                            "tls", "changes", "costs", "regions", "memberlist")})
 
 
 # ----------------------------------------------------------------------------------------------------------------- page
