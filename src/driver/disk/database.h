@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "driver/disk/api.h"
 #include "driver/disk/seal.h"
+#include "driver/disk/slices.h"
 #include "driver/disk/sqlite.h"
 #include "driver/disk/wal.h"
 
@@ -44,6 +45,7 @@ struct br_sqlite {
     bool lacked_wal;          /* at the start, although the last user had not closed the file */
     bool had_damaged_wal;     /* at the start */
     struct br_seal seal;      /* as of the last commit */
+    struct br_slices fold;    /* with `has_more`: a long log that is partly in the table */
     struct br_wal wal;
     dev_t device; /* of the file that is open: these two say which one it is */
     ino_t inode;

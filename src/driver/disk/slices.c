@@ -34,7 +34,9 @@ static int visit_log(struct br_slices *log, visit_op_fn *visit)
     if (code != SQLITE_OK)
         return code;
     log->total = 0;
-    for (int number = 1; code != SQLITE_CORRUPT && (code = store->step(statement)) == SQLITE_ROW; number++) {
+    int number = 0;
+    while (number < log->row_count && code != SQLITE_CORRUPT && (code = store->step(statement)) == SQLITE_ROW) {
+        number++;
         struct bruit_bytes row = br_database_column(store, statement, 1);
         int sum = store->column_int(statement, 2);
         if (store->column_int(statement, 0) != number || sum != (int)br_crc32(row) || !visit_row(log, row, visit))
@@ -42,7 +44,8 @@ static int visit_log(struct br_slices *log, visit_op_fn *visit)
         log->total += br_seal_weight(sum);
     }
     (void)store->finalize(statement); /* says the same as the last step */
-    return code == SQLITE_DONE ? SQLITE_OK : code;
+    log->row_count = number;
+    return code == SQLITE_DONE || code == SQLITE_ROW ? SQLITE_OK : code;
 }
 
 /* The first pass keeps the operations too, in the hope that one slice holds them all. */
@@ -50,6 +53,7 @@ static void sample_op(struct br_slices *log, const struct bruit_store_op *op, st
 {
     size_t taken = log->weight / SAMPLE_WEIGHT;
     log->op_count++;
+    log->size += encoded.size;
     log->weight += encoded.size + OP_WEIGHT;
     for (; taken < log->weight / SAMPLE_WEIGHT; taken++)
         br_batch_encode(&log->samples, &(struct bruit_store_op){.space = op->space, .key = op->key}, 1);
@@ -91,7 +95,7 @@ static int merge_slice(struct br_slices *log)
 
 int br_slices_first(struct br_slices *log, struct br_sqlite *store, const struct bruit_store_op *later, size_t count)
 {
-    *log = (struct br_slices){.store = store, .later = later, .later_count = count};
+    *log = (struct br_slices){.row_count = INT_MAX, .store = store, .later = later, .later_count = count};
     (void)br_blob_reserve(&log->rows, store->log_size < SLICE_WEIGHT_MAX ? store->log_size : SLICE_WEIGHT_MAX);
     int code = visit_log(log, sample_op);
     if (code != SQLITE_OK)
@@ -109,6 +113,7 @@ int br_slices_next(struct br_slices *log)
     uint64_t total = log->total;
     br_batch_release(&log->merged);
     log->rows.size = log->at_end.size = 0;
+    (void)br_blob_reserve(&log->rows, log->size < SLICE_WEIGHT_MAX ? log->size : SLICE_WEIGHT_MAX);
     log->has_more = log->index < log->ends.count;
     int code = visit_log(log, collect_op);
     if (code != SQLITE_OK)
@@ -118,11 +123,17 @@ int br_slices_next(struct br_slices *log)
     return log->total == total ? merge_slice(log) : SQLITE_CORRUPT;
 }
 
-void br_slices_release(struct br_slices *log)
+void br_slices_pause(struct br_slices *log)
 {
     br_batch_release(&log->merged);
-    br_batch_release(&log->ends);
     br_blob_release(&log->rows);
-    br_blob_release(&log->samples);
     br_blob_release(&log->at_end);
+}
+
+void br_slices_release(struct br_slices *log)
+{
+    br_slices_pause(log);
+    br_batch_release(&log->ends);
+    br_blob_release(&log->samples);
+    log->has_more = false;
 }

@@ -13,9 +13,11 @@ struct br_sqlite;
 
 struct br_slices {
     struct br_batch merged; /* the current slice; borrows from `rows` and `later` */
-    bool has_more;          /* the current slice is not the last, so the table must stay as it is */
+    bool has_more;          /* the current slice is not the last, so the rows must stay */
     uint64_t total;         /* of all rows, for the seal */
     size_t op_count;        /* in all rows */
+    size_t size;            /* of all rows */
+    int row_count;          /* at the first slice; further slices leave out the rows that were appended since */
 
     struct br_sqlite *store;
     const struct bruit_store_op *later;
@@ -33,6 +35,8 @@ struct br_slices {
  */
 int br_slices_first(struct br_slices *log, struct br_sqlite *store, const struct bruit_store_op *later, size_t count);
 int br_slices_next(struct br_slices *log);
+/* Frees the current slice. br_slices_next() may follow. */
+void br_slices_pause(struct br_slices *log);
 void br_slices_release(struct br_slices *log);
 
 #endif

@@ -8,6 +8,7 @@
 
 #include <bruit/error.h>
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,8 +25,7 @@
 #define LOG_OPS_MAX 32768
 /*
  * A newcomer gets the keys in the order of their hashes, so each fold would rewrite all that it has. Its log grows
- * while most keys in the log are distinct. Writes wait for the fold, and the agent gives up on them after 5 s. A busy
- * machine needed that long for twice these limits.
+ * while most keys in the log are distinct.
  */
 #define FILLING_LOG_SIZE_MAX (48u << 20)
 #define FILLING_LOG_OPS_MAX 262144
@@ -307,6 +307,55 @@ static int append_to_log(struct br_sqlite *store, const struct bruit_store_op *o
     return end_transaction(store, &seal, code);
 }
 
+/* ------------------------------------------------------------------ a long log */
+
+/* One transaction that writes the last slice, and removes the rows of `log`. Readers expect numbers from 1 on. */
+static int move_last_slice(struct br_sqlite *store, const struct br_slices *log)
+{
+    char sql[128];
+    struct br_seal seal;
+    (void)snprintf(sql, sizeof sql, "DELETE FROM log WHERE number <= %d; UPDATE log SET number = number - %d",
+                   log->row_count, log->row_count);
+    int code = begin_transaction(store, &seal);
+    seal.log_total -= log->total;
+    if (code == SQLITE_OK)
+        code = br_database_execute(store, sql);
+    if (code == SQLITE_OK)
+        code = write_ops(store, log->merged.ops, log->merged.count, &seal);
+    code = end_transaction(store, &seal, code);
+    if (code != SQLITE_OK)
+        return code;
+    store->log_size -= log->size;
+    store->log_ops -= log->op_count;
+    store->is_filling = store->replaced_count < store->folded_count / 2;
+    store->distinct_size = store->is_filling ? store->log_size : 0;
+    memset(store->sampled_keys, 0, sizeof store->sampled_keys);
+    return SQLITE_OK;
+}
+
+/*
+ * The agent gives up on a write after 5 s, and the whole fold of a long log can take longer. So each write folds only
+ * one slice. The log overrides the table, so a crash between two slices changes no record.
+ */
+static int fold_one_slice(struct br_sqlite *store)
+{
+    struct br_slices *log = &store->fold;
+    bool is_first = !log->has_more;
+    int code = is_first ? br_slices_first(log, store, NULL, 0) : br_slices_next(log);
+    if (code != SQLITE_OK)
+        return code;
+    if (is_first) {
+        if (log->total != store->seal.log_total)
+            return SQLITE_CORRUPT; /* as in fold_log() */
+        store->folded_count = store->replaced_count = 0;
+        store->log_size = log->size; /* a failed append has counted too */
+        store->log_ops = log->op_count;
+    }
+    code = log->has_more ? write_to_table(store, log->merged.ops, log->merged.count) : move_last_slice(store, log);
+    br_slices_pause(log);
+    return code;
+}
+
 /* ------------------------------------------------------------------ a volume that is nearly full */
 
 /* Writes to the table in transactions as small as the volume demands. An error leaves a prefix of `ops`. */
@@ -422,8 +471,14 @@ int br_tables_write(struct br_sqlite *store, const struct bruit_store_op *ops, s
     size_t log_ops_max = may_grow ? FILLING_LOG_OPS_MAX : LOG_OPS_MAX;
     bool fits_log = store->log_size + size <= log_size_max && store->log_ops + count <= log_ops_max &&
                     store->log_size + size <= store->wal.room / LOG_SHARE_OF_ROOM;
+    bool is_long = store->log_size > CLOSING_LOG_SIZE_MAX || store->log_ops > 2 * LOG_OPS_MAX;
     bool is_direct = !may_grow && size >= DIRECT_SIZE_MIN && size >= count * DIRECT_VALUE_MIN;
-    int code = fits_log && !is_direct ? append_to_log(store, ops, count, size) : fold_log(store, ops, count);
+    bool folds = !fits_log || is_direct || store->fold.has_more;
+    int code = folds && is_long ? fold_one_slice(store) : SQLITE_OK;
+    if (code == SQLITE_OK)
+        code = folds && !is_long ? fold_log(store, ops, count) : append_to_log(store, ops, count, size);
+    if (code != SQLITE_OK || !is_long || !store->fold.has_more)
+        br_slices_release(&store->fold);
     return code == SQLITE_FULL ? write_without_room(store, ops, count) : code;
 }
 
@@ -479,6 +534,7 @@ void br_tables_finish(struct br_sqlite *store)
 
 void br_tables_release(struct br_sqlite *store)
 {
+    br_slices_release(&store->fold);
     (void)store->finalize(store->find); /* NULL is fine, here and below */
     (void)store->finalize(store->put);
     (void)store->finalize(store->del);

@@ -193,8 +193,9 @@ static unsigned write_modelled(struct br_sqlite *store, unsigned count, unsigned
         values[at][0] = model.versions[key] = is_delete ? 0 : ++model.writes;
         if (at < 499)
             continue;
+        size_t before = store->log_size;
         assert_int_equal(br_sqlite_write(store, ops, 500, why), 0);
-        folds += store->log_size == 0;
+        folds += store->log_size <= before;
     }
     return folds;
 }
@@ -261,6 +262,25 @@ static void test_a_newcomers_log_stops_growing_when_keys_repeat(void **state)
     while (write_modelled(store, 500, 79, false) == 0)
         assert_true(store->log_size < 46u << 20);
     expect_model(store);
+    br_sqlite_close(store);
+}
+
+/* Deletes and writes come between the slices, for keys on both sides. A restart interrupts the first fold. */
+static void test_no_write_waits_for_the_whole_fold_of_a_long_log(void **state)
+{
+    (void)state;
+    struct br_sqlite *store = fill_newcomer();
+    for (unsigned round = 0; round < 2; round++) {
+        store->distinct_size = 0; /* the fold is due */
+        assert_int_equal(write_modelled(store, 500, 53 + round, true), 0);
+        assert_in_range(store->folded_count, 1, 16000);
+        if (round == 1)
+            assert_int_equal(write_modelled(store, 1000, 59, false), 1);
+        expect_model(store);
+        br_sqlite_close(store);
+        store = open_store();
+        expect_model(store);
+    }
     br_sqlite_close(store);
 }
 
@@ -839,6 +859,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_only_scattered_keys_get_a_longer_log, setup_in_memory, teardown),
         TEST(test_a_newcomers_log_outlasts_a_restart),
         TEST(test_a_newcomers_log_stops_growing_when_keys_repeat),
+        TEST(test_no_write_waits_for_the_whole_fold_of_a_long_log),
         TEST(test_a_newcomer_deletes_when_its_log_has_no_room),
         cmocka_unit_test_setup_teardown(test_other_defaults_of_sqlite_change_nothing, setup_in_memory, teardown),
         TEST(test_keeps_any_bytes),
