@@ -138,14 +138,21 @@ void br_topic_announce(struct br_topic *t)
 static int send_topic_frame(struct br_topic *t, bruit_node node, const struct br_topic_frame *frame,
                             bool is_unhurried)
 {
-    uint8_t buffer[BR_TOPIC_FRAME_MAX];
+    /* A publish runs on its caller's stack, and a small thread or a coroutine has no room for a whole piece. */
+    uint8_t small[BR_TOPIC_HEAD_MAX + BR_TOPIC_MARKS_MAX * BR_TOPIC_MARK_SIZE_MAX];
+    size_t size = frame->type == BR_TOPIC_PIECE ? BR_TOPIC_HEAD_MAX + frame->piece.bytes.size : sizeof small;
+    uint8_t *buffer = size <= sizeof small ? small : bruit_host_resize(t->host, NULL, 0, size);
     struct br_writer w;
-    br_writer_init(&w, buffer, sizeof buffer);
+    if (buffer == NULL)
+        return BRUIT_ENOMEM;
+    br_writer_init(&w, buffer, size);
     br_topic_frame_encode(&w, frame);
     int status = is_unhurried ? bruit_host_link_send_unhurried(t->host, node, br_writer_bytes(&w))
                               : bruit_host_link_send(t->host, node, br_writer_bytes(&w));
     if (status == 0)
         t->stats.bytes_out += br_writer_size(&w);
+    if (buffer != small)
+        (void)bruit_host_resize(t->host, buffer, size, 0);
     return status;
 }
 

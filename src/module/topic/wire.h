@@ -27,7 +27,8 @@
 
 /* With its head, a piece fits one frame of a link, and four fit one record. */
 #define BR_TOPIC_PIECE_SIZE 16320
-#define BR_TOPIC_FRAME_MAX (BR_TOPIC_PIECE_SIZE + BRUIT_NAME_MAX + BRUIT_TOPIC_NAME_MAX + 64)
+#define BR_TOPIC_HEAD_MAX (BRUIT_NAME_MAX + BRUIT_TOPIC_NAME_MAX + 64) /* of a piece */
+#define BR_TOPIC_FRAME_MAX (BR_TOPIC_HEAD_MAX + BR_TOPIC_PIECE_SIZE)
 #define BR_TOPIC_NUMBER_MAX (UINT64_C(1) << 53)
 #define BR_TOPIC_AGE_MAX ((INT64_C(1) << 41) * 1000000) /* 69 years, so that sums of ages do not overflow */
 #define BR_TOPIC_MARKS_MAX 32 /* in one frame */
@@ -112,7 +113,7 @@ struct br_topic_frame {
 
 /* Returns false for a malformed frame. A frame of a later release becomes BR_TOPIC_OTHER. */
 bool br_topic_frame_decode(struct br_topic_frame *out, struct bruit_bytes message);
-/* `w` has BR_TOPIC_FRAME_MAX bytes. */
+/* `w` has room for the frame, which takes at most BR_TOPIC_FRAME_MAX bytes. */
 void br_topic_frame_encode(struct br_writer *w, const struct br_topic_frame *frame);
 struct br_topic_forgotten br_topic_read_forgotten(struct br_reader *r);
 void br_topic_write_forgotten(struct br_writer *w, struct br_topic_forgotten mark);

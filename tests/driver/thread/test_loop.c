@@ -236,6 +236,40 @@ static void test_the_bursts_of_several_threads_arrive_whole_and_in_order(void **
     assert_int_equal(stray_callbacks, 0);
 }
 
+static void *publish_and_await(void *members)
+{
+    static const uint8_t zeros[20000];
+    struct bruit_thread **pair = members;
+    uint64_t cursor = 0;
+    for (size_t size = 0; size <= sizeof zeros; size += 500) {
+        struct bruit_topic_message *message;
+        if (bruit_thread_publish(pair[0], "t", (struct bruit_bytes){zeros, size}, PATIENCE) != 0 ||
+            bruit_thread_read(pair[1], &cursor, "", PATIENCE, &message) != 0)
+            return NULL;
+        free(message);
+    }
+    return members;
+}
+
+static void test_a_thread_with_the_smallest_stack_publishes_and_reads(void **state)
+{
+    struct bruit_thread *pair[] = {start("a", (struct bruit_thread_options){0}),
+                                   start("b", (struct bruit_thread_options){0})};
+    pthread_attr_t attributes;
+    pthread_t thread;
+    void *result;
+    (void)state;
+    assert_int_equal(bruit_thread_join(pair[1], bruit_thread_address(pair[0]), PATIENCE, NULL, 0), 0);
+    assert_int_equal(pthread_attr_init(&attributes), 0);
+    (void)pthread_attr_setstacksize(&attributes, 16384); /* some systems, and sanitizers, insist on more */
+    assert_int_equal(pthread_create(&thread, &attributes, publish_and_await, (void *)pair), 0);
+    assert_int_equal(pthread_join(thread, &result), 0);
+    assert_non_null(result);
+    assert_int_equal(pthread_attr_destroy(&attributes), 0);
+    bruit_thread_free(pair[1]);
+    bruit_thread_free(pair[0]);
+}
+
 static uint64_t own_cursor;
 static atomic_int own_messages;
 
@@ -289,6 +323,7 @@ int main(void)
         cmocka_unit_test(test_a_callback_that_uses_another_member_keeps_its_own_trace),
         cmocka_unit_test(test_the_programs_allocator_and_modules_stay_on_the_members_thread),
         cmocka_unit_test(test_the_bursts_of_several_threads_arrive_whole_and_in_order),
+        cmocka_unit_test(test_a_thread_with_the_smallest_stack_publishes_and_reads),
         cmocka_unit_test(test_a_burst_lets_the_members_own_readers_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
