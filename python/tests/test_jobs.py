@@ -57,6 +57,13 @@ def mute() -> Iterator[str]:
     ("import multiprocessing, concurrent.futures as futures\n"
      "def with_pool(): global kept; kept = futures.ThreadPoolExecutor(), work(); kept[0].submit(int)\n"
      "multiprocessing.get_context('fork').Process(target=with_pool).start()", 0),
+    ("import multiprocessing, threading\n"
+     "def join_all(job):\n"
+     "    threading.main_thread().join()\n"
+     "    [other.join() for other in threading.enumerate()\n"
+     "     if not other.daemon and other is not threading.current_thread()]\n"
+     "def with_thread(): threading.Thread(target=join_all, args=[work()]).start()\n"
+     "multiprocessing.get_context('fork').Process(target=with_thread).start()", 0),
 ])
 def test_the_exit_flushes_and_leaves(seed: bruit.BlockingMember, text: str, code: int) -> None:
     result = run(text, seed.addr)

@@ -68,19 +68,16 @@ def stop_all() -> None:
 
 def stop_all_in_worker() -> None:
     """A forked worker of multiprocessing skips atexit. It comes here before it waits for its other threads."""
-    def others() -> list[threading.Thread]:
-        return [thread for thread in threading.enumerate()
-                if not thread.daemon and thread not in (threading.current_thread(), threading.main_thread())]
+    wait_for_threads = vars(threading)["_shutdown"]
 
-    def stop_after_others() -> None:
-        while alive := [thread for thread in others() if thread.is_alive() and thread.name != "bruit exit"]:
-            alive[0].join()
-        stop_all()
+    def stop_after_threads() -> None:
+        try:
+            wait_for_threads()
+        finally:
+            stop_all()
 
-    if others():  # they may still use a member, and an executor ends its threads only after we have returned
-        threading.Thread(target=stop_after_others, name="bruit exit", daemon=False).start()
-    else:
-        stop_all()
+    # Those threads may still use a member. A thread of ours cannot wait for them, because one may join all others.
+    vars(threading)["_shutdown"] = stop_after_threads
 
 
 def disown_all() -> None:
