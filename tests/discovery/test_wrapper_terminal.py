@@ -143,3 +143,21 @@ def test_the_first_process_of_a_namespace_lends_the_terminal_while_the_command(l
 def test_a_command_substitution_reads_the_terminal(lab: Any) -> None:
     shell = Shell(lab)
     shell.type(f'echo "<$({shell.run} {ASK})>"\none\n', "<got-one>")
+
+
+@discovery()
+def test_ctrl_c_drains_a_command_that_reads_single_keys_without_echo(lab: Any) -> None:
+    shell = Shell(lab, "-drain=1h")
+    pid = shell.type(f"""{shell.run} sh -c 'stty -echo -icanon; "$@"; exit' sh {ECHO}\n""", r"pid=(\d+)\.")[1]
+    await_passing(shell.node)
+    shell.type("one\n", "got-one")
+    becomes(lambda: os.tcgetpgrp(shell.keyboard) == os.getpgid(int(pid)) or is_suspended(pid), False)
+    shell.type(CTRL_C, "is taken out; the command gets the signal in 1h")
+
+
+@discovery()
+def test_without_the_terminal_a_command_that_ignores_sigttin_reads_and_is_drained(lab: Any) -> None:
+    shell = Shell(lab, "-no-terminal -drain=1h")
+    shell.type(f"""{shell.run} sh -c 'trap "" TTIN; while read word; do echo "got-$word"; done'\n""", "is registered")
+    shell.type("one\ntwo\n", "got-two")
+    shell.type(CTRL_C, "is taken out; the command gets the signal in 1h")

@@ -267,7 +267,6 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
     BR_ASSERT(sigismember(&caught_set, SIGCHLD) == 1);
     if (!open_pipe(signal_pipe, O_NONBLOCK) || !open_pipe(report, 0) || !open_pipe(lifeline, 0))
         return refuse_start(argv[0], errno, why);
-    br_terminal_open();
     *child = (struct br_child){.pid = fork()};
     if (child->pid == 0)
         become_command(argv, parent, report[1], lifeline);

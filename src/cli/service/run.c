@@ -57,7 +57,7 @@ struct options {
     struct br_service_flags service;
     bruit_time drain;
     const char *file;
-    bool skips_port;
+    bool skips_port, withholds_terminal;
     struct br_values stop_signals;
 };
 
@@ -67,6 +67,8 @@ static const struct br_flag flags[] = {
      "How long the command keeps serving after the instance was taken out."},
     {"file", BR_FLAG_TEXT, offsetof(struct options, file), "path", NULL,
      "Read the service from this definition file instead of from flags."},
+    {"no-terminal", BR_FLAG_SWITCH, offsetof(struct options, withholds_terminal), NULL, NULL,
+     "Give the command neither /dev/tty nor job control. It can then always read stdin, and Ctrl-C always drains."},
     {"no-wait", BR_FLAG_SWITCH, offsetof(struct options, skips_port), NULL, NULL,
      "Do not wait until the port accepts: for UDP, or a port that is mapped."},
     {"stop-signal", BR_FLAG_LIST, offsetof(struct options, stop_signals), "name", NULL,
@@ -465,6 +467,8 @@ static int run_command(struct wrapper *w, const sigset_t *stops)
     (void)unsetenv(BR_TOKEN_FILE_VARIABLE); /* the token is ours, and not the command's; the name is valid */
     br_unit_open_relay();
     w->started_at = br_clock_now();
+    if (!((const struct options *)cli->options)->withholds_terminal)
+        br_terminal_open();
     code = br_child_start(&w->child, cli->words, why); /* the words are the end of argv */
     if (code != 0) {
         br_unit_unlink_relay();

@@ -11,6 +11,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/select.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -22,6 +25,8 @@
 #define LOAN_TIME (100 * BRUIT_MILLISECOND)
 
 #define LISTENER_PATIENCE_MS 1000
+#define ASKING_SIGNALS (1ULL << (SIGTTIN - 1) | 1ULL << (SIGTTOU - 1))
+#define GENERATIONS_MAX 16
 
 static struct {
     int fd;         /* -1 without a terminal */
@@ -126,11 +131,48 @@ static void lend_terminal(void)
     terminal.reclaim_at = terminal.is_kept ? br_clock_now() + LOAN_TIME : BRUIT_NEVER;
 }
 
-/* Without echo the command asks for a passphrase or edits a line. Such code often takes SIGTTOU for an error. */
+/* Returns false if the file is missing or too long. */
+static bool read_process_file(long pid, const char *name, char *text, size_t size)
+{
+    char path[80];
+    (void)snprintf(path, sizeof path, "/proc/%ld/task/%ld/%s", pid, pid, name);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    ssize_t count = read(fd, text, size);
+    (void)close(fd);
+    if (count < 0 || (size_t)count == size)
+        return false;
+    text[count] = 0;
+    return true;
+}
+
+/* Would SIGTTIN and SIGTTOU suspend this process and its descendants? They then ask for the terminal unawares. */
+static bool can_ask_for_terminal(long pid, int depth_left)
+{
+    static const char *const masks[] = {"\nSigBlk:", "\nSigIgn:", "\nSigCgt:"};
+    char text[4096], *at = text;
+    if (depth_left == 0 || !read_process_file(pid, "status", text, sizeof text))
+        return false;
+    for (size_t i = 0; i < sizeof masks / sizeof masks[0]; i++) {
+        const char *line = strstr(text, masks[i]);
+        if (line == NULL || (strtoull(line + strlen(masks[i]), NULL, 16) & ASKING_SIGNALS) != 0)
+            return false;
+    }
+    if (!read_process_file(pid, "children", text, sizeof text))
+        return false;
+    for (long child; (child = strtol(at, &at, 10)) > 0;)
+        if (!can_ask_for_terminal(child, depth_left - 1))
+            return false;
+    return true;
+}
+
+/* Without echo the command asks for a passphrase or edits a line. OpenSSL, for one, then fails in the background. */
 static void reclaim_terminal(void)
 {
     struct termios modes;
-    if (br_terminal_is_lent() && tcgetattr(terminal.fd, &modes) == 0 && (modes.c_lflag & ECHO) != 0)
+    if (br_terminal_is_lent() && tcgetattr(terminal.fd, &modes) == 0 &&
+        ((modes.c_lflag & ECHO) != 0 || can_ask_for_terminal(terminal.command, GENERATIONS_MAX)))
         (void)tcsetpgrp(terminal.fd, getpgrp());
     terminal.reclaim_at = br_terminal_is_lent() ? br_clock_now() + LOAN_TIME : BRUIT_NEVER;
 }

@@ -14,7 +14,7 @@
 
 #include <sys/types.h>
 
-/* Call it before the fork. */
+/* Call it before the fork. Without this call, the other functions act as without a terminal. */
 void br_terminal_open(void);
 
 /* In the new process: makes its process group or, without a terminal, its session. */
