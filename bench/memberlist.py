@@ -19,7 +19,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 import common
 from rig import linux
@@ -111,31 +111,19 @@ class Cluster(contextlib.ExitStack):
     def total(self, counter: str) -> int:
         return sum(self.ask(member)[counter] for member in MEMBERS)
 
-    def drop(self, packets: str) -> None:
-        """Both hosts drop these packets, or none, as they arrive. So no sender gets an error."""
-        chain = "type filter hook input priority 0;" + (f" {packets} drop;" if packets else "")
+    def plan_outage(self, packets: str, moment: float, seconds: int) -> None:
+        """Both hosts will drop these packets as they arrive, so no sender gets an error.
+
+        The kernel keeps the time, in whole seconds. A second run of nft could be late, and lengthen the outage.
+        """
+        self.fault_time = start = int(moment)
+        chain = f"type filter hook input priority 0; meta time >= {start} meta time < {start + seconds} {packets} drop;"
         for host in self.near, self.far:
-            run_inside(host, "nft -f -", f"flush ruleset; table ip fault {{ chain arrivals {{ {chain} }}; }}\n")
+            run_inside(host, "nft -f -", f"table ip fault {{ chain arrivals {{ {chain} }}; }}\n")
 
     def kill(self) -> None:
+        self.fault_time = time.time()
         self.members[VICTIM].kill()
-
-    def cut_victim(self) -> None:
-        self.drop("iif cable")
-
-    def cut_all(self) -> None:
-        self.drop("iif { cable, lo }")
-
-    def reconnect(self) -> None:
-        self.drop("")
-
-    def kill_proxy(self) -> None:
-        self.drop("iif cable ip protocol udp")
-        self.proxy.kill()
-
-    def restart_proxy(self) -> None:
-        self.start_proxy()
-        self.reconnect()
 
     def seconds_until_all_know(self) -> float:
         def moment(member: int) -> float:
@@ -173,22 +161,24 @@ class Row:
     rounds: int
     result: Callable[[Cluster], float]
     unit: str = ""  # without one, the rounds with a true result are counted
-    fault: Callable[[Cluster], None] | None = None
-    repair: tuple[float, Callable[[Cluster], None]] | None = None  # seconds after the fault
+    lost: str = ""  # the packets that an outage drops, in the words of nft
+    seconds: int = 0  # of the outage
+    killed: Literal["member", "proxy", ""] = ""  # the proxy returns when the outage ends
     flags: Sequence[str] = ()
 
 
 ROWS = {
-    "kill": Row("a process is killed, until all know", 10, Cluster.seconds_until_all_know, "s", Cluster.kill),
-    "silence": Row("a host falls silent, until all know", 20, Cluster.seconds_until_all_know, "s", Cluster.cut_victim),
+    "kill": Row("a process is killed, until all know", 10, Cluster.seconds_until_all_know, "s", killed="member"),
+    "silence": Row("a host falls silent, until all know", 20, Cluster.seconds_until_all_know, "s",
+                   lost="iif cable", seconds=3600),
     "outage": Row("one host's network is gone for 4 s: rounds with a failure", 20, Cluster.has_failure,
-                  fault=Cluster.cut_victim, repair=(4, Cluster.reconnect)),
+                  lost="iif cable", seconds=4),
     "blackout": Row("the whole network is gone for 4 s: rounds with a failure", 20, Cluster.has_failure,
-                    fault=Cluster.cut_all, repair=(4, Cluster.reconnect)),
+                    lost="iif { cable, lo }", seconds=4),
     "proxy": Row("a proxy at the advertised address restarts for 2 s: rounds with a failure", 20, Cluster.has_failure,
-                 fault=Cluster.kill_proxy, repair=(2, Cluster.restart_proxy)),
+                 lost="iif cable ip protocol udp", seconds=2, killed="proxy"),
     "transport": Row("the proxy of a `Transport` restarts for 2 s: rounds with a failure", 20, Cluster.has_failure,
-                     fault=Cluster.kill_proxy, repair=(2, Cluster.restart_proxy), flags=["-transport"]),
+                     lost="iif cable ip protocol udp", seconds=2, killed="proxy", flags=["-transport"]),
     "cpu": Row("CPU for a datagram of 400 bytes, both ends", 3, Cluster.microseconds_for_datagram, "µs"),
     "cpu-plain": Row("the same without compression", 3, Cluster.microseconds_for_datagram, "µs",
                      flags=["-compress=false"]),
@@ -197,34 +187,37 @@ ROWS = {
 }
 
 
-def disturb(clusters: list[Cluster], row: Row) -> None:
+def disturb(clusters: list[Cluster], row: Row, start: float) -> None:
     """The order is random, so that the faults fall on all phases of the members' timers."""
-    plan = sched.scheduler()
-
-    def begin(cluster: Cluster) -> None:
-        assert row.fault
-        cluster.fault_time = time.time()
-        if row.repair:
-            plan.enter(row.repair[0], 0, row.repair[1], (cluster,))
-        row.fault(cluster)
-
-    for index, cluster in enumerate(random.sample(clusters, len(clusters))):
-        plan.enter(CALM_SECONDS + index * STAGGER_SECONDS, 0, begin, (cluster,))
+    plan, moment = sched.scheduler(time.time), start
+    for cluster in random.sample(clusters, len(clusters)):
+        moment += STAGGER_SECONDS
+        if row.killed == "member":
+            plan.enterabs(moment, 0, cluster.kill)
+        else:
+            cluster.plan_outage(row.lost, moment, row.seconds)
+        if row.killed == "proxy":
+            plan.enterabs(cluster.fault_time, 0, cluster.proxy.kill)
+            plan.enterabs(cluster.fault_time + row.seconds, 1, cluster.start_proxy)
+    assert time.time() < int(start), "the machine is too busy to plan the faults in time"
+    plan.enterabs(moment + (1 if row.unit else row.seconds + AFTER_SECONDS), 0, lambda: None)
     plan.run()
-    time.sleep(AFTER_SECONDS if row.repair else STAGGER_SECONDS)
 
 
 def measure(name: str, columns: list[Column], rounds: int) -> list[list[float]]:
     """Rounds with a fault mostly wait, so all of them run at once. The others take turns."""
     row, trials = ROWS[name], list(itertools.product(range(rounds), columns))
     results: dict[Column, list[float]] = {column: [] for column in columns}
-    for batch in [trials] if row.fault else [[trial] for trial in trials]:
+    has_fault = row.lost or row.killed
+    for batch in [trials] if has_fault else [[trial] for trial in trials]:
+        begun = time.time()
         with contextlib.ExitStack() as stack:
             clusters = [stack.enter_context(Cluster(column, f"{name}-column{COLUMNS.index(column)}-round{number}",
-                                                    row.flags, has_proxy=row.fault is Cluster.kill_proxy))
+                                                    row.flags, has_proxy=row.killed == "proxy"))
                         for number, column in batch]
-            if row.fault:
-                disturb(clusters, row)
+            if has_fault:
+                # A machine that was slow to start the clusters is also slow to plan their faults.
+                disturb(clusters, row, time.time() + max(CALM_SECONDS, time.time() - begun))
             for cluster in clusters:
                 results[cluster.column].append(row.result(cluster))
     return list(results.values())
