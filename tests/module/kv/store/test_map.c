@@ -1506,7 +1506,9 @@ static void test_many_keys(void **state)
     }
     assert_int_equal(sum.sum, root);
     assert_int_equal(sum.count, s->live_keys);
-    for (uint32_t key; (key = br_kv_store_walk(s, br_bytes_text(""), true)) != BR_KV_NONE;) {
+    uint32_t next = br_kv_store_walk(s, br_bytes_text(""), true);
+    for (uint32_t key; (key = next) != BR_KV_NONE;) {
+        next = br_kv_store_walk(s, br_kv_store_name(s, key), false);
         struct br_kv_past past = {br_kv_store_dot(s, br_kv_store_first(s, key)), false};
         struct br_kv_write write = {.key = br_kv_store_name(s, key),
                                     .is_delete = true,
@@ -1515,6 +1517,7 @@ static void test_many_keys(void **state)
                                     .past_count = 1};
         (void)merge(w, 0, &write, 0);
     }
+    assert_int_equal(br_kv_store_walk(s, br_bytes_text(""), true), BR_KV_NONE);
     assert_int_equal(br_kv_store_root(s), 0);
     (void)br_kv_store_collect(s, BRUIT_NEVER - 1, UINT32_MAX);
     assert_true(br_kv_slots_count(&s->keys) <= w->limits.changes_max);
