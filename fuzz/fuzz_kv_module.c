@@ -150,7 +150,7 @@ static void tell_session(struct fuzzed *f, struct br_reader *in)
     uint8_t flags = take(in), who = take(in);
     uint32_t id = f->kv->handover.is_on && who & 4 ? f->kv->handover.first_id : f->kv->sync.id;
     br_kv_write_session(&w, &(struct br_kv_session){.id = who & 2 ? 0 : id, .flags = flags});
-    br_kv_write_from(&w, br_bytes_string(who & 1 ? "a" : "b"));
+    br_write_short(&w, br_bytes_string(who & 1 ? "a" : "b"));
     if (flags & BR_KV_ANSWER)
         br_write_u32(&w, 0);
     br_write_bytes(&w, take_bytes(in));

@@ -8,6 +8,8 @@
 #ifndef BR_BASE_BYTES_H
 #define BR_BASE_BYTES_H
 
+#include "base/check.h"
+
 #include <bruit/types.h>
 
 #include <string.h>
@@ -40,6 +42,9 @@ static inline uint64_t br_read_u64(struct br_reader *r);
 static inline uint8_t br_peek_u8(struct br_reader *r);
 /* Exactly `size` bytes, borrowed from the input; empty after failure. */
 static inline struct bruit_bytes br_read_bytes(struct br_reader *r, size_t size);
+/* A *short* string is its size in one byte, and its bytes. A *name* is one that must not be empty. */
+static inline struct bruit_bytes br_read_short(struct br_reader *r);
+static inline struct bruit_bytes br_read_name(struct br_reader *r);
 
 static inline void br_writer_init(struct br_writer *w, uint8_t *buffer, size_t capacity);
 static inline void br_writer_fail(struct br_writer *w);
@@ -52,6 +57,9 @@ static inline void br_write_u16(struct br_writer *w, uint16_t v);
 static inline void br_write_u32(struct br_writer *w, uint32_t v);
 static inline void br_write_u64(struct br_writer *w, uint64_t v);
 static inline void br_write_bytes(struct br_writer *w, struct bruit_bytes v);
+static inline void br_write_short(struct br_writer *w, struct bruit_bytes v);
+static inline void br_write_name(struct br_writer *w, struct bruit_bytes name);
+static inline void br_write_leb128(struct br_writer *w, uint64_t value);
 /* Claims `size` bytes for the caller to fill; NULL when they do not fit (and the writer has failed). */
 static inline uint8_t *br_write_space(struct br_writer *w, size_t size);
 /* Overwrite what was written at `offset` from the start. Out of range fails the writer. */
@@ -65,6 +73,7 @@ static inline struct bruit_bytes br_bytes(const void *data, size_t size);
 #define br_bytes_text(literal) br_bytes("" literal, sizeof(literal) - 1)
 static inline struct bruit_bytes br_bytes_string(const char *string);
 static inline bool br_bytes_equal(struct bruit_bytes a, struct bruit_bytes b);
+static inline bool br_bytes_has_prefix(struct bruit_bytes name, struct bruit_bytes prefix);
 /* < 0, 0, > 0 as memcmp over the common length, then the shorter first: Go's order of strings. */
 static inline int br_bytes_compare(struct bruit_bytes a, struct bruit_bytes b);
 /* Big-endian loads and stores at a place whose size the caller has checked. */
@@ -102,6 +111,11 @@ static inline int br_bytes_compare(struct bruit_bytes a, struct bruit_bytes b)
     if (order != 0)
         return order;
     return (a.size > b.size) - (a.size < b.size);
+}
+
+static inline bool br_bytes_has_prefix(struct bruit_bytes name, struct bruit_bytes prefix)
+{
+    return name.size >= prefix.size && br_bytes_equal(br_bytes(name.data, prefix.size), prefix);
 }
 
 static inline uint16_t br_load_u16(const uint8_t *p)
@@ -324,6 +338,39 @@ static inline void br_writer_rewind(struct br_writer *w, size_t offset)
         w->at = w->start + offset;
         w->failed = false;
     }
+}
+
+static inline struct bruit_bytes br_read_short(struct br_reader *r)
+{
+    return br_read_bytes(r, br_read_u8(r));
+}
+
+static inline void br_write_short(struct br_writer *w, struct bruit_bytes v)
+{
+    BR_ASSERT(v.size <= UINT8_MAX);
+    br_write_u8(w, (uint8_t)v.size);
+    br_write_bytes(w, v);
+}
+
+static inline struct bruit_bytes br_read_name(struct br_reader *r)
+{
+    struct bruit_bytes name = br_read_short(r);
+    if (name.size == 0)
+        br_reader_fail(r);
+    return name;
+}
+
+static inline void br_write_name(struct br_writer *w, struct bruit_bytes name)
+{
+    BR_ASSERT(name.size > 0);
+    br_write_short(w, name);
+}
+
+static inline void br_write_leb128(struct br_writer *w, uint64_t value)
+{
+    for (; value >= 0x80; value >>= 7)
+        br_write_u8(w, (uint8_t)(value | 0x80));
+    br_write_u8(w, (uint8_t)value);
 }
 
 #endif

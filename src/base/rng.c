@@ -13,10 +13,7 @@
 static uint64_t splitmix(uint64_t *counter)
 {
     *counter += UINT64_C(0x9e3779b97f4a7c15);
-    uint64_t z = *counter;
-    z = (z ^ z >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
-    z = (z ^ z >> 27) * UINT64_C(0x94d049bb133111eb);
-    return z ^ z >> 31;
+    return br_mix64(*counter);
 }
 
 void br_rng_init(struct br_rng *rng, uint64_t seed, const char *name)

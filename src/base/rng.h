@@ -30,6 +30,12 @@ bruit_time br_rng_time_below(struct br_rng *rng, bruit_time n);
 /* Puts `count` items into an order drawn uniformly. */
 void br_rng_shuffle(struct br_rng *rng, uint32_t *items, uint32_t count);
 
+/*
+ * The finalizer of SplitMix64: a permutation in which one different bit changes half of all. Digests, rings and
+ * archives depend on its exact results, so it is part of the wire.
+ */
+static inline uint64_t br_mix64(uint64_t x);
+
 /* ---- bodies ---- */
 
 static inline uint64_t br_rotl64(uint64_t x, unsigned by)
@@ -49,6 +55,13 @@ static inline uint64_t br_rng_u64(struct br_rng *rng)
     s[2] ^= t;
     s[3] = br_rotl64(s[3], 45);
     return result;
+}
+
+static inline uint64_t br_mix64(uint64_t x)
+{
+    x = (x ^ x >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
+    x = (x ^ x >> 27) * UINT64_C(0x94d049bb133111eb);
+    return x ^ x >> 31;
 }
 
 #endif

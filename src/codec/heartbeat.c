@@ -33,24 +33,12 @@ static uint32_t read_number(struct br_reader *r)
     return 0;
 }
 
-static void write_number(struct br_writer *w, uint32_t value)
-{
-    for (; value >= 0x80; value >>= 7)
-        br_write_u8(w, (uint8_t)(value | 0x80));
-    br_write_u8(w, (uint8_t)value);
-}
-
 static size_t number_size(uint32_t value)
 {
     size_t size = 1;
     for (; value >= 0x80; value >>= 7)
         size++;
     return size;
-}
-
-static struct bruit_bytes read_short(struct br_reader *r)
-{
-    return br_read_bytes(r, br_read_u8(r));
 }
 
 static void write_short(struct br_writer *w, struct bruit_bytes bytes)
@@ -78,7 +66,7 @@ static void read_heartbeat_item(struct br_reader *r, struct br_heartbeat_item *o
     uint8_t deleted = br_read_u8(r);
     out->is_deleted = deleted == 1;
     out->ttl = read_number(r);
-    out->key = read_short(r);
+    out->key = br_read_short(r);
     out->value = read_long(r);
     if (deleted > 1 || out->key.size == 0 || out->key.size > BR_HEARTBEAT_KEY_MAX ||
         out->value.size > BR_HEARTBEAT_VALUE_MAX)
@@ -87,9 +75,9 @@ static void read_heartbeat_item(struct br_reader *r, struct br_heartbeat_item *o
 
 void br_heartbeat_item_encode(struct br_writer *w, const struct br_heartbeat_item *item)
 {
-    write_number(w, item->version);
+    br_write_leb128(w, item->version);
     br_write_u8(w, item->is_deleted);
-    write_number(w, item->ttl);
+    br_write_leb128(w, item->ttl);
     write_short(w, item->key);
     write_long(w, item->value);
 }
@@ -131,8 +119,8 @@ static struct bruit_bytes read_items(struct br_reader *r, uint8_t count)
 static void read_identity(struct br_reader *r, struct br_alive *out)
 {
     out->incarnation = read_number(r);
-    out->node = read_short(r);
-    out->addr = read_short(r);
+    out->node = br_read_short(r);
+    out->addr = br_read_short(r);
     out->port = br_read_u16(r);
     out->vsn = br_read_bytes(r, BR_VSN_SIZE);
     out->capabilities = br_read_u8(r);
@@ -143,7 +131,7 @@ static void read_identity(struct br_reader *r, struct br_alive *out)
 
 static void write_identity(struct br_writer *w, const struct br_alive *identity)
 {
-    write_number(w, identity->incarnation);
+    br_write_leb128(w, identity->incarnation);
     write_short(w, identity->node);
     write_short(w, identity->addr);
     br_write_u16(w, identity->port);
@@ -178,12 +166,12 @@ static void write_entry(struct br_writer *w, const struct br_heartbeat_entry *en
 {
     br_write_u64(w, entry->id);
     br_write_u8(w, entry->flags);
-    write_number(w, entry->generation);
-    write_number(w, entry->heartbeat);
-    write_number(w, entry->version);
+    br_write_leb128(w, entry->generation);
+    br_write_leb128(w, entry->heartbeat);
+    br_write_leb128(w, entry->version);
     br_write_u16(w, entry->tag);
     if (entry->flags & (BR_HEARTBEAT_WANTED | BR_HEARTBEAT_ITEMS))
-        write_number(w, entry->floor);
+        br_write_leb128(w, entry->floor);
     if (entry->flags & BR_HEARTBEAT_IDENTITY)
         write_identity(w, &entry->identity);
     if (entry->flags & BR_HEARTBEAT_ITEMS) {
@@ -312,7 +300,7 @@ static void write_place(struct br_writer *w, uint8_t type, const struct br_heart
 {
     br_write_u8(w, type);
     br_write_u8(w, (uint8_t)(bucket->depth | (bucket->is_wide ? WIDE : 0)));
-    write_number(w, bucket->index);
+    br_write_leb128(w, bucket->index);
 }
 
 /* The modulus itself says that nothing is said; more than it nobody writes. */

@@ -52,7 +52,7 @@ bool br_link_channel_read(struct br_reader *r, uint8_t *number, struct bruit_byt
     if (br_reader_left(r) == 0)
         return false;
     *number = br_read_u8(r);
-    *name = br_read_bytes(r, br_read_u8(r));
+    *name = br_read_short(r);
     if (*number >= BR_LINK_CHANNELS_MAX)
         br_reader_fail(r);
     return !r->failed;
@@ -63,8 +63,7 @@ void br_link_channel_write(struct br_writer *w, uint8_t number, struct bruit_byt
     BR_ASSERT(number < BR_LINK_CHANNELS_MAX);
     BR_ASSERT(name.size <= BR_LINK_CHANNEL_NAME_MAX);
     br_write_u8(w, number);
-    br_write_u8(w, (uint8_t)name.size);
-    br_write_bytes(w, name);
+    br_write_short(w, name);
 }
 
 /* ---- invitation ---- */
@@ -74,8 +73,8 @@ int br_link_invitation_decode(struct br_link_invitation *out, struct bruit_bytes
     struct br_reader r;
     br_reader_init(&r, body);
     out->stalled = br_read_u32(&r);
-    out->from = br_read_bytes(&r, br_read_u8(&r));
-    out->to = br_read_bytes(&r, br_read_u8(&r));
+    out->from = br_read_short(&r);
+    out->to = br_read_short(&r);
     return r.failed || out->from.size == 0 ? BRUIT_EFORMAT : 0;
 }
 
@@ -85,10 +84,8 @@ void br_link_invitation_encode(struct br_writer *w, const struct br_link_invitat
     BR_ASSERT(invitation->to.size <= UINT8_MAX);
     br_write_u8(w, BR_LINK);
     br_write_u32(w, invitation->stalled);
-    br_write_u8(w, (uint8_t)invitation->from.size);
-    br_write_bytes(w, invitation->from);
-    br_write_u8(w, (uint8_t)invitation->to.size);
-    br_write_bytes(w, invitation->to);
+    br_write_short(w, invitation->from);
+    br_write_short(w, invitation->to);
 }
 
 /* ---- frames ---- */

@@ -4,6 +4,7 @@
 #include "member/pick.h"
 
 #include "base/check.h"
+#include "member/core.h"
 
 /* Below this many members for each one asked for, all are looked at: memberlist's bound. */
 #define SMALL 3
@@ -23,7 +24,7 @@ static uint32_t pick_shuffled(const struct br_view *view, struct br_rng *rng, ui
     return count;
 }
 
-static bool is_in(const uint32_t *slots, uint32_t count, uint32_t slot)
+bool br_is_picked(const uint32_t *slots, uint32_t count, uint32_t slot)
 {
     for (uint32_t i = 0; i < count; i++)
         if (slots[i] == slot)
@@ -37,7 +38,7 @@ static uint32_t pick_drawn(const struct br_view *view, struct br_rng *rng, uint3
     uint32_t count = 0;
     for (uint64_t draws = 0; draws < (uint64_t)SMALL * view->count && count < k; draws++) {
         uint32_t slot = view->order[br_rng_below(rng, view->count)];
-        if (fits(context, slot) && !is_in(out, count, slot))
+        if (fits(context, slot) && !br_is_picked(out, count, slot))
             out[count++] = slot;
     }
     return count;
@@ -65,4 +66,16 @@ uint32_t br_pick(const struct br_view *view, struct br_rng *rng, uint32_t k, br_
         return pick_shuffled(view, rng, k, fits, context, out);
     uint32_t count = pick_drawn(view, rng, k, fits, context, out);
     return count > 0 ? count : pick_first(view, fits, context, out);
+}
+
+bool br_is_other_live(const void *context, uint32_t slot)
+{
+    const struct br_core *core = context;
+    return slot != core->self && br_view_is_live(&core->view, slot);
+}
+
+bool br_is_other_alive(const void *context, uint32_t slot)
+{
+    const struct br_core *core = context;
+    return slot != core->self && core->view.state[slot] == BRUIT_ALIVE;
 }

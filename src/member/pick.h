@@ -21,4 +21,11 @@ typedef bool (*br_pick_fits)(const void *context, uint32_t slot);
 uint32_t br_pick(const struct br_view *view, struct br_rng *rng, uint32_t k, br_pick_fits fits,
                  const void *context, uint32_t *out);
 
+/* Is `slot` one of these? */
+bool br_is_picked(const uint32_t *slots, uint32_t count, uint32_t slot);
+
+/* Two br_pick_fits whose context is a struct br_core. A suspect is live, but not alive. */
+bool br_is_other_live(const void *context, uint32_t slot);
+bool br_is_other_alive(const void *context, uint32_t slot);
+
 #endif

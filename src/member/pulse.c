@@ -4,6 +4,7 @@
 #include "member/pulse.h"
 
 #include "base/check.h"
+#include "base/rng.h"
 
 #include <string.h>
 
@@ -59,7 +60,5 @@ uint64_t br_pulse_digest(const struct br_pulse *pulse, const struct br_view *vie
     uint64_t x = (uint64_t)view->incarnation[slot] << 32 | pulse->version[slot];
     x = x * UINT64_C(0x9e3779b97f4a7c15) ^ view->roster->records[view->record[slot]].identity;
     x = (x ^ x >> 32) * UINT64_C(0x9e3779b97f4a7c15) ^ heartbeat;
-    x = (x ^ x >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
-    x = (x ^ x >> 27) * UINT64_C(0x94d049bb133111eb);
-    return x ^ x >> 31;
+    return br_mix64(x);
 }

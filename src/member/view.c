@@ -2,6 +2,7 @@
 #include "member/view.h"
 
 #include "base/check.h"
+#include "base/rng.h"
 
 #include <string.h>
 
@@ -318,9 +319,7 @@ uint64_t br_view_digest(const struct br_view *view, uint32_t slot)
     /* The finalizer of splitmix64 over identity and belief: any single difference changes half the bits. */
     uint64_t x = view->roster->records[view->record[slot]].identity;
     x ^= ((uint64_t)view->incarnation[slot] << 8 | view->state[slot]) * UINT64_C(0x9e3779b97f4a7c15);
-    x = (x ^ x >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
-    x = (x ^ x >> 27) * UINT64_C(0x94d049bb133111eb);
-    return x ^ x >> 31;
+    return br_mix64(x);
 }
 
 bool br_view_is_listed(const struct br_view *view, uint32_t slot)

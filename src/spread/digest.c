@@ -401,12 +401,6 @@ static void write_buckets(struct br_digest *d, struct br_writer *w, size_t room)
     }
 }
 
-static bool is_live_other(const void *context, uint32_t slot)
-{
-    const struct br_core *core = context;
-    return slot != core->self && core->view.state[slot] == BRUIT_ALIVE;
-}
-
 static bool is_slot_dead(const void *context, uint32_t slot)
 {
     const struct br_core *core = context;
@@ -423,7 +417,7 @@ static void choose_digest_targets(struct br_digest *d)
     const struct br_core *core = d->core;
     const struct br_view *view = &core->view;
     d->target_next = 0;
-    d->target_count = br_pick(view, &d->rng, core->config.heartbeat.nodes, is_live_other, core, d->targets);
+    d->target_count = br_pick(view, &d->rng, core->config.heartbeat.nodes, br_is_other_alive, core, d->targets);
     uint32_t dead = view->state_count[BRUIT_DEAD];
     if (dead > 0 && br_rng_below(&d->rng, view->state_count[BRUIT_ALIVE] + 1) < dead)
         d->target_count += br_pick(view, &d->rng, 1, is_slot_dead, core, d->targets + d->target_count);

@@ -494,14 +494,6 @@ struct round {
     uint32_t excluded_count;
 };
 
-static bool is_among(const uint32_t *slots, uint32_t count, uint32_t slot)
-{
-    for (uint32_t i = 0; i < count; i++)
-        if (slots[i] == slot)
-            return true;
-    return false;
-}
-
 /*
  * May this member be a target? Alive and suspect ones may, and also those that died a short time ago: such a member may
  * be alive after all, and should hear what is said of it. When only messages of modules are waiting the dead are left
@@ -511,7 +503,7 @@ static bool fits_gossip(const void *context, uint32_t slot)
 {
     const struct round *round = context;
     const struct br_view *view = &round->core->view;
-    if (slot == round->core->self || is_among(round->excluded, round->excluded_count, slot) ||
+    if (slot == round->core->self || br_is_picked(round->excluded, round->excluded_count, slot) ||
         br_gossip_passes_over(round->gossip, slot))
         return false;
     if (round->capabilities != 0)
@@ -543,13 +535,13 @@ static uint32_t choose_successors(struct br_gossip *g, uint32_t *slots, uint32_t
     const uint32_t *nearest = g->round_peers ? br_successors_find_peers(&g->successors, g->peers_wait)
                                              : br_successors_find(&g->successors);
     const struct br_gossip_told *told = &g->told[g->round_peers];
-    unsigned least = is_among(told->slots, told->count, nearest[0]) ? BR_GOSSIP_SUCCESSORS : 1;
+    unsigned least = br_is_picked(told->slots, told->count, nearest[0]) ? BR_GOSSIP_SUCCESSORS : 1;
     unsigned ours = br_successors_count(g->core, nearest, least);
     uint32_t most = ours > BR_GOSSIP_SUCCESSORS ? fan_out : fan_out - 1;
     uint32_t count = 0;
     for (unsigned again = 0; again <= (g->has_news ? 1 : 0); again++)
         for (unsigned i = 0; i < ours && count < most; i++)
-            if (is_among(told->slots, told->count, nearest[i]) == (again == 1))
+            if (br_is_picked(told->slots, told->count, nearest[i]) == (again == 1))
                 slots[count++] = nearest[i];
     return count;
 }
@@ -591,7 +583,7 @@ static void put_told_last(struct br_gossip *g, const struct br_gossip_told *told
     uint32_t count = 0;
     for (unsigned again = 0; again <= 1; again++)
         for (uint32_t i = 0; i < g->target_count; i++)
-            if (is_among(told->slots, told->count, g->targets[i]) == (again == 1))
+            if (br_is_picked(told->slots, told->count, g->targets[i]) == (again == 1))
                 slots[count++] = g->targets[i];
     BR_ASSERT_SLOW(count == g->target_count);
     memcpy(g->targets, slots, count * sizeof slots[0]);

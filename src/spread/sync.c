@@ -63,16 +63,10 @@ bruit_time br_sync_deadline(const struct br_sync *sync)
     return br_time_min(sync->periodic_at, sync->early_at);
 }
 
-static bool is_partner(const void *context, uint32_t slot)
-{
-    const struct br_core *core = context;
-    return slot != core->self && core->view.state[slot] == BRUIT_ALIVE;
-}
-
 static uint32_t partner(struct br_sync *sync)
 {
     uint32_t slot = 0;
-    (void)br_pick(&sync->core->view, &sync->rng, 1, is_partner, sync->core, &slot);
+    (void)br_pick(&sync->core->view, &sync->rng, 1, br_is_other_alive, sync->core, &slot);
     return slot;
 }
 
@@ -85,7 +79,7 @@ static uint32_t next_partner(struct br_sync *sync)
     const struct br_view *view = &sync->core->view;
     for (uint32_t i = 0; i < view->count; i++) {
         uint32_t slot = view->order[sync->walk++ % view->count];
-        if (is_partner(sync->core, slot))
+        if (br_is_other_alive(sync->core, slot))
             return slot;
     }
     return 0;
@@ -95,7 +89,7 @@ static uint32_t early_partner(struct br_sync *sync)
 {
     uint32_t doubted = sync->doubted;
     sync->doubted = 0;
-    if (doubted != 0 && br_view_is_known(&sync->core->view, doubted) && is_partner(sync->core, doubted))
+    if (doubted != 0 && br_view_is_known(&sync->core->view, doubted) && br_is_other_alive(sync->core, doubted))
         return doubted;
     return next_partner(sync);
 }
@@ -151,7 +145,7 @@ uint32_t br_sync_tick(struct br_sync *sync, bruit_time now)
         slot = tick_early(sync, now);
     if (slot == 0 && sync->periodic_at <= now)
         slot = tick_periodic(sync, now);
-    BR_ASSERT_SLOW(slot == 0 || is_partner(sync->core, slot));
+    BR_ASSERT_SLOW(slot == 0 || br_is_other_alive(sync->core, slot));
     return slot;
 }
 

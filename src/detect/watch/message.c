@@ -4,22 +4,6 @@
 #include "base/check.h"
 #include "codec/addr.h"
 
-static struct bruit_bytes read_note_name(struct br_reader *r)
-{
-    struct bruit_bytes name = br_read_bytes(r, br_read_u8(r));
-    if (name.size == 0)
-        br_reader_fail(r);
-    return name;
-}
-
-static void write_note_name(struct br_writer *w, struct bruit_bytes name)
-{
-    BR_ASSERT(name.size > 0);
-    BR_ASSERT(name.size <= BRUIT_NAME_MAX);
-    br_write_u8(w, (uint8_t)name.size);
-    br_write_bytes(w, name);
-}
-
 int br_note_decode(struct br_note *out, struct bruit_bytes body)
 {
     struct br_reader r;
@@ -27,16 +11,16 @@ int br_note_decode(struct br_note *out, struct bruit_bytes body)
     br_reader_init(&r, body);
     *out = (struct br_note){.kind = br_read_u8(&r)};
     out->number = br_read_u32(&r);
-    out->from = read_note_name(&r);
+    out->from = br_read_name(&r);
     if (out->kind <= BR_NOTE_CALL || out->kind == BR_NOTE_COUNT)
         out->flag = br_read_u8(&r);
     if (out->kind <= BR_NOTE_REPORT)
-        out->subject = read_note_name(&r);
+        out->subject = br_read_name(&r);
     if (out->kind == BR_NOTE_REPORT)
         out->silence_ms = br_read_u32(&r);
     if (out->kind == BR_NOTE_REPORT && br_reader_left(&r) > 0) {
         uint16_t port = br_read_u16(&r);
-        if (br_addr_make(&out->addr, read_note_name(&r), port) != 0)
+        if (br_addr_make(&out->addr, br_read_name(&r), port) != 0)
             br_reader_fail(&r);
     }
     if (out->kind == BR_NOTE_VERDICTS) {
@@ -58,16 +42,16 @@ void br_note_encode(struct br_writer *w, const struct br_note *note)
     br_write_u8(w, BR_WATCH);
     br_write_u8(w, note->kind);
     br_write_u32(w, note->number);
-    write_note_name(w, note->from);
+    br_write_name(w, note->from);
     if (note->kind <= BR_NOTE_CALL || note->kind == BR_NOTE_COUNT)
         br_write_u8(w, note->flag);
     if (note->kind <= BR_NOTE_REPORT)
-        write_note_name(w, note->subject);
+        br_write_name(w, note->subject);
     if (note->kind == BR_NOTE_REPORT)
         br_write_u32(w, note->silence_ms);
     if (note->kind == BR_NOTE_REPORT && note->addr.size != 0) {
         br_write_u16(w, note->addr.port);
-        write_note_name(w, br_addr_ip(&note->addr));
+        br_write_name(w, br_addr_ip(&note->addr));
     }
 }
 
@@ -78,8 +62,8 @@ bool br_verdict_read(struct br_reader *r, struct br_dead *out)
     out->incarnation = br_read_u32(r);
     out->life = br_read_u32(r);
     out->cause = br_read_u8(r);
-    out->node = read_note_name(r);
-    out->from = read_note_name(r);
+    out->node = br_read_name(r);
+    out->from = br_read_name(r);
     return !r->failed;
 }
 
@@ -88,6 +72,6 @@ void br_verdict_write(struct br_writer *w, const struct br_dead *verdict)
     br_write_u32(w, verdict->incarnation);
     br_write_u32(w, verdict->life);
     br_write_u8(w, verdict->cause);
-    write_note_name(w, verdict->node);
-    write_note_name(w, verdict->from);
+    br_write_name(w, verdict->node);
+    br_write_name(w, verdict->from);
 }

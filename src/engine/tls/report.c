@@ -15,19 +15,13 @@
 
 /* ---- trials: only a handshake shows all that would make members refuse each other ---- */
 
-static bool is_live_peer(const void *context, uint32_t slot)
-{
-    const struct br_core *core = context;
-    return slot != core->self && br_view_is_live(&core->view, slot);
-}
-
 static void begin_trial(struct br_tls *tls, uint64_t id)
 {
     struct br_tls_trial *trial = &tls->trial;
     uint32_t slots[BR_TRIAL_VISITS];
     memmove(trial->ids + 1, trial->ids, (BR_TRIAL_IDS - 1) * sizeof id);
     trial->ids[0] = id;
-    trial->count = br_pick(&tls->core->view, &tls->rng, BR_TRIAL_VISITS, is_live_peer, tls->core, slots);
+    trial->count = br_pick(&tls->core->view, &tls->rng, BR_TRIAL_VISITS, br_is_other_live, tls->core, slots);
     for (uint32_t i = 0; i < trial->count; i++) {
         uint32_t place = tls->tunnel_count;
         br_tunnel_visit(tls, slots[i]);

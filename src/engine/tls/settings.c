@@ -283,19 +283,13 @@ void bruit_tls_status_get(const struct bruit_engine *engine, struct bruit_tls_st
 
 /* ---- time ---- */
 
-static bool is_worth_a_visit(const void *context, uint32_t slot)
-{
-    const struct br_core *core = context;
-    return slot != core->self && br_view_is_live(&core->view, slot);
-}
-
 /* The live member whose name follows ours, or else the first; 0 if we are alone. */
 static uint32_t next_by_name(const struct br_core *core)
 {
     uint32_t best[2] = {0, 0}; /* among the names before ours, and after it */
     for (uint32_t place = 0; place < core->view.count; place++) {
         uint32_t slot = core->view.order[place];
-        if (!is_worth_a_visit(core, slot))
+        if (!br_is_other_live(core, slot))
             continue;
         uint32_t *least = &best[br_bytes_compare(br_core_name(core, slot), core->config.name) > 0];
         if (*least == 0 || br_bytes_compare(br_core_name(core, slot), br_core_name(core, *least)) < 0)
@@ -334,7 +328,7 @@ static void spread_key(struct br_tls *tls)
         br_tunnel_visit(tls, next);
     if (visits >= 2 * SPREAD_VISITS || (has_ring && br_view_live_count(&tls->core->view) <= RING_MEMBERS_MAX))
         return; /* a visit that is under way tells the key that we have then */
-    uint32_t count = br_pick(&tls->core->view, &tls->rng, SPREAD_VISITS, is_worth_a_visit, tls->core, slots);
+    uint32_t count = br_pick(&tls->core->view, &tls->rng, SPREAD_VISITS, br_is_other_live, tls->core, slots);
     for (uint32_t i = 0, left = SPREAD_VISITS - (next != 0); i < count && left > 0; i++) {
         if (slots[i] == next)
             continue;
@@ -362,7 +356,7 @@ void br_tls_synced(struct br_tls *tls, const struct bruit_addr *peer, bool is_jo
         return;
     uint32_t slot = br_engine_member_at(tls->engine, peer);
     if (slot == 0 &&
-        (!may_ask_anybody || br_pick(&tls->core->view, &tls->rng, 1, is_worth_a_visit, tls->core, &slot) == 0))
+        (!may_ask_anybody || br_pick(&tls->core->view, &tls->rng, 1, br_is_other_live, tls->core, &slot) == 0))
         return;
     if (!is_being_visited(tls, slot))
         br_tunnel_visit(tls, slot);
@@ -375,7 +369,7 @@ uint32_t br_tls_hand_over(struct br_tls *tls)
     for (uint32_t i = 0; i < tls->note_count && tls->mode != BRUIT_TLS_OFF; i++)
         count += tls->notes[i].is_only_here && tls->notes[i].arrival != 0;
     if (count > 0 && tls->hand_over_at <= tls->core->now &&
-        br_pick(&tls->core->view, &tls->rng, 1, is_worth_a_visit, tls->core, &slot) == 1) {
+        br_pick(&tls->core->view, &tls->rng, 1, br_is_other_live, tls->core, &slot) == 1) {
         tls->hand_over_at = br_time_add(tls->core->now, HAND_OVER_PAUSE);
         br_tunnel_visit(tls, slot);
     }

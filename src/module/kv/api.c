@@ -137,11 +137,6 @@ int bruit_kv_get(const struct bruit_engine *engine, struct bruit_bytes key, uint
     return 0;
 }
 
-static bool begins_with(struct bruit_bytes name, struct bruit_bytes prefix)
-{
-    return name.size >= prefix.size && br_bytes_equal(br_bytes(name.data, prefix.size), prefix);
-}
-
 /* The first key of programs that begins with `prefix` and is greater than `after`, or BR_KV_NONE. */
 static uint32_t next_key_below(const struct br_kv_store *s, struct bruit_bytes prefix, struct bruit_bytes after)
 {
@@ -149,7 +144,7 @@ static uint32_t next_key_below(const struct br_kv_store *s, struct bruit_bytes p
     uint32_t key = br_kv_store_walk(s, from_start ? prefix : after, from_start);
     if (key != BR_KV_NONE && br_kv_is_reserved(br_kv_store_name(s, key)))
         key = br_kv_store_walk(s, br_bytes_text(BR_KV_RESERVED_END), true);
-    return key != BR_KV_NONE && begins_with(br_kv_store_name(s, key), prefix) ? key : BR_KV_NONE;
+    return key != BR_KV_NONE && br_bytes_has_prefix(br_kv_store_name(s, key), prefix) ? key : BR_KV_NONE;
 }
 
 bool bruit_kv_list(const struct bruit_engine *engine, struct bruit_bytes prefix, struct bruit_bytes after,
@@ -205,8 +200,7 @@ uint64_t br_kv_count_returning(const struct bruit_engine *engine, struct bruit_b
         struct bruit_bytes key = br_kv_store_name(&kv->store, br_kv_store_sibling(&kv->store, i)->key);
         bruit_node owner = bruit_member_find(engine, br_kv_store_owner(&kv->store, i));
         struct bruit_member member;
-        count += key.size >= prefix.size && br_bytes_equal(br_bytes(key.data, prefix.size), prefix) &&
-                 bruit_member_get(engine, owner, &member) == 0 &&
+        count += br_bytes_has_prefix(key, prefix) && bruit_member_get(engine, owner, &member) == 0 &&
                  (member.state == BRUIT_ALIVE || member.state == BRUIT_SUSPECT);
     }
     return count;
@@ -561,7 +555,7 @@ bool bruit_kv_next_change(struct bruit_engine *engine, uint64_t cursor, struct b
     while (status == 0 && (status = br_kv_store_change(s, &at, &change)) == 0) {
         out->cursor = kv->change_base + at;
         out->key = br_kv_store_name(s, change.key);
-        if (begins_with(out->key, prefix))
+        if (br_bytes_has_prefix(out->key, prefix))
             return true;
     }
     out->key = br_bytes(NULL, 0);

@@ -79,10 +79,10 @@ bruit_time br_kv_forgetting_time(const struct br_kv *kv);
 /* A peer that does not hold large values must never be sent one: older releases would reject the whole message. */
 bool br_kv_holds_large_values(const struct br_kv *kv, bruit_node peer);
 
-/* The name of the sender. The source address of a stream cannot be used for the answer. */
-void br_kv_write_from(struct br_writer *w, struct bruit_bytes name);
-struct bruit_bytes br_kv_read_from(struct br_reader *r);
-/* Writes type, kind, session and our name: at most BR_KV_BEGIN_MAX bytes. */
+/*
+ * Writes type, kind, session and our name: at most BR_KV_BEGIN_MAX bytes. The peer needs the name, because it cannot
+ * answer to the source address of a stream.
+ */
 void br_kv_begin_session(struct br_kv *kv, struct br_writer *w, enum br_kv_kind kind, uint32_t id,
                          uint8_t flags);
 void br_kv_begin_extension(struct br_writer *w, enum br_kv_extension extension, struct bruit_bytes name);

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/num.h"
+#include "base/rng.h"
 #include "base/siphash.h"
 
 #include <float.h>
@@ -74,14 +75,6 @@ size_t br_owner_map_find(const struct br_owner_map *map, struct bruit_bytes key,
 
 /* ---- drawing ---- */
 
-/* The finalizer of splitmix64: a single different bit changes half of all. */
-static inline uint64_t mix(uint64_t x)
-{
-    x = (x ^ x >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
-    x = (x ^ x >> 27) * UINT64_C(0x94d049bb133111eb);
-    return x ^ x >> 31;
-}
-
 /*
  * The member's time for the key, or something above `limit` if it is above.
  *
@@ -91,7 +84,7 @@ static inline uint64_t mix(uint64_t x)
  */
 static double draw(uint64_t key, const struct br_owner_entry *entry, double limit)
 {
-    double p = ((double)(mix(key ^ entry->id) >> 12) + 0.5) * 0x1p-52;
+    double p = ((double)(br_mix64(key ^ entry->id) >> 12) + 0.5) * 0x1p-52;
     if (BR_LIKELY(p * entry->scale * (1.0 - 0x1p-40) > limit))
         return DBL_MAX;
     return -br_num_log(1.0 - p) * entry->scale;

@@ -61,8 +61,7 @@ static void write_counts_head(const struct br_topic *t, struct br_writer *w)
     const struct bruit_engine *engine = bruit_host_engine(t->host);
     struct bruit_bytes name = bruit_member_name(engine, bruit_member_self(engine));
     br_write_u8(w, BR_TOPIC_COUNTS);
-    br_write_u8(w, (uint8_t)name.size);
-    br_write_bytes(w, name);
+    br_write_short(w, name);
 }
 
 static void write_count_frame(struct br_writer *w, const struct br_topic_frame *frame)
@@ -215,7 +214,7 @@ void br_topic_take_counts(void *self, struct bruit_bytes message, struct bruit_b
     struct br_reader r;
     (void)message, (void)from;
     br_reader_init(&r, body);
-    bruit_node sender = bruit_member_find(engine, br_read_bytes(&r, br_read_u8(&r)));
+    bruit_node sender = bruit_member_find(engine, br_read_short(&r));
     while (!r.failed && br_reader_left(&r) > 0) {
         if (!br_topic_frame_decode(&frame, br_read_bytes(&r, br_read_u16(&r))))
             br_reader_fail(&r);

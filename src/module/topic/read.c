@@ -41,7 +41,7 @@ void br_topic_describe(const struct br_topic *t, const struct br_topic_entry *en
 static bool is_selected(const struct br_topic_feed *feed, struct bruit_bytes name, uint32_t flags)
 {
     struct bruit_bytes topic = feed->subject->item.key;
-    return (!(flags & BRUIT_TOPIC_EXACT) || topic.size == name.size) && br_topic_has_prefix(topic, name);
+    return (!(flags & BRUIT_TOPIC_EXACT) || topic.size == name.size) && br_bytes_has_prefix(topic, name);
 }
 
 /* The reader of a quiet topic has missed nothing if only other topics have pushed its cursor out of the log. */

@@ -12,6 +12,7 @@
  */
 #include "base/array.h"
 #include "base/check.h"
+#include "base/rng.h"
 #include "module/topic/state.h"
 
 #define RINGS_WANTED_MAX (BR_TOPIC_SIDES + 4)
@@ -28,14 +29,7 @@
 /* How long the rings ignore zones after a member has asked for that. The member asks again at half time. */
 #define RINGS_BLIND_TIME (120 * BR_TOPIC_SECOND)
 
-/* SplitMix64's finalizer. Part of the wire, as FNV-1a below is: members must agree on the rings. */
-static uint64_t ring_mix(uint64_t x)
-{
-    x = (x ^ x >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
-    x = (x ^ x >> 27) * UINT64_C(0x94d049bb133111eb);
-    return x ^ x >> 31;
-}
-
+/* FNV-1a. It is part of the wire, because members must agree on the rings. */
 static uint64_t ring_hash(struct bruit_bytes name)
 {
     uint64_t hash = UINT64_C(0xcbf29ce484222325);
@@ -57,7 +51,7 @@ static void ring_keys_of(const struct bruit_member *member, uint64_t zone, struc
     uint64_t hash = ring_hash(member->name);
     for (uint64_t ring = 0; ring < BR_TOPIC_SIDES / 2; ring++) {
         uint64_t salt = ring * UINT64_C(0x9e3779b97f4a7c15);
-        keys[ring] = (struct br_topic_key){ring_mix(zone + salt), ring_mix(hash + salt)};
+        keys[ring] = (struct br_topic_key){br_mix64(zone + salt), br_mix64(hash + salt)};
     }
     bool is_mapped = addr->size == 16 && memcmp(addr->ip, mapped, sizeof mapped) == 0;
     if (addr->size == 4 || is_mapped)

@@ -435,11 +435,6 @@ static inline uint64_t br_topic_offer(const struct br_topic_feed *feed)
     return br_topic_position(feed->head, passes ? feed->pieces : 0);
 }
 
-static inline bool br_topic_has_prefix(struct bruit_bytes name, struct bruit_bytes prefix)
-{
-    return name.size >= prefix.size && br_bytes_equal(br_bytes(name.data, prefix.size), prefix);
-}
-
 /* How far two members' estimates of one time may differ. An age in a frame omits the frame's own transit time, and
  * clocks drift. */
 static inline int64_t br_topic_slack(const struct br_topic *t, int64_t time)

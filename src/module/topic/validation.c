@@ -14,7 +14,7 @@ bool br_topic_is_checked(const struct br_topic *t, struct bruit_bytes name)
 {
     for (uint32_t i = 0; i < t->check_count; i++) {
         const struct br_topic_prefix *check = &t->checks[i];
-        if (br_topic_has_prefix(name, br_bytes(check->data, check->size)) &&
+        if (br_bytes_has_prefix(name, br_bytes(check->data, check->size)) &&
             (check->scopes & BR_TOPIC_SCOPE_PREFIX || name.size == check->size))
             return true;
     }

@@ -27,13 +27,6 @@ static uint64_t read_leb128(struct br_reader *r, uint64_t max)
     return 0;
 }
 
-static void write_leb128(struct br_writer *w, uint64_t value)
-{
-    for (; value >= 0x80; value >>= 7)
-        br_write_u8(w, (uint8_t)(value | 0x80));
-    br_write_u8(w, (uint8_t)value);
-}
-
 static int64_t read_topic_age(struct br_reader *r)
 {
     return (int64_t)(read_leb128(r, BR_TOPIC_AGE_MAX / BRUIT_MILLISECOND) * BRUIT_MILLISECOND);
@@ -43,7 +36,7 @@ static int64_t read_topic_age(struct br_reader *r)
 static void write_topic_age(struct br_writer *w, int64_t age)
 {
     BR_ASSERT(age >= 0);
-    write_leb128(w, (uint64_t)(age < BR_TOPIC_AGE_MAX ? age : BR_TOPIC_AGE_MAX) / BRUIT_MILLISECOND);
+    br_write_leb128(w, (uint64_t)(age < BR_TOPIC_AGE_MAX ? age : BR_TOPIC_AGE_MAX) / BRUIT_MILLISECOND);
 }
 
 struct br_topic_forgotten br_topic_read_forgotten(struct br_reader *r)
@@ -58,7 +51,7 @@ void br_topic_write_forgotten(struct br_writer *w, struct br_topic_forgotten mar
 {
     write_topic_age(w, mark.age);
     br_write_u64(w, mark.feed);
-    write_leb128(w, mark.head);
+    br_write_leb128(w, mark.head);
 }
 
 /* Marks beyond the limit are skipped, so that a later release may send more. */
@@ -134,16 +127,16 @@ static void write_topic_have(struct br_writer *w, const struct br_topic_have *ha
                              have->is_refused * HAVE_REFUSED | have->has_missed * HAVE_MISSED |
                              have->is_last * HAVE_LAST | (have->stalled > 0) * HAVE_STALLED |
                              (have->cost > 0) * HAVE_COST));
-    write_leb128(w, have->offer);
-    write_leb128(w, have->kept);
+    br_write_leb128(w, have->offer);
+    br_write_leb128(w, have->kept);
     write_topic_age(w, have->age);
     write_topic_age(w, have->lost_age);
     if (have->asks)
-        write_leb128(w, have->from);
+        br_write_leb128(w, have->from);
     if (have->stalled > 0)
         write_topic_age(w, have->stalled);
     if (have->cost > 0)
-        write_leb128(w, have->cost);
+        br_write_leb128(w, have->cost);
 }
 
 /* On the wire, the size is 1 more; 0 stands for an ignored message. */
@@ -164,27 +157,12 @@ static void read_topic_piece(struct br_reader *r, struct br_topic_piece *out)
 static void write_topic_piece(struct br_writer *w, const struct br_topic_piece *piece)
 {
     BR_ASSERT(piece->bytes.size == br_topic_piece_size(piece->size, piece->index));
-    write_leb128(w, piece->number);
+    br_write_leb128(w, piece->number);
     write_topic_age(w, piece->age);
-    write_leb128(w, piece->is_ignored ? 0 : piece->size + 1);
+    br_write_leb128(w, piece->is_ignored ? 0 : piece->size + 1);
     if (piece->size > BR_TOPIC_PIECE_SIZE)
-        write_leb128(w, piece->index);
+        br_write_leb128(w, piece->index);
     br_write_bytes(w, piece->bytes);
-}
-
-static struct bruit_bytes read_topic_name(struct br_reader *r)
-{
-    struct bruit_bytes name = br_read_bytes(r, br_read_u8(r));
-    if (name.size == 0)
-        br_reader_fail(r);
-    return name;
-}
-
-static void write_topic_name(struct br_writer *w, struct bruit_bytes name)
-{
-    BR_ASSERT(name.size > 0 && name.size <= UINT8_MAX);
-    br_write_u8(w, (uint8_t)name.size);
-    br_write_bytes(w, name);
 }
 
 bool br_topic_frame_decode(struct br_topic_frame *out, struct bruit_bytes message)
@@ -203,8 +181,8 @@ bool br_topic_frame_decode(struct br_topic_frame *out, struct bruit_bytes messag
     out->has_names = first & TOPIC_NAMED && out->type != BR_TOPIC_WHAT;
     if (out->has_names) {
         out->life = br_read_u64(&r);
-        out->publisher = read_topic_name(&r);
-        out->topic = read_topic_name(&r);
+        out->publisher = br_read_name(&r);
+        out->topic = br_read_name(&r);
     }
     if (out->type == BR_TOPIC_HAVE)
         read_topic_have(&r, &out->have);
@@ -225,8 +203,8 @@ void br_topic_frame_encode(struct br_writer *w, const struct br_topic_frame *fra
         br_write_u64(w, frame->feed);
     if (frame->has_names) {
         br_write_u64(w, frame->life);
-        write_topic_name(w, frame->publisher);
-        write_topic_name(w, frame->topic);
+        br_write_name(w, frame->publisher);
+        br_write_name(w, frame->topic);
     }
     if (frame->type == BR_TOPIC_HAVE)
         write_topic_have(w, &frame->have);

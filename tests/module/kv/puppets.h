@@ -60,7 +60,7 @@ static inline void sort_message(uint32_t node, struct bruit_bytes message)
     unsigned kind = br_kv_read_head(&r);
     if (kind >= BR_KV_WANT) {
         br_kv_read_session(&r, &session);
-        name = br_kv_read_from(&r);
+        name = br_read_short(&r);
     }
     uint32_t life = session.flags & BR_KV_ANSWER ? br_read_u32(&r) : 0;
     if (kind == BR_KV_EXTENSION)
@@ -148,7 +148,7 @@ static inline void begin_message(enum br_kv_kind kind)
 
 static inline void write_name(uint32_t node)
 {
-    br_kv_write_from(&out, bruit_text(w->nodes[node].name));
+    br_write_short(&out, bruit_text(w->nodes[node].name));
 }
 
 static inline void begin_session(uint32_t node, enum br_kv_kind kind, uint64_t id, uint8_t flags)

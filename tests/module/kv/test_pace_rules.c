@@ -53,7 +53,7 @@ static void test_an_acknowledgement_of_a_stranger_is_counted(void **state)
     begin(1);
     begin_message(BR_KV_ACK);
     br_kv_write_ack(&out, &(struct br_kv_ack){.ack = 1, .dot = their_dot(1)});
-    br_kv_write_from(&out, bruit_text("nobody"));
+    br_write_short(&out, bruit_text("nobody"));
     say(1);
     assert_int_equal(kv_drops(w, 0, BRUIT_DROP_KV_STRANGER), 1);
 }

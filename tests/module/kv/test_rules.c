@@ -39,7 +39,7 @@ static void test_a_write_is_acknowledged_when_it_is_durable_and_refused_at_once(
     struct heard *h = EXPECT_ONE(1, BR_KV_ACK);
     br_kv_read_ack(&h->body, &ack);
     assert_true(ack.ack == 41 && ack.status == 0 && br_kv_dot_equal(ack.dot, their_dot(1)));
-    assert_true(br_bytes_equal(br_kv_read_from(&h->body), bruit_text("n0")));
+    assert_true(br_bytes_equal(br_read_short(&h->body), bruit_text("n0")));
     world_run(w, S);
     assert_int_equal(told_write(EXPECT(2, BR_KV_WRITE), NULL).dot.counter, 1);
     EXPECT_NONE(2, ASKED_WRITE);

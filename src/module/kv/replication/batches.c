@@ -128,7 +128,7 @@ static struct br_writer write_flood_batch(struct br_kv *kv, const struct br_kv_t
         br_write_u64(&w, kv->store.actor);
     br_kv_write_number(&w, number);
     br_write_u8(&w, has_more);
-    br_kv_write_from(&w, target->source == 0 ? name_of_stranded(kv) : br_bytes_text(""));
+    br_write_short(&w, target->source == 0 ? name_of_stranded(kv) : br_bytes_text(""));
     br_kv_log_copy(kv, target, flight->begin, flight->end, &w);
     return w;
 }

@@ -215,7 +215,7 @@ void br_kv_on_flood(struct br_kv *kv, bruit_node from, bool is_on_link, uint64_t
     struct br_kv_flood *f = &kv->flood;
     uint64_t end = br_kv_read_number(r, UINT64_MAX);
     bool has_more = br_read_u8(r) != 0;
-    bruit_node stranded = br_kv_peer(kv, br_kv_read_from(r));
+    bruit_node stranded = br_kv_peer(kv, br_read_short(r));
     while (from == 0 && !r->failed && br_reader_left(r) > 0)
         merge_flooded_write(kv, 0, 0, r);
     if (r->failed || from == 0)

@@ -80,7 +80,7 @@ static struct bruit_bytes write_message(struct br_kv *kv, struct bruit_bytes ite
     br_kv_write_tell(&w, &(struct br_kv_tell){.ack = ack});
     br_write_bytes(&w, item);
     if (ack != 0)
-        br_kv_write_from(&w, br_kv_own_name(kv));
+        br_write_short(&w, br_kv_own_name(kv));
     return w.failed ? br_bytes(NULL, 0) : br_writer_bytes(&w);
 }
 
@@ -113,7 +113,7 @@ void br_kv_announce_write(struct br_kv *kv, struct br_kv_dot dot, struct bruit_b
     br_writer_init(&w, bytes, sizeof bytes);
     br_kv_write_head(&w, BR_KV_MESSAGE, BR_KV_ANNOUNCE);
     br_kv_write_announce(&w, &(struct br_kv_announce){.key = key, .dot = dot, .size = (uint32_t)size});
-    br_kv_write_from(&w, br_kv_own_name(kv));
+    br_write_short(&w, br_kv_own_name(kv));
     BR_ASSERT(!w.failed);
     broadcast_write(kv, dot.counter, dot.actor, br_writer_bytes(&w));
 }
@@ -171,7 +171,7 @@ void br_kv_send_ack(struct br_kv *kv, const struct bruit_addr *to, uint64_t ack,
     br_writer_init(&w, bytes, sizeof bytes);
     br_kv_write_head(&w, BR_KV_MESSAGE, BR_KV_ACK);
     br_kv_write_ack(&w, &(struct br_kv_ack){.ack = ack, .dot = dot, .status = status});
-    br_kv_write_from(&w, br_kv_own_name(kv));
+    br_write_short(&w, br_kv_own_name(kv));
     BR_ASSERT(!w.failed);
     (void)br_kv_send_addr(kv, to, br_writer_bytes(&w)); /* if this is lost, the writer asks again */
 }
@@ -180,7 +180,7 @@ void br_kv_on_ack(struct br_kv *kv, struct br_reader *r)
 {
     struct br_kv_ack ack;
     br_kv_read_ack(r, &ack);
-    bruit_node from = br_kv_peer(kv, br_kv_read_from(r));
+    bruit_node from = br_kv_peer(kv, br_read_short(r));
     if (r->failed || from == 0) {
         bruit_host_drop(kv->host, r->failed ? BRUIT_DROP_MALFORMED : BRUIT_DROP_KV_STRANGER);
         return;
@@ -218,7 +218,7 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
     br_kv_read_item(r, br_bytes(NULL, 0), &write, past);
     struct bruit_bytes plain = br_bytes(item, (size_t)(r->at - item));
     if (tell.ack != 0)
-        from = br_kv_peer(kv, br_kv_read_from(r));
+        from = br_kv_peer(kv, br_read_short(r));
     if (r->failed || br_reader_left(r) != 0) {
         bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         return;
@@ -290,7 +290,7 @@ void br_kv_on_announce(struct br_kv *kv, struct br_reader *r)
 {
     struct br_kv_announce a;
     br_kv_read_announce(r, &a);
-    bruit_node from = br_kv_peer(kv, br_kv_read_from(r));
+    bruit_node from = br_kv_peer(kv, br_read_short(r));
     if (r->failed || br_reader_left(r) != 0) {
         bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         return;

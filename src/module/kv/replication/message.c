@@ -72,25 +72,13 @@ bool br_kv_holds_large_values(const struct br_kv *kv, bruit_node peer)
     return bruit_member_has_trait(bruit_host_engine(kv->host), peer, BRUIT_TRAIT_LARGE_VALUES);
 }
 
-void br_kv_write_from(struct br_writer *w, struct bruit_bytes name)
-{
-    BR_ASSERT(name.size <= UINT8_MAX);
-    br_write_u8(w, (uint8_t)name.size);
-    br_write_bytes(w, name);
-}
-
-struct bruit_bytes br_kv_read_from(struct br_reader *r)
-{
-    return br_read_bytes(r, br_read_u8(r));
-}
-
 void br_kv_begin_session(struct br_kv *kv, struct br_writer *w, enum br_kv_kind kind, uint32_t id,
                          uint8_t flags)
 {
     BR_ASSERT(kind >= BR_KV_WANT);
     br_kv_write_head(w, BR_KV_MESSAGE, kind);
     br_kv_write_session(w, &(struct br_kv_session){.id = id, .flags = flags});
-    br_kv_write_from(w, br_kv_own_name(kv));
+    br_write_short(w, br_kv_own_name(kv));
     if (flags & BR_KV_ANSWER)
         br_write_u32(w, kv->life);
 }
@@ -99,7 +87,7 @@ void br_kv_begin_extension(struct br_writer *w, enum br_kv_extension extension, 
 {
     br_kv_write_head(w, BR_KV_MESSAGE, BR_KV_EXTENSION);
     br_kv_write_session(w, &(struct br_kv_session){.flags = BR_KV_PUSH});
-    br_kv_write_from(w, name);
+    br_write_short(w, name);
     br_write_u8(w, (uint8_t)extension);
 }
 
@@ -244,7 +232,7 @@ int br_kv_send(struct br_kv *kv, bruit_node to, struct bruit_bytes message)
 /* The peer that a message names as its sender, or 0. On a link, no member can speak for another. */
 static bruit_node read_sender(const struct br_kv *kv, bruit_node sender, struct br_reader *r)
 {
-    bruit_node named = br_kv_peer(kv, br_kv_read_from(r));
+    bruit_node named = br_kv_peer(kv, br_read_short(r));
     return sender == 0 || sender == named ? named : 0;
 }
 
@@ -255,7 +243,7 @@ static bruit_node read_sender(const struct br_kv *kv, bruit_node sender, struct 
 static bool names_listed_member(const struct br_kv *kv, struct br_reader r)
 {
     struct bruit_status_member member;
-    return bruit_status_find(bruit_host_engine(kv->host), br_kv_read_from(&r), &member) == 0;
+    return bruit_status_find(bruit_host_engine(kv->host), br_read_short(&r), &member) == 0;
 }
 
 /* An unknown name is no fault here: broadcasts may overtake the news of a join, and our own notices come back. */

@@ -59,7 +59,7 @@ static void send_hop(struct br_kv *kv, bruit_node to, enum hop hop, bool is_sett
     br_kv_begin_extension(&w, BR_KV_RELAY, br_kv_own_name(kv));
     br_write_u8(&w, (uint8_t)hop);
     br_write_u8(&w, is_settled);
-    br_kv_write_from(&w, far_end);
+    br_write_short(&w, far_end);
     BR_ASSERT(!w.failed);
     (void)br_kv_send(kv, to, br_writer_bytes(&w)); /* lost: the asker asks again */
 }
@@ -68,7 +68,7 @@ void br_kv_on_relay(struct br_kv *kv, bruit_node from, struct br_reader *r)
 {
     uint8_t hop = br_read_u8(r);
     bool is_settled = br_read_u8(r) & 1;
-    struct bruit_bytes name = br_kv_read_from(r);
+    struct bruit_bytes name = br_read_short(r);
     if (hop > HOP_RELAY_TO_ASKER || name.size > BRUIT_NAME_MAX)
         br_reader_fail(r);
     if (r->failed)

@@ -365,7 +365,7 @@ static void answer_question(struct br_kv *kv, bruit_node from, struct bruit_byte
     (void)br_read_u8(&r);
     enum br_kv_kind kind = br_kv_read_head(&r);
     br_kv_read_session(&r, &session);
-    (void)br_kv_read_from(&r);
+    (void)br_read_short(&r);
     bool is_bulk = (session.flags & BR_KV_BULK) && kv->budget.rate == 0;
     switch (kind) {
     case BR_KV_DIGEST:

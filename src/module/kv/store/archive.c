@@ -2,6 +2,7 @@
 #include "module/kv/store/archive.h"
 
 #include "base/check.h"
+#include "base/rng.h"
 
 #define BUCKET_DEPTH 3
 #define BUCKET_SHIFT 52
@@ -20,17 +21,9 @@ struct seq_range {
     struct br_kv_run run;
 };
 
-/* The last step of SplitMix64 (Steele, Lea and Flood, 2014). It is a permutation, and part of the wire format. */
-static uint64_t scatter(uint64_t x)
-{
-    x = (x ^ x >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
-    x = (x ^ x >> 27) * UINT64_C(0x94d049bb133111eb);
-    return x ^ x >> 31;
-}
-
 static uint64_t hash_range(const struct seq_range *range)
 {
-    return scatter(scatter(scatter(range->place) + range->run.from) + range->run.to);
+    return br_mix64(br_mix64(br_mix64(range->place) + range->run.from) + range->run.to);
 }
 
 /* False at the end, and if the range is malformed. */
@@ -87,7 +80,7 @@ void br_kv_archive_fini(struct br_kv_archive *a)
 bool br_kv_archive_find(const struct br_kv_archive *a, uint64_t actor, uint64_t counter,
                         struct br_kv_run *run)
 {
-    uint64_t place = scatter(actor);
+    uint64_t place = br_mix64(actor);
     struct br_reader r = read_bucket(a, bucket_of(place));
     for (struct seq_range range; read_range(&r, &range) && range.place <= place;)
         if (range.place == place && range.run.to >= counter) {
@@ -251,7 +244,7 @@ enum br_kv_refusal br_kv_archive_add(struct br_kv_archive *a, uint64_t actor, st
     BR_ASSERT(actor != 0);
     BR_ASSERT(run.from > 0 && run.from <= run.to);
     uint8_t bytes[BR_KV_RANGE_SIZE_MAX];
-    struct seq_range range = {scatter(actor), run};
+    struct seq_range range = {br_mix64(actor), run};
     struct br_writer w;
     br_writer_init(&w, bytes, sizeof bytes);
     write_seq_range(&w, &range);
@@ -315,7 +308,7 @@ struct br_kv_path br_kv_bucket_path(uint32_t bucket)
 
 bool br_kv_archive_is_unsaved(const struct br_kv_archive *a, uint64_t actor)
 {
-    return a->buckets != NULL && a->buckets[bucket_of(scatter(actor))].is_unsaved;
+    return a->buckets != NULL && a->buckets[bucket_of(br_mix64(actor))].is_unsaved;
 }
 
 void br_kv_archive_set_unsaved(struct br_kv_archive *a, uint32_t bucket, bool is_unsaved)

@@ -5,6 +5,7 @@
 #include "module/kv/store/order.h"
 
 #include "base/check.h"
+#include "base/rng.h"
 
 void br_kv_order_init(struct br_kv_order *order, uint64_t secret)
 {
@@ -14,10 +15,7 @@ void br_kv_order_init(struct br_kv_order *order, uint64_t secret)
 /* The finaliser of splitmix64: any change of its input changes half of its bits. */
 static uint64_t priority(const struct br_kv_order *order, const struct br_kv_key *key)
 {
-    uint64_t x = key->hash ^ order->secret;
-    x = (x ^ x >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
-    x = (x ^ x >> 27) * UINT64_C(0x94d049bb133111eb);
-    return x ^ x >> 31;
+    return br_mix64(key->hash ^ order->secret);
 }
 
 /* Whether `a` sorts before `b`. An insertion asks some twenty times, and memcmp() is slow to start on short names. */
