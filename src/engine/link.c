@@ -1,7 +1,6 @@
 /*
  * Connects the links (link/link.h) to streams, modules and the failure detector. A module's channel has its index.
  */
-#include "base/check.h"
 #include "base/time.h"
 #include "codec/addr.h"
 #include "engine/engine.h"
@@ -232,29 +231,26 @@ bool br_host_is_receiving_slowly(const struct bruit_host *host, bruit_node node)
 }
 
 static int send_on_link(struct bruit_host *host, bruit_node node, struct bruit_bytes message,
-                        enum br_link_haste haste)
+                        enum br_link_haste haste, size_t queue_max)
 {
     struct br_link *link = link_of(host, node);
     return link == NULL ? BRUIT_ENOENT
-                        : br_link_send(&host->engine->links, link, channel_of(host), message, haste);
+                        : br_link_send(&host->engine->links, link, channel_of(host), message, haste, queue_max);
 }
 
 int br_host_link_send_within(struct bruit_host *host, bruit_node node, struct bruit_bytes message, size_t queue_max)
 {
-    struct br_link *link = link_of(host, node);
-    if (link == NULL)
-        return BRUIT_ENOENT;
-    return br_link_send_within(&host->engine->links, link, channel_of(host), message, BR_LINK_SOON, queue_max);
+    return send_on_link(host, node, message, BR_LINK_SOON, queue_max);
 }
 
 int bruit_host_link_send(struct bruit_host *host, bruit_node node, struct bruit_bytes message)
 {
-    return send_on_link(host, node, message, BR_LINK_SOON);
+    return send_on_link(host, node, message, BR_LINK_SOON, BRUIT_LINK_QUEUE_MAX);
 }
 
 int bruit_host_link_send_unhurried(struct bruit_host *host, bruit_node node, struct bruit_bytes message)
 {
-    return send_on_link(host, node, message, BR_LINK_UNHURRIED);
+    return send_on_link(host, node, message, BR_LINK_UNHURRIED, BRUIT_LINK_QUEUE_MAX);
 }
 
 void bruit_host_link_pause(struct bruit_host *host, bruit_node node, bool is_paused)

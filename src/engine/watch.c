@@ -1,5 +1,4 @@
 /* Connects watching (detect/watch/watch.h) to links, streams and claims. */
-#include "base/check.h"
 #include "base/time.h"
 #include "engine/engine.h"
 #include "member/large_cluster.h"

@@ -5,7 +5,6 @@
  * An invitation is no proof of anything. It makes us dial a live member at the address that we know, once at a time.
  */
 #include "base/check.h"
-#include "base/time.h"
 #include "link/parts.h"
 
 /*

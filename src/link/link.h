@@ -222,6 +222,8 @@ int br_links_want(struct br_links *links, uint32_t slot, enum br_link_purpose pu
 /* Returns whether `user` wanted it. */
 bool br_links_release(struct br_links *links, uint32_t slot, enum br_link_purpose purpose, unsigned user);
 
+/* Our want of such a link, or NULL. */
+struct br_link_want *br_links_find_want(const struct br_links *links, uint32_t slot, unsigned purpose);
 /* The link with this member that is up, or NULL. */
 struct br_link *br_links_find_up(const struct br_links *links, uint32_t slot, enum br_link_purpose purpose);
 /* The link on this stream, or NULL. */
@@ -286,10 +288,7 @@ void br_links_take_invitation(struct br_links *links, struct bruit_bytes body);
 
 /* See bruit_host_link_send() and bruit_host_link_pause(). The link is up and has the channel. */
 int br_link_send(struct br_links *links, struct br_link *link, unsigned channel, struct bruit_bytes message,
-                 enum br_link_haste haste);
-/* The same with another limit than BRUIT_LINK_QUEUE_MAX. */
-int br_link_send_within(struct br_links *links, struct br_link *link, unsigned channel, struct bruit_bytes message,
-                        enum br_link_haste haste, size_t queue_max);
+                 enum br_link_haste haste, size_t queue_max);
 void br_link_pause(struct br_links *links, struct br_link *link, unsigned channel, bool is_paused);
 
 #endif

@@ -56,7 +56,6 @@ void br_link_drop(struct br_links *links, struct br_link *link, enum bruit_drop 
 
 /* ---- wants.c ---- */
 
-struct br_link_want *br_links_find_want(const struct br_links *links, uint32_t slot, unsigned purpose);
 /* A link or a dial for this want has ended with `error`. */
 void br_links_plan_redial(struct br_links *links, struct br_link_want *want, int error);
 /* The next pause before we dial this member is the shortest one. */

@@ -211,13 +211,7 @@ static int queue_runs(struct br_links *links, struct br_channel *channel, const 
 }
 
 int br_link_send(struct br_links *links, struct br_link *link, unsigned number, struct bruit_bytes message,
-                 enum br_link_haste haste)
-{
-    return br_link_send_within(links, link, number, message, haste, BRUIT_LINK_QUEUE_MAX);
-}
-
-int br_link_send_within(struct br_links *links, struct br_link *link, unsigned number, struct bruit_bytes message,
-                        enum br_link_haste haste, size_t queue_max)
+                 enum br_link_haste haste, size_t queue_max)
 {
     BR_ASSERT(link->stage == BR_LINK_UP);
     BR_ASSERT(haste == BR_LINK_SOON || haste == BR_LINK_UNHURRIED);

@@ -1,7 +1,6 @@
 /* Which links we want, and when we dial for them; see link.h. */
 #include "base/array.h"
 #include "base/check.h"
-#include "base/time.h"
 #include "link/parts.h"
 
 /* The pause before a want dials again doubles from the first value, with each link that did not last. */

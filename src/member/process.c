@@ -42,7 +42,7 @@ enum br_kinship br_kinship_of(uint32_t known, uint32_t heard)
     return was_announced ? BR_KIN_CONTINUED : BR_KIN_REPLACED;
 }
 
-enum br_process_step br_process_rule(enum br_heard heard, enum br_kinship kinship)
+static enum br_process_step process_rule(enum br_heard heard, enum br_kinship kinship)
 {
     BR_ASSERT_SLOW(heard <= BR_HEARD_VERDICT);
     BR_ASSERT_SLOW(kinship <= BR_KIN_REPLACED);
@@ -84,7 +84,7 @@ enum br_process_step br_process_step(const struct br_core *core, uint32_t slot, 
     if (heard == BR_HEARD_VERDICT && br_life_number(life.word) != 0 && br_core_watches(core) &&
         br_process_succession(core, slot, br_life_number(life.word)) == BRUIT_PROCESS_UNNUMBERED)
         kinship = BR_KIN_REPLACED;
-    enum br_process_step step = br_process_rule(heard, kinship);
+    enum br_process_step step = process_rule(heard, kinship);
     bool can_end = br_core_watches(core) && br_view_is_live(&core->view, slot);
     return step == BR_PROCESS_END && !can_end ? BR_PROCESS_STORE : step;
 }

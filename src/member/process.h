@@ -46,8 +46,6 @@ enum br_process_step {
 };
 
 enum br_kinship br_kinship_of(uint32_t known, uint32_t heard);
-/* The table. */
-enum br_process_step br_process_rule(enum br_heard heard, enum br_kinship kinship);
 /* What follows from hearing `life` of another member: the table's answer, or KEEP if that would change nothing. */
 enum br_process_step br_process_step(const struct br_core *core, uint32_t slot, enum br_heard heard,
                                      struct br_life life);

@@ -98,7 +98,8 @@ static void test_a_member_of_0_3_gets_no_notes(void **state)
     (void)state;
     hello.receipts = 0;
     struct end e = linked();
-    assert_int_equal(br_link_send(&engine->links, link_up(), 0, bruit_text("x"), BR_LINK_UNHURRIED), 0);
+    assert_int_equal(
+        br_link_send(&engine->links, link_up(), 0, bruit_text("x"), BR_LINK_UNHURRIED, BRUIT_LINK_QUEUE_MAX), 0);
     pass(0);
     EXPECT(&e, BR_LINK_LAST, 1);
 }

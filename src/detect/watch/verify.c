@@ -8,10 +8,7 @@
 
 static bool wants_watch_link(const struct br_watch *w, uint32_t slot)
 {
-    for (uint32_t i = 0; i < w->links->want_count; i++)
-        if (w->links->wants[i].slot == slot && w->links->wants[i].purpose == BR_LINK_WATCH)
-            return true;
-    return false;
+    return br_links_find_want(w->links, slot, BR_LINK_WATCH) != NULL;
 }
 
 /* While the ring is settled, we want links with the next two members on it, and with no others. */

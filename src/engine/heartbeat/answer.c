@@ -12,7 +12,6 @@
  * Any answer contains what the message asked for, and what wakes a sender that we took for dead (claim.c). It is
  * as long as the budget for answers allows (spread/digest.h).
  */
-#include "codec/addr.h"
 #include "engine/heartbeat/core.h"
 
 bool br_heartbeat_may_correct(const struct br_heartbeat_exchange *x)

@@ -10,7 +10,6 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "engine/engine.h"
-#include "module/host.h"
 
 #include <string.h>
 

@@ -61,7 +61,7 @@ bool br_reuse_send(struct bruit_engine *engine, uint32_t slot, const struct brui
     if (link == NULL)
         (void)br_links_want(&engine->links, slot, BR_LINK_DATA, channel); /* for the next message */
     return link != NULL && link->common >> channel & 1 && link->stalled_since == BRUIT_NEVER &&
-           br_link_send(&engine->links, link, channel, message, BR_LINK_SOON) == 0;
+           br_link_send(&engine->links, link, channel, message, BR_LINK_SOON, BRUIT_LINK_QUEUE_MAX) == 0;
 }
 
 void br_reuse_receive(struct bruit_engine *engine, uint32_t slot, struct bruit_bytes message)

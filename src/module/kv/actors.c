@@ -31,7 +31,8 @@
 
 /* ------------------------------------------------------------------ jumps of the time */
 
-void br_kv_actor_on_jump(struct br_kv *kv, bruit_time size)
+/* The engine's time or the wall clock has moved by `size` more than expected. */
+static void note_time_jump(struct br_kv *kv, bruit_time size)
 {
     uint32_t doublings = kv->actors.jumps / JUMPS_PER_DOUBLING;
     BR_ASSERT(doublings < 64); /* no size passes the test below from 34 on */
@@ -45,7 +46,7 @@ void br_kv_actor_on_wall_time(struct br_kv *kv, uint64_t unix_ns, bruit_time now
 {
     uint64_t expected = br_kv_clock_wall(&kv->clock, now);
     if (expected != 0)
-        br_kv_actor_on_jump(kv, unix_ns > expected ? unix_ns - expected : expected - unix_ns);
+        note_time_jump(kv, unix_ns > expected ? unix_ns - expected : expected - unix_ns);
     br_kv_clock_set(&kv->clock, unix_ns, now);
 }
 
@@ -65,7 +66,7 @@ static void read_wall_clock(struct br_kv *kv)
  * our estimate of it would be wrong until the host sets it again. */
 void br_kv_actor_on_stall(struct br_kv *kv, bruit_time gap)
 {
-    br_kv_actor_on_jump(kv, gap);
+    note_time_jump(kv, gap);
     read_wall_clock(kv);
 }
 

@@ -17,8 +17,6 @@ struct br_kv_actors {
     void *wall_context;
 };
 
-/* The engine's time or the wall clock has moved by `size` more than expected. */
-void br_kv_actor_on_jump(struct br_kv *kv, bruit_time size);
 void br_kv_actor_on_stall(struct br_kv *kv, bruit_time gap);
 /* Sets the wall clock, and looks for a jump. */
 void br_kv_actor_on_wall_time(struct br_kv *kv, uint64_t unix_ns, bruit_time now);

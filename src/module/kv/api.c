@@ -282,7 +282,7 @@ static int check_large_value(const struct br_kv *kv, char *text, size_t size)
     br_text_string(&t, "the value is too large for the member ");
     br_text_escaped(&t, bruit_member_name(bruit_host_engine(kv->host), peer));
     br_text_string(
-        &t, !br_kv_holds_large_values(kv, bruit_member_self(bruit_host_engine(kv->host)))
+        &t, !br_kv_holds_large_values(kv, br_kv_self(kv))
                 ? ": with heartbeats the limit is 65536 bytes"
                 : ", which holds 65536 bytes at most: upgrade it, "
                   "or set value_max or takes_large_values in its program");

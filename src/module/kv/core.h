@@ -100,9 +100,7 @@ struct br_kv {
     uint64_t writes, merged, resets, forks, clock_ahead, bytes_out, bytes_in;
 };
 
-/* At least `size` bytes, valid until the next call, which keeps their contents. NULL without memory. */
-uint8_t *br_kv_scratch(struct br_kv *kv, size_t size);
-/* A writer over `size` bytes of scratch. Without memory its first write fails. */
+/* A writer of `size` bytes, valid until the next call, which keeps their contents. Without memory it has no room. */
 struct br_writer br_kv_scratch_writer(struct br_kv *kv, size_t size);
 /* Frees the scratch, so no writer over it may be used afterwards. */
 void br_kv_scratch_release(struct br_kv *kv);

@@ -3,7 +3,8 @@
 #include "module/kv/core.h"
 #include "module/kv_hidden.h"
 
-bool br_kv_lacks_disk(const struct br_kv *kv, bruit_node node)
+/* Members of older releases do not say whether they have a disk, and count as if they had one. */
+static bool lacks_disk(const struct br_kv *kv, bruit_node node)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
     return bruit_member_has_trait(engine, node, BRUIT_TRAIT_MORE_TRAITS) &&
@@ -14,8 +15,8 @@ bool br_kv_lacks_disk(const struct br_kv *kv, bruit_node node)
  * disk would time out before the member is declared failed. */
 bool br_kv_counts_as_disk(const struct br_kv *kv, bruit_node node)
 {
-    bool is_self = node == bruit_member_self(bruit_host_engine(kv->host));
-    return !br_kv_lacks_disk(kv, node) && (is_self || !br_host_is_restarting(kv->host, node));
+    bool is_self = node == br_kv_self(kv);
+    return !lacks_disk(kv, node) && (is_self || !br_host_is_restarting(kv->host, node));
 }
 
 uint32_t br_kv_disks_count(const struct br_kv *kv, uint32_t most)

@@ -38,23 +38,15 @@ struct br_kv *br_kv_of(const struct bruit_engine *engine)
     return bruit_engine_module(engine, &bruit_kv_module);
 }
 
-uint8_t *br_kv_scratch(struct br_kv *kv, size_t size)
-{
-    if (size <= kv->scratch_size)
-        return kv->scratch;
-    uint8_t *more = bruit_host_resize(kv->host, kv->scratch, kv->scratch_size, size);
-    if (more == NULL)
-        return NULL;
-    kv->scratch = more;
-    kv->scratch_size = size;
-    return more;
-}
-
 struct br_writer br_kv_scratch_writer(struct br_kv *kv, size_t size)
 {
     struct br_writer w;
     BR_ASSERT(size > 0);
-    uint8_t *bytes = br_kv_scratch(kv, size);
+    uint8_t *bytes = kv->scratch;
+    if (size > kv->scratch_size && (bytes = bruit_host_resize(kv->host, bytes, kv->scratch_size, size)) != NULL) {
+        kv->scratch = bytes;
+        kv->scratch_size = size;
+    }
     br_writer_init(&w, bytes, bytes == NULL ? 0 : size);
     return w;
 }
@@ -81,7 +73,7 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
 {
     struct br_kv *kv = self;
     br_kv_ephemeral_on_members(kv);
-    if (node == bruit_member_self(bruit_host_engine(kv->host)))
+    if (node == br_kv_self(kv))
         return;
     if (changes & BRUIT_CHANGE_JOINED)
         br_kv_drop_unheard_broadcasts(kv);
@@ -382,7 +374,7 @@ static void kv_fini(void *self)
     br_kv_requests_fini(kv);
     br_kv_serve_fini(kv);
     br_kv_flush_fini(kv);
-    br_kv_sync_fini(kv);
+    br_kv_sync_release(kv);
     br_kv_catchup_fini(kv);
     br_kv_flood_fini(kv);
     br_kv_feeds_fini(kv);

@@ -67,6 +67,7 @@ enum {
     BR_KV_STOPPING = 2,
 };
 
+bruit_node br_kv_self(const struct br_kv *kv);
 struct bruit_bytes br_kv_own_name(const struct br_kv *kv);
 /* A peer is another live member that carries the module. These return 0 if there is none. */
 bruit_node br_kv_peer(const struct br_kv *kv, struct bruit_bytes name);
@@ -118,6 +119,8 @@ bool br_kv_read_archive_of_head(struct br_reader *r, uint64_t *sum);
 /* Sends a datagram; a longer message on a link or a stream. Returns 0, or the error of the host. */
 int br_kv_send(struct br_kv *kv, bruit_node to, struct bruit_bytes message);
 int br_kv_send_addr(struct br_kv *kv, const struct bruit_addr *to, struct bruit_bytes message);
+/* Sends a BR_KV_DIGEST once. With the flag BR_KV_TURN, the peer compares with us if its store differs. */
+void br_kv_send_digest(struct br_kv *kv, bruit_node to, uint32_t id, uint8_t flags, struct br_kv_digest ours);
 
 /* Gossips a message to all peers. Returns 0 without a peer or without memory. */
 bruit_handle br_kv_broadcast(struct br_kv *kv, struct bruit_bytes message);
@@ -387,7 +390,8 @@ struct br_kv_sync {
 };
 
 void br_kv_sync_init(struct br_kv *kv);
-void br_kv_sync_fini(struct br_kv *kv);
+/* Ends the present comparison without a result, and frees its memory. */
+void br_kv_sync_release(struct br_kv *kv);
 /* Plans a comparison with `node` (0: any peer) after one to two times `delay`. */
 void br_kv_sync_soon(struct br_kv *kv, bruit_node node, bruit_time delay);
 /* We lack writes of an actor up to `dot`, which `node` (0: some peer) has. Plans a comparison. */
@@ -401,8 +405,6 @@ bool br_kv_sync_is_unanswered(const struct br_kv *kv);
 /* `node` has answered a ping for the first time. If our comparison still waits for its digest, we ask again at
  * once, with all attempts. */
 void br_kv_sync_on_first_answer(struct br_kv *kv, bruit_node node);
-/* Asks `node` to compare with us, if its store differs. */
-void br_kv_send_turn(struct br_kv *kv, bruit_node node);
 /* Plans the comparison that `node` has asked for. */
 void br_kv_sync_turn(struct br_kv *kv, bruit_node node);
 /* A comparison has ended. Plans the next one: soon after a failure, otherwise after the usual interval. */

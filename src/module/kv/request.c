@@ -195,7 +195,7 @@ static void recount_holders(const struct br_kv *kv, struct br_kv_request *r)
     uint32_t kept = 0;
     r->held = r->in_memory = 0;
     r->memory_places = r->wanted == 1 ? 1 : r->wanted - br_kv_disks_count(kv, r->wanted);
-    count_holder(kv, r, bruit_member_self(bruit_host_engine(kv->host)));
+    count_holder(kv, r, br_kv_self(kv));
     for (uint32_t i = 0; i < r->asked_count; i++) {
         if (!bruit_host_is_peer(kv->host, r->asked[i].node))
             continue;

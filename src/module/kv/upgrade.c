@@ -11,7 +11,6 @@
  * Members of the older releases set and heed the same flags, so they also reset their stale stores against ours.
  */
 #include "base/array.h"
-#include "base/check.h"
 #include "module/kv/core.h"
 #include "module/kv/store/edit.h"
 

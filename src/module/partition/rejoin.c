@@ -21,7 +21,6 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "codec/addr.h"
-#include "member/cause.h"
 #include "member/reach.h"
 #include "module/partition/core.h"
 #include "module/search.h"

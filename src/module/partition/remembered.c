@@ -5,7 +5,6 @@
  * The disk must hold each member that counts for a majority, also one that only a peer has named. Such members have no
  * events of their own, so BRUIT_EVENT_STATUS_LISTED tells a program that keeps its own file.
  */
-#include "base/bytes.h"
 #include "base/check.h"
 #include "base/time.h"
 #include "module/partition/core.h"

@@ -158,16 +158,6 @@ static void topic_on_link_writable(void *self, bruit_node node)
     br_topic_flush(self);
 }
 
-static void topic_probe_link(void *self, bruit_node node)
-{
-    br_topic_probe(self, node);
-}
-
-static void topic_on_member(void *self, bruit_node node, uint32_t changes)
-{
-    br_topic_member_changed(self, node, changes);
-}
-
 /*
  * We lower the round trip by the acks of probes. A link that opened on a busy host has measured too much, and we
  * would take a near neighbour for a far one.
@@ -242,7 +232,7 @@ static int topic_init(void *self, struct bruit_host *host)
                                                         .on_link_up = topic_on_link_up,
                                                         .on_link_down = topic_on_link_down,
                                                         .on_link_writable = topic_on_link_writable,
-                                                        .probe_link = topic_probe_link});
+                                                        .probe_link = br_topic_probe});
 }
 
 static void topic_fini(void *self)
@@ -275,7 +265,7 @@ const struct bruit_module bruit_topic_module = {
     .message_type_count = sizeof topic_message_types,
     .init = topic_init,
     .fini = topic_fini,
-    .on_member = topic_on_member,
+    .on_member = br_topic_on_member,
     .on_message = br_topic_take_counts,
     .on_ack = topic_on_ack,
     .deadline = topic_deadline,

@@ -170,8 +170,9 @@ static void place_member(struct br_topic *t, bruit_node node)
         br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, br_topic_now(t) + RINGS_DELAY);
 }
 
-void br_topic_member_changed(struct br_topic *t, bruit_node node, uint32_t changes)
+void br_topic_on_member(void *self, bruit_node node, uint32_t changes)
 {
+    struct br_topic *t = self;
     /* A member that restarts unnoticed, perhaps with the module now, causes BRUIT_CHANGE_PEER or an update. */
     if (!(changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_UPDATED | BRUIT_CHANGE_PEER | BRUIT_CHANGE_FAILED |
                      BRUIT_CHANGE_LEFT | BRUIT_CHANGE_FORGOTTEN)))

@@ -240,8 +240,9 @@ int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer)
  * a session it answers only a hello that wants one, so we send that, and end the session with a second hello. If
  * the link is too full for these frames, the member's next credit serves as the answer.
  */
-void br_topic_probe(struct br_topic *t, bruit_node node)
+void br_topic_probe(void *self, bruit_node node)
 {
+    struct br_topic *t = self;
     const struct br_topic_peer *peer = br_topic_peer_find(t, node);
     struct br_topic_frame frame = {.type = BR_TOPIC_HAVE};
     if (peer == NULL || !peer->is_open)

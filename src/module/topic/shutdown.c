@@ -10,7 +10,6 @@
  * stopped_peers.c has the neighbours' side.
  */
 #include "base/check.h"
-#include "base/time.h"
 #include "module/topic/state.h"
 
 /* All children share our bandwidth. After this time we know the fastest child of each feed, and send only to that
@@ -97,14 +96,6 @@ bool br_topic_has_only_heard(const struct br_topic *t, const struct br_topic_fee
            feed->newest > messages_at_heirs(t, feed, false);
 }
 
-static void tell_neighbours(struct br_topic *t, struct br_topic_feed *feed)
-{
-    for (uint8_t i = 0; i < t->peer_end; i++) {
-        feed->edges[i].owes_ask |= t->peers[i].is_open;
-        br_topic_wake(t, feed, i);
-    }
-}
-
 /*
  * Asks all neighbours to tell us when they have the whole feed, which they do not do unasked. We do not ask while
  * one is known to have it, but that neighbour may still stop or fail. Asking once is enough, because each new
@@ -115,7 +106,7 @@ static void seek_heir(struct br_topic *t, struct br_topic_feed *feed)
     if (feed->has_sought_heir || !br_topic_may_lack_heir(t, feed))
         return;
     feed->has_sought_heir = true;
-    tell_neighbours(t, feed);
+    br_topic_ask_all(t, feed);
 }
 
 void br_topic_on_stop(void *self, enum bruit_stop_kind kind)
@@ -250,7 +241,7 @@ static void review_debt(struct br_topic *t, struct br_topic_feed *feed)
         feed->owed = 0;
         feed->is_handed_over = true;
         if (feed->is_last_told)
-            tell_neighbours(t, feed);
+            br_topic_ask_all(t, feed);
     }
     if (feed->owed > 0 || feed->is_handed_over || !has_heir(t))
         return;

@@ -549,6 +549,8 @@ void br_topic_adopt(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer
 void br_topic_note_new_route(struct br_topic *t, struct br_topic_feed *feed);
 /* Gives up the parent, and asks all neighbours for the next message. */
 void br_topic_orphan(struct br_topic *t, struct br_topic_feed *feed);
+/* Sends each neighbour a have that says what we ask of it now. */
+void br_topic_ask_all(struct br_topic *t, struct br_topic_feed *feed);
 /* Gives up the parent until a message of `size` bytes fits. */
 void br_topic_hold(struct br_topic *t, struct br_topic_feed *feed, uint32_t size);
 /* Gives up the messages up to `head`, of which the last was born at `born` at the latest. False: try again. */
@@ -587,7 +589,7 @@ void br_topic_take_hello(struct br_topic *t, bruit_node node, const struct br_to
 /* Returns what bruit_host_link_send() does. */
 int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer);
 /* Sends frames that a member of 0.3 answers, and that change nothing. */
-void br_topic_probe(struct br_topic *t, bruit_node node);
+void br_topic_probe(void *self, bruit_node node);
 /* Our hello has news: sends it to all neighbours, also if we have no feed. */
 void br_topic_greet_all(struct br_topic *t);
 /* Messages of unknown feeds that were born up to `time` may be missing: tells readers and neighbours. */
@@ -600,8 +602,8 @@ void br_topic_report_notice(struct br_topic *t);
 void br_topic_choose_neighbours(struct br_topic *t);
 /* Has the rings ignore zones for this time, here and at all members that our sessions lead to. */
 void br_topic_blind_rings(struct br_topic *t, int64_t duration);
-void br_topic_member_changed(struct br_topic *t, bruit_node node, uint32_t changes);
-/* The hook. */
+/* The hooks. */
+void br_topic_on_member(void *self, bruit_node node, uint32_t changes);
 void br_topic_on_process(void *self, bruit_node node);
 /* A hash of the member's zone; 0 if it has none. */
 uint64_t br_topic_zone_of(const struct br_topic *t, bruit_node node);

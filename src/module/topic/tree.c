@@ -67,6 +67,11 @@ void br_topic_orphan(struct br_topic *t, struct br_topic_feed *feed)
 {
     feed->parent = BR_TOPIC_NO_PARENT;
     feed->wait_since = br_topic_now(t);
+    br_topic_ask_all(t, feed);
+}
+
+void br_topic_ask_all(struct br_topic *t, struct br_topic_feed *feed)
+{
     for (uint8_t i = 0; i < t->peer_end; i++)
         ask_neighbour(t, feed, i);
 }

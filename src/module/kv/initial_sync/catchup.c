@@ -33,7 +33,6 @@
  * The program sees "not synced" only if it or the engine expects a join. An agent that has served for a week must not
  * stop because somebody joins it to another one.
  */
-#include "base/check.h"
 #include "member/reach.h"
 #include "module/kv/initial_sync/contacts.h"
 #include "module/kv_hidden.h"

@@ -7,7 +7,6 @@
  */
 #include "base/check.h"
 #include "module/kv/initial_sync/contacts.h"
-#include "module/kv_hidden.h"
 #include "module/search.h"
 
 /* After the first answer of any peer, we wait at least this long before we give up. Even if the peer is as empty
@@ -74,18 +73,13 @@ void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted)
         kv->catchup->round_at = br_kv_now(kv);
 }
 
-static bool is_in_own_zone(const struct br_kv *kv, bruit_node node)
-{
-    return br_kv_share_zone(kv, bruit_member_self(bruit_host_engine(kv->host)), node);
-}
-
 /* Without a tag `zone` of our own we keep any source, because we cannot tell which peers are near. */
 static bool wants_near_source(const struct br_kv *kv)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
     return br_kv_catchup_is_active(kv) && kv->sync.state == BR_KV_SYNC_WALK && br_kv_lacks_much(kv) &&
            !(kv->sync.peer_flags & BR_KV_UNSYNCED) && kv->catchup->near_switches < NEAR_SWITCHES_MAX &&
-           bruit_member_zone(engine, bruit_member_self(engine)).size > 0 && !is_in_own_zone(kv, kv->sync.node);
+           bruit_member_zone(engine, br_kv_self(kv)).size > 0 && !br_kv_share_zone(kv, br_kv_self(kv), kv->sync.node);
 }
 
 /* The pings go on during a far copy, because a member of our zone that began earlier may finish first. */
@@ -98,7 +92,7 @@ bool br_kv_catchup_seek_near_source(struct br_kv *kv)
         return false;
     if (is_round)
         kv->catchup->round_at = br_time_add(br_kv_now(kv), BR_KV_ROUND);
-    uint32_t count = br_kv_draw_from_zone(kv, bruit_member_self(bruit_host_engine(kv->host)), drawn, NEAR_PINGS);
+    uint32_t count = br_kv_draw_from_zone(kv, br_kv_self(kv), drawn, NEAR_PINGS);
     for (uint32_t i = 0; i < count; i++) {
         struct br_kv_contact contact = br_kv_contact_peek(kv, drawn[i]);
         may_be_synced |= !contact.has_failed && (!contact.has_answered || contact.is_synced);
@@ -146,7 +140,7 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
         br_kv_obstacle_note_acceptance(kv, from, contact->is_compared && (flags & BR_KV_ACCEPTS));
     if (!contact->is_synced && kv->catchup->source == from) /* our source has restarted */
         kv->catchup->source = 0;
-    bool is_nearer = wants_near_source(kv) && is_in_own_zone(kv, from) && !contact->has_failed;
+    bool is_nearer = wants_near_source(kv) && br_kv_share_zone(kv, br_kv_self(kv), from) && !contact->has_failed;
     if (!contact->is_synced || !(is_nearer || may_interrupt(kv, from)))
         return;
     kv->catchup->near_switches += is_nearer;

@@ -165,7 +165,7 @@ bool br_kv_flood_write(struct br_kv *kv, struct br_kv_dot dot, struct bruit_byte
 {
     BR_ASSERT(br_kv_is_exposed(kv, dot));
     if (!keep_flooding(kv) || !advance_passed(kv, dot) ||
-        !br_kv_log_queue(kv, bruit_member_self(bruit_host_engine(kv->host)), item, 0))
+        !br_kv_log_queue(kv, br_kv_self(kv), item, 0))
         return false;
     if (kv->flood.contact_count > 0 && br_kv_fits_datagram(kv, item))
         hurry_flood(kv);
@@ -189,7 +189,7 @@ static void merge_flooded_write(struct br_kv *kv, bruit_node from, uint64_t adop
     bool is_adopted = adopted != 0 && write.dot.actor == adopted;
     if (!advance_passed(kv, write.dot) && !merged.is_news && !is_adopted)
         return;
-    bruit_node source = is_adopted ? bruit_member_self(bruit_host_engine(kv->host)) : from;
+    bruit_node source = is_adopted ? br_kv_self(kv) : from;
     /*
      * We count only changes of the writer as load, or one fast writer would make all others flood, although gossip
      * is free for them.

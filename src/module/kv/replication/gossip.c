@@ -62,10 +62,10 @@ struct bruit_bytes br_kv_item_bytes(const struct br_buf *item)
     return br_bytes(item->data + SIZE_SIZE, br_load_u32(item->data));
 }
 
-static bool read_item(const struct br_buf *item, struct br_kv_write *write, struct br_kv_past *past)
+static bool read_item(struct bruit_bytes item, struct br_kv_write *write, struct br_kv_past *past)
 {
     struct br_reader r;
-    br_reader_init(&r, br_kv_item_bytes(item));
+    br_reader_init(&r, item);
     br_kv_read_item(&r, br_bytes(NULL, 0), write, past);
     return !r.failed;
 }
@@ -131,7 +131,7 @@ void br_kv_gossip_write(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *i
     struct bruit_bytes bytes = br_kv_item_bytes(item);
     if (br_kv_fits_datagram(kv, bytes))
         broadcast_write(kv, dot.counter, kv_identity_of(kv, bytes), write_message(kv, bytes, 0));
-    else if (read_item(item, &write, past))
+    else if (read_item(bytes, &write, past))
         br_kv_announce_write(kv, dot, write.key, write.value.size);
 }
 
@@ -139,12 +139,8 @@ bool br_kv_item_is_huge(struct bruit_bytes item)
 {
     struct br_kv_past past[BR_KV_PAST_MAX];
     struct br_kv_write write;
-    struct br_reader r;
-    if (item.size <= BR_KV_SMALL_VALUE_MAX)
-        return false;
-    br_reader_init(&r, item);
-    br_kv_read_item(&r, br_bytes(NULL, 0), &write, past);
-    return write.value.size > BR_KV_SMALL_VALUE_MAX;
+    return item.size > BR_KV_SMALL_VALUE_MAX && read_item(item, &write, past) &&
+           write.value.size > BR_KV_SMALL_VALUE_MAX;
 }
 
 bool br_kv_item_suits(const struct br_kv *kv, struct bruit_bytes item, bruit_node peer)

@@ -179,7 +179,7 @@ static void remind_successor(struct br_kv *kv)
     bruit_node successor = br_host_peer_successor(kv->host);
     kv->silence.remind_at = BRUIT_NEVER;
     if (successor != 0 && may_add_comparison(kv))
-        br_kv_send_turn(kv, successor);
+        br_kv_send_digest(kv, successor, 0, BR_KV_TURN, br_kv_own_digest(kv, kv->sync.salt));
 }
 
 bruit_time br_kv_loss_deadline(const struct br_kv *kv)

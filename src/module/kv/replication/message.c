@@ -10,10 +10,14 @@
  */
 #define BROADCAST_PERIOD (5 * BRUIT_SECOND)
 
+bruit_node br_kv_self(const struct br_kv *kv)
+{
+    return bruit_member_self(bruit_host_engine(kv->host));
+}
+
 struct bruit_bytes br_kv_own_name(const struct br_kv *kv)
 {
-    const struct bruit_engine *engine = bruit_host_engine(kv->host);
-    return bruit_member_name(engine, bruit_member_self(engine));
+    return bruit_member_name(bruit_host_engine(kv->host), br_kv_self(kv));
 }
 
 bruit_node br_kv_peer(const struct br_kv *kv, struct bruit_bytes name)
@@ -227,6 +231,18 @@ int br_kv_send(struct br_kv *kv, bruit_node to, struct bruit_bytes message)
         return 0;
     }
     return br_kv_send_addr(kv, &member.addr, message);
+}
+
+void br_kv_send_digest(struct br_kv *kv, bruit_node to, uint32_t id, uint8_t flags, struct br_kv_digest ours)
+{
+    uint8_t bytes[BR_KV_BEGIN_MAX + BR_KV_DIGEST_MAX];
+    struct br_writer w;
+    br_writer_init(&w, bytes, sizeof bytes);
+    br_kv_begin_session(kv, &w, BR_KV_DIGEST, id, flags);
+    br_kv_write_digest(&w, &ours);
+    br_kv_write_trailer(kv, &w);
+    BR_ASSERT(!w.failed);
+    (void)br_kv_send(kv, to, br_writer_bytes(&w)); /* if this is lost, a later round or comparison follows */
 }
 
 /* The peer that a message names as its sender, or 0. On a link, no member can speak for another. */

@@ -8,7 +8,6 @@
  *
  * Mirrors come from the peer's zone, so they are as near as the peer, and their bytes cost no more.
  */
-#include "base/check.h"
 #include "module/kv/core.h"
 
 /* We ask no mirrors for fewer missing keys, because one answer of the peer usually brings them all. */
@@ -48,7 +47,7 @@ bool br_kv_lacks_much(const struct br_kv *kv)
 void br_kv_mirrors_choose(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
-    bruit_node drawn[BR_KV_MIRRORS_MAX], self = bruit_member_self(bruit_host_engine(kv->host));
+    bruit_node drawn[BR_KV_MIRRORS_MAX], self = br_kv_self(kv);
     if (sync->mirror_count > 0 || !lacks_many_keys(sync))
         return;
     sync->mirror_count = br_kv_draw_from_zone(kv, sync->node, drawn, BR_KV_MIRRORS_MAX);

@@ -93,8 +93,6 @@ void br_kv_search_peer(struct br_kv *kv)
 void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, struct br_reader *r)
 {
     uint32_t members = br_reader_left(r) >= 4 ? br_read_u32(r) : 0;
-    if (br_reader_left(r) > 0)
-        (void)br_read_u8(r); /* only release 0.4 needs to know whether the sender is settled */
     if (br_kv_catchup_is_active(kv))
         br_kv_catchup_on_answer(kv, from, flags, members);
     else if (br_kv_sync_is_unanswered(kv) && from != kv->sync.node)

@@ -41,19 +41,6 @@ void br_kv_sync_turn(struct br_kv *kv, bruit_node node)
     plan_sync(kv, TURN_DELAY);
 }
 
-void br_kv_send_turn(struct br_kv *kv, bruit_node node)
-{
-    uint8_t bytes[BR_KV_BEGIN_MAX + BR_KV_DIGEST_MAX];
-    struct br_writer w;
-    struct br_kv_digest ours = br_kv_own_digest(kv, kv->sync.salt);
-    br_writer_init(&w, bytes, sizeof bytes);
-    br_kv_begin_session(kv, &w, BR_KV_DIGEST, 0, BR_KV_TURN);
-    br_kv_write_digest(&w, &ours);
-    br_kv_write_trailer(kv, &w);
-    BR_ASSERT(!w.failed);
-    (void)br_kv_send(kv, node, br_writer_bytes(&w)); /* if this is lost, the peer compares at its usual time */
-}
-
 /* The usual interval, a quarter more or less, so that members do not fall into step. */
 static bruit_time usual_interval(struct br_kv *kv)
 {

@@ -311,7 +311,7 @@ static void add_want(struct br_kv *kv, struct keys_answer *a, const struct br_kv
     }
     struct br_kv_path path = {.prefix = want->hash, .depth = 16};
     uint32_t count = br_kv_store_below(s, path, keys, BR_KV_LEAVES_MAX);
-    for (uint32_t i = 0; i < count && i < BR_KV_LEAVES_MAX && count <= BR_KV_LEAVES_MAX && !a->is_full; i++)
+    for (uint32_t i = 0; i < count && count <= BR_KV_LEAVES_MAX && !a->is_full; i++)
         add_key(kv, a, keys[i], br_kv_store_name(s, keys[i]), want);
 }
 

@@ -295,27 +295,15 @@ static bool may_inherit(void *self, bruit_node node)
     return bruit_host_is_staying(kv->host, node) && !has_handover_mark(&kv->handover, node, HANDOVER_STOPS_TOO);
 }
 
-static void send_digest(struct br_kv *kv, bruit_node to, uint32_t id, uint8_t flags, bool wants_names)
-{
-    uint8_t bytes[BR_KV_BEGIN_MAX + BR_KV_DIGEST_MAX];
-    struct br_writer w;
-    struct br_kv_digest ours = br_kv_own_digest(kv, 0);
-    /* A wrong digest of our actors makes the peer send their IDs. Without those we could not read its context if
-     * our own list changed before the answer came. */
-    ours.actors ^= wants_names;
-    br_writer_init(&w, bytes, sizeof bytes);
-    br_kv_begin_session(kv, &w, BR_KV_DIGEST, id, flags);
-    br_kv_write_digest(&w, &ours);
-    br_kv_write_trailer(kv, &w);
-    BR_ASSERT(!w.failed);
-    (void)br_kv_send(kv, to, br_writer_bytes(&w)); /* lost: the next round repeats it */
-}
-
 static void ask_for_context(struct br_kv *kv, bruit_node peer)
 {
     struct br_kv_flush *h = &kv->handover;
+    struct br_kv_digest ours = br_kv_own_digest(kv, 0);
+    /* A wrong digest of our actors makes the peer send their IDs. Without those we could not read its context if our
+     * own list changed before the answer came. */
+    ours.actors ^= 1;
     h->next_id += h->next_id == 0;
-    send_digest(kv, peer, h->next_id++, BR_KV_STOPPING | br_kv_upgrade_flags(kv), true);
+    br_kv_send_digest(kv, peer, h->next_id++, BR_KV_STOPPING | br_kv_upgrade_flags(kv), ours);
 }
 
 static bool is_heir_at_work(const struct br_kv *kv)
@@ -506,7 +494,7 @@ static void let_fetch(struct br_kv *kv, bruit_node peer, const struct peer_conte
     }
     if (peer == h->heir)
         follow_heir(kv, theirs, missing);
-    send_digest(kv, peer, 0, BR_KV_TURN, false);
+    br_kv_send_digest(kv, peer, 0, BR_KV_TURN, br_kv_own_digest(kv, 0));
 }
 
 /* A peer in its initial sync becomes complete only by a comparison of its own, even if it has all our writes. We

@@ -34,18 +34,12 @@ bool br_kv_is_in_flood(const struct br_kv *kv, bruit_node node)
            bruit_member_has_trait(bruit_host_engine(kv->host), node, BRUIT_TRAIT_FLOODS);
 }
 
-static bool is_in_our_zone(const struct br_kv *kv, bruit_node node)
-{
-    const struct bruit_engine *engine = bruit_host_engine(kv->host);
-    return br_bytes_equal(bruit_member_zone(engine, node), bruit_member_zone(engine, bruit_member_self(engine)));
-}
-
 bruit_node br_kv_random_near_peer(struct br_kv *kv)
 {
     bruit_node chosen = 0;
     uint64_t count = 1;
     for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;)
-        if (is_in_our_zone(kv, node) && bruit_host_random_below(kv->host, ++count) == 0)
+        if (br_kv_share_zone(kv, br_kv_self(kv), node) && bruit_host_random_below(kv->host, ++count) == 0)
             chosen = node;
     return chosen != 0 ? chosen : br_kv_random_peer(kv);
 }
@@ -75,7 +69,7 @@ uint32_t br_kv_tree_contacts(const struct br_kv *kv, struct br_kv_zone_contact o
     for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
         if (!bruit_member_has_trait(engine, node, BRUIT_TRAIT_ZONES)) /* an older release has one tree for all */
             return 0;
-        if (!br_kv_is_in_flood(kv, node) || is_in_our_zone(kv, node))
+        if (!br_kv_is_in_flood(kv, node) || br_kv_share_zone(kv, br_kv_self(kv), node))
             continue;
         struct bruit_bytes name = bruit_member_zone(engine, node);
         uint32_t at = 0;
@@ -98,7 +92,7 @@ static size_t list_tree_places(const struct br_kv *kv, struct tree_place *places
     size_t count = 0;
     places[count++] = (struct tree_place){br_kv_hash(br_kv_own_name(kv)), bruit_member_self(engine)};
     for (bruit_node node = 0; count < capacity && (node = br_kv_next_peer(kv, node)) != 0;)
-        if (br_kv_is_in_flood(kv, node) && (kv->flood.contact_count == 0 || is_in_our_zone(kv, node)))
+        if (br_kv_is_in_flood(kv, node) && (kv->flood.contact_count == 0 || br_kv_share_zone(kv, br_kv_self(kv), node)))
             places[count++] = (struct tree_place){br_kv_hash(bruit_member_name(engine, node)), node};
     return count;
 }

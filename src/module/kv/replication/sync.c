@@ -50,7 +50,6 @@ enum sync_ending {
 
 static void finish_sync(struct br_kv *kv, enum sync_ending ending, const char *outcome);
 static void continue_sync(struct br_kv *kv);
-static void release_sync(struct br_kv *kv);
 static bool yield_to_newcomer(struct br_kv *kv, uint8_t flags);
 
 static bool has_context(const struct br_kv_sync *sync)
@@ -98,7 +97,7 @@ void br_kv_sync_with(struct br_kv *kv, bruit_node node)
 {
     BR_ASSERT(node != 0);
     bool was_ignored = br_kv_sync_is_unanswered(kv);
-    release_sync(kv);
+    br_kv_sync_release(kv);
     kv->sync.next = node;
     kv->sync.next_is_turn = false;
     start_sync(kv, node);
@@ -160,7 +159,7 @@ static void on_context(struct br_kv *kv, uint8_t flags, struct br_reader *r)
     if (yield_to_newcomer(kv, flags))
         return;
     if (br_kv_sync_defer_meeting(kv)) {
-        release_sync(kv);
+        br_kv_sync_release(kv);
         br_kv_sync_plan_next(kv);
         return;
     }
@@ -373,7 +372,7 @@ static void continue_sync(struct br_kv *kv)
 
 /* ------------------------------------------------------------------ the end */
 
-static void release_sync(struct br_kv *kv)
+void br_kv_sync_release(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
     br_kv_questions_release(kv);
@@ -390,11 +389,6 @@ static void release_sync(struct br_kv *kv)
     sync->state = BR_KV_SYNC_IDLE;
 }
 
-void br_kv_sync_fini(struct br_kv *kv)
-{
-    release_sync(kv);
-}
-
 /* Asks the peer to compare with us, if it lacks keys or a part of our context. */
 static void give_turn(struct br_kv *kv)
 {
@@ -403,7 +397,7 @@ static void give_turn(struct br_kv *kv)
     if (ours.root == sync->digest.root && ours.context == sync->digest.context &&
         (sync->their_archive == kv->store.context.archive.sum || !sync->has_archive))
         return;
-    br_kv_send_turn(kv, sync->node);
+    br_kv_send_digest(kv, sync->node, 0, BR_KV_TURN, ours);
 }
 
 /*
@@ -422,7 +416,7 @@ static bool yield_to_newcomer(struct br_kv *kv, uint8_t flags)
     sync->yielded_keys = sync->digest.key_count;
     give_turn(kv);
     br_kv_sync_end_meeting(kv); /* in its turn, the newcomer pushes what we lack */
-    release_sync(kv);
+    br_kv_sync_release(kv);
     br_kv_sync_soon(kv, 0, kv->options.sync_interval / 2);
     return true;
 }
@@ -500,7 +494,7 @@ static void finish_sync(struct br_kv *kv, enum sync_ending ending, const char *o
     sync->is_in_use |= kv->store.context.actor_count > 0 || kv->store.context.archive.count > 0;
     sync->result = is_complete ? BRUIT_KV_EQUAL : BRUIT_KV_BEHIND;
     sync->failures = is_complete ? 0 : sync->failures + 1;
-    release_sync(kv);
+    br_kv_sync_release(kv);
     br_kv_sync_plan_next(kv);
 }
 

@@ -75,7 +75,7 @@ static struct br_kv_target *choose_target(struct br_kv *kv, struct target_choice
 static bool choose_neighbours(struct br_kv *kv, struct target_choice *choice, const struct br_kv_target *late)
 {
     bruit_node neighbours[BR_KV_TREE_DEGREE];
-    bruit_node node = late != NULL ? late->node : bruit_member_self(bruit_host_engine(kv->host));
+    bruit_node node = late != NULL ? late->node : br_kv_self(kv);
     bool has_memory = br_kv_tree_neighbours(kv, node, neighbours);
     for (size_t i = 0; i < BR_KV_TREE_DEGREE; i++)
         (void)choose_target(kv, choice, neighbours[i], late);
@@ -89,7 +89,7 @@ static void choose_contacts(struct br_kv *kv, struct target_choice *choice, cons
         struct br_kv_target *target = choose_target(kv, choice, contacts[i].node, NULL);
         if (target == NULL)
             continue;
-        target->source = bruit_member_self(bruit_host_engine(kv->host));
+        target->source = br_kv_self(kv);
         if (!target->is_late || choose_target(kv, choice, contacts[i].spare, target) == NULL)
             target->spare = contacts[i].spare;
     }

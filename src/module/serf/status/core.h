@@ -153,8 +153,6 @@ struct bruit_bytes br_status_encode_leave(uint8_t *buffer, struct br_serf_leave 
 /* Broadcasts our own intent with a new time: a join, or a leave after bruit_leave(). */
 void br_status_announce(struct br_status *s);
 void br_status_set_leaving(struct br_status *s, uint32_t entry);
-/* Does to the entry what a new leave intent would. */
-void br_status_apply_leave(struct br_status *s, uint32_t entry, bool prune);
 /* For br_host_set_on_revocation(): failed members whose names are revoked have left. The engine ends the live ones. */
 void br_status_dismiss_revoked(void *self);
 /*

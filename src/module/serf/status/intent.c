@@ -132,8 +132,8 @@ void br_status_set_leaving(struct br_status *s, uint32_t entry)
     br_stored_note(s, entry);
 }
 
-/* Section 5.7, step 6. */
-void br_status_apply_leave(struct br_status *s, uint32_t entry, bool prune_too)
+/* Does to the entry what a new leave intent would: section 5.7, step 6. */
+static void apply_leave_intent(struct br_status *s, uint32_t entry, bool prune_too)
 {
     enum bruit_status status = (enum bruit_status)s->roll.entries[entry].status;
     BR_ASSERT(status != BRUIT_STATUS_NONE);
@@ -155,7 +155,7 @@ void br_status_dismiss_revoked(void *self)
     for (uint32_t i = 0; i < s->roll.used && s->roll.count[BRUIT_STATUS_FAILED] > 0; i++)
         if (s->roll.entries[i].used && s->roll.entries[i].status == BRUIT_STATUS_FAILED &&
             br_host_is_revoked(s->host, br_roll_name(&s->roll, i)))
-            br_status_apply_leave(s, i, false);
+            apply_leave_intent(s, i, false);
 }
 
 static bool is_new_leave(const struct br_roll_entry *e, uint64_t time, bool prune_too, enum route route)
@@ -208,7 +208,7 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
     if (time > e->status_time)
         e->status_time = time;
     e->is_time_synced = route == BY_SYNC;
-    br_status_apply_leave(s, entry, prune_too);
+    apply_leave_intent(s, entry, prune_too);
     return true;
 }
 
