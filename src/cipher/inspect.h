@@ -1,6 +1,6 @@
 /*
  * What the agent must know of a note before it brings that into the cluster. Members never judge a peer's notes by
- * this: it depends on the date and on their own files, and they would disagree. x509.c has the code.
+ * this: it depends on the date and on their own files, and they would disagree. revocation.c has the code.
  */
 #ifndef BR_CIPHER_INSPECT_H
 #define BR_CIPHER_INSPECT_H

@@ -262,10 +262,6 @@ void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem)
 /* Does a stack have two certificates that are no authority's? Only the first would count. */
 bool br_ssl_has_second_leaf(const struct br_ssl *ssl, const void *chain);
 bool br_ssl_mark_key(const struct br_ssl *ssl, const void *certificate, uint8_t *out);
-/* False for what may be a delta or a part, which must not replace the whole. */
-bool br_ssl_is_complete_crl(const struct br_ssl *ssl, const void *crl);
-/* The digest with which this key signs a note. */
-const void *br_ssl_digest_for(const struct br_ssl *ssl, const void *key);
 
 int br_ssl_read_files(struct br_ssl *ssl, const struct bruit_tls_pem *pem, struct br_ssl_files *out, const char **why);
 void br_ssl_free_files(const struct br_ssl *ssl, struct br_ssl_files *files);
@@ -275,8 +271,21 @@ bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, const void *ro
 bool br_ssl_verify_peer(const struct br_ssl *ssl, const void *connection, bool is_dialler, struct br_ssl_identity *out);
 struct bruit_tls_identity br_ssl_describe(const struct br_ssl *ssl, const struct br_ssl_identity *identity);
 bruit_time br_ssl_authority_lasts(void *context, const uint8_t mark[BRUIT_TLS_MARK_SIZE]);
-int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struct bruit_tls_crl *crl);
 /* The sentence for an X509_V_ERR, about our own certificate or the peer's. */
 const char *br_ssl_verify_text(long error, bool is_ours);
+
+int64_t br_ssl_seconds_of(const struct br_ssl *ssl, const void *moment);
+struct bruit_bytes br_ssl_bytes_of_string(const struct br_ssl *ssl, const void *string);
+bool br_ssl_mark_serial(const struct br_ssl *ssl, const uint8_t *issuer, const void *serial, uint8_t *out);
+bool br_ssl_has_key(const struct br_ssl *ssl, const void *certificate, const uint8_t *key);
+void *br_ssl_find_listed_issuer(const struct br_ssl *ssl, const void *listed, void *certificate);
+
+/* ---- revocation.c ---- */
+
+/* False for what may be a delta or a part, which must not replace the whole. */
+bool br_ssl_is_complete_crl(const struct br_ssl *ssl, const void *crl);
+/* The digest with which this key signs a note. */
+const void *br_ssl_digest_for(const struct br_ssl *ssl, const void *key);
+int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struct bruit_tls_crl *crl);
 
 #endif

@@ -1,4 +1,4 @@
-/* Signatures for notes; see sign.h. x509.c checks them. */
+/* Signatures for notes; see sign.h. revocation.c checks them. */
 #include "cipher/sign.h"
 
 #include "base/bytes.h"

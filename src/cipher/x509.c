@@ -1,7 +1,5 @@
-/* Certificates, CRLs and signatures, for the provider of <bruit/tls.h>. */
+/* Certificates and their chains, for the provider of <bruit/tls.h>. */
 #include "base/bytes.h"
-#include "cipher/crl.h"
-#include "cipher/inspect.h"
 #include "cipher/libssl.h"
 
 #include <limits.h>
@@ -58,13 +56,13 @@ const char *br_ssl_verify_text(long error, bool is_ours)
 
 /* ---- identities ---- */
 
-static int64_t seconds_of(const struct br_ssl *ssl, const void *moment)
+int64_t br_ssl_seconds_of(const struct br_ssl *ssl, const void *moment)
 {
     int days = 0, seconds = 0;
     return ssl->ASN1_TIME_diff(&days, &seconds, ssl->epoch, moment) == 1 ? (int64_t)days * 86400 + seconds : 0;
 }
 
-static struct bruit_bytes bytes_of_string(const struct br_ssl *ssl, const void *string)
+struct bruit_bytes br_ssl_bytes_of_string(const struct br_ssl *ssl, const void *string)
 {
     return br_bytes(ssl->ASN1_STRING_get0_data(string), (size_t)ssl->ASN1_STRING_length(string));
 }
@@ -72,7 +70,7 @@ static struct bruit_bytes bytes_of_string(const struct br_ssl *ssl, const void *
 /* A point has several encodings, but a key must have one mark: its bans depend on it. So the usual one counts. */
 bool br_ssl_mark_key(const struct br_ssl *ssl, const void *certificate, uint8_t *out)
 {
-    struct bruit_bytes shown = bytes_of_string(ssl, ssl->X509_get0_pubkey_bitstr(certificate));
+    struct bruit_bytes shown = br_ssl_bytes_of_string(ssl, ssl->X509_get0_pubkey_bitstr(certificate));
     void *key = ssl->X509_get0_pubkey(certificate);
     uint8_t *point = NULL;
     if (key == NULL || shown.size == 0 || shown.data[0] == BR_POINT_CONVERSION_UNCOMPRESSED ||
@@ -85,13 +83,13 @@ bool br_ssl_mark_key(const struct br_ssl *ssl, const void *certificate, uint8_t 
     return is_good;
 }
 
-static bool mark_serial(const struct br_ssl *ssl, const uint8_t *issuer, const void *serial, uint8_t *out)
+bool br_ssl_mark_serial(const struct br_ssl *ssl, const uint8_t *issuer, const void *serial, uint8_t *out)
 {
     uint8_t text[BRUIT_TLS_MARK_SIZE + SERIAL_SIZE_MAX];
     struct br_writer w;
     br_writer_init(&w, text, sizeof text);
     br_write_bytes(&w, br_bytes(issuer, BRUIT_TLS_MARK_SIZE));
-    br_write_bytes(&w, bytes_of_string(ssl, serial));
+    br_write_bytes(&w, br_ssl_bytes_of_string(ssl, serial));
     return !w.failed && ssl->EVP_Digest(text, br_writer_size(&w), out, NULL, ssl->EVP_sha256(), NULL) == 1;
 }
 
@@ -106,7 +104,7 @@ static size_t write_names(const struct br_ssl *ssl, const void *list, uint8_t *b
         int type;
         const void *value = ssl->GENERAL_NAME_get0_value(ssl->OPENSSL_sk_value(list, i), &type);
         struct bruit_bytes name =
-            type == BR_GEN_DNS || type == BR_GEN_URI ? bytes_of_string(ssl, value) : br_bytes(NULL, 0);
+            type == BR_GEN_DNS || type == BR_GEN_URI ? br_ssl_bytes_of_string(ssl, value) : br_bytes(NULL, 0);
         if (name.size == 0 || name.size > UINT8_MAX || size + 1 + name.size > NAMES_SIZE_MAX)
             continue;
         if ((memchr(name.data, ':', name.size) != NULL) != (type == BR_GEN_URI))
@@ -123,14 +121,14 @@ static size_t write_names(const struct br_ssl *ssl, const void *list, uint8_t *b
 /* OpenSSL goes on with another listed certificate of the same key and name when the one that it chose has expired. */
 static int64_t last_expiry(const struct br_ssl *ssl, const void *certificate, const void *roots)
 {
-    int64_t last = seconds_of(ssl, ssl->X509_get0_notAfter(certificate));
+    int64_t last = br_ssl_seconds_of(ssl, ssl->X509_get0_notAfter(certificate));
     uint8_t ours[BRUIT_TLS_MARK_SIZE], theirs[BRUIT_TLS_MARK_SIZE];
     for (int i = 0; i < ssl->OPENSSL_sk_num(roots); i++) {
         const void *root = ssl->OPENSSL_sk_value(roots, i);
         if (ssl->X509_subject_name_cmp(certificate, root) != 0 || !br_ssl_mark_key(ssl, certificate, ours) ||
             !br_ssl_mark_key(ssl, root, theirs) || memcmp(ours, theirs, sizeof ours) != 0)
             continue;
-        int64_t expires = seconds_of(ssl, ssl->X509_get0_notAfter(root));
+        int64_t expires = br_ssl_seconds_of(ssl, ssl->X509_get0_notAfter(root));
         last = expires > last ? expires : last;
     }
     return last;
@@ -145,15 +143,15 @@ bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, const void *ro
     for (int i = 0; i < count; i++, out->marks_size += 2 * (size_t)BRUIT_TLS_MARK_SIZE) {
         const void *certificate = ssl->OPENSSL_sk_value(chain, i);
         uint8_t issuer[BRUIT_TLS_MARK_SIZE], *mark = out->marks + out->marks_size;
-        br_expiry_add(&out->expiry, seconds_of(ssl, ssl->X509_get0_notBefore(certificate)),
+        br_expiry_add(&out->expiry, br_ssl_seconds_of(ssl, ssl->X509_get0_notBefore(certificate)),
                       last_expiry(ssl, certificate, i == 0 ? NULL : roots));
         if (!br_ssl_mark_key(ssl, certificate, mark) ||
             !br_ssl_mark_key(ssl, ssl->OPENSSL_sk_value(chain, i + (i + 1 < count)), issuer) ||
-            !mark_serial(ssl, issuer, ssl->X509_get0_serialNumber(certificate), mark + BRUIT_TLS_MARK_SIZE))
+            !br_ssl_mark_serial(ssl, issuer, ssl->X509_get0_serialNumber(certificate), mark + BRUIT_TLS_MARK_SIZE))
             return false;
     }
     out->marks_size -= BRUIT_TLS_MARK_SIZE; /* a root is its key: members may list it with different serial numbers */
-    int64_t valid_from = seconds_of(ssl, ssl->X509_get0_notBefore(ssl->OPENSSL_sk_value(chain, 0)));
+    int64_t valid_from = br_ssl_seconds_of(ssl, ssl->X509_get0_notBefore(ssl->OPENSSL_sk_value(chain, 0)));
     out->valid_from = valid_from > 0 ? (uint64_t)valid_from : 0;
     void *list = ssl->X509_get_ext_d2i(ssl->OPENSSL_sk_value(chain, 0), BR_NID_subject_alt_name, NULL, NULL);
     out->names = ssl->CRYPTO_zalloc(write_names(ssl, list, NULL) + 1, "", 0);
@@ -165,7 +163,7 @@ bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, const void *ro
 
 static bruit_time time_until_expiry(const struct br_ssl *ssl, int64_t expires)
 {
-    int64_t left = expires - seconds_of(ssl, NULL);
+    int64_t left = expires - br_ssl_seconds_of(ssl, NULL);
     return left <= 0 ? 0 : left > UINT32_MAX ? BRUIT_NEVER : (bruit_time)left * BRUIT_SECOND;
 }
 
@@ -404,21 +402,21 @@ static bool set_up_context(struct br_ssl *ssl, void *context)
            ssl->SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384") == 1;
 }
 
-static bool has_key(const struct br_ssl *ssl, const void *certificate, const uint8_t *key)
+bool br_ssl_has_key(const struct br_ssl *ssl, const void *certificate, const uint8_t *key)
 {
     uint8_t mark[BRUIT_TLS_MARK_SIZE];
     return br_ssl_mark_key(ssl, certificate, mark) && memcmp(mark, key, sizeof mark) == 0;
 }
 
 /* The listed certificate of another key that has signed this one, or NULL. */
-static void *find_listed_issuer(const struct br_ssl *ssl, const void *listed, void *certificate)
+void *br_ssl_find_listed_issuer(const struct br_ssl *ssl, const void *listed, void *certificate)
 {
     uint8_t own[BRUIT_TLS_MARK_SIZE];
     if (ssl->X509_self_signed(certificate, 0) == 1 || !br_ssl_mark_key(ssl, certificate, own))
         return NULL;
     for (int i = 0; i < ssl->OPENSSL_sk_num(listed); i++) {
         void *other = ssl->OPENSSL_sk_value(listed, i);
-        if (!has_key(ssl, other, own) && ssl->X509_verify(certificate, ssl->X509_get0_pubkey(other)) == 1)
+        if (!br_ssl_has_key(ssl, other, own) && ssl->X509_verify(certificate, ssl->X509_get0_pubkey(other)) == 1)
             return other;
     }
     return NULL;
@@ -430,7 +428,7 @@ static bool find_anchors(const struct br_ssl *ssl, struct br_ssl_files *files)
     files->anchors = ssl->OPENSSL_sk_new_null();
     for (int i = 0; i < ssl->OPENSSL_sk_num(files->roots) && files->anchors != NULL; i++) {
         void *one = ssl->OPENSSL_sk_value(files->roots, i);
-        if (ssl->X509_self_signed(one, 0) != 1 && find_listed_issuer(ssl, files->roots, one) == NULL &&
+        if (ssl->X509_self_signed(one, 0) != 1 && br_ssl_find_listed_issuer(ssl, files->roots, one) == NULL &&
             ssl->OPENSSL_sk_push(files->anchors, one) <= 0)
             return false;
     }
@@ -517,221 +515,4 @@ void br_ssl_free_files(const struct br_ssl *ssl, struct br_ssl_files *files)
     ssl->OPENSSL_sk_pop_free(files->roots, ssl->X509_free);
     ssl->CRYPTO_free(files->self.names, "", 0);
     *files = (struct br_ssl_files){0};
-}
-
-/* ---- notes ---- */
-
-static bool is_administrator(const struct br_ssl_identity *signer)
-{
-    struct br_reader r;
-    for (br_reader_init(&r, br_bytes(signer->names, signer->names_size)); br_reader_left(&r) > 0;)
-        if (br_bytes_equal(br_read_bytes(&r, br_read_u8(&r)), br_bytes_string(BRUIT_TLS_ADMIN_URI)))
-            return true;
-    return false;
-}
-
-const void *br_ssl_digest_for(const struct br_ssl *ssl, const void *key)
-{
-    bool hashes_itself = ssl->EVP_PKEY_is_a(key, "ED25519") == 1 || ssl->EVP_PKEY_is_a(key, "ED448") == 1;
-    return hashes_itself ? NULL : ssl->EVP_sha256();
-}
-
-static bool is_signed_by(const struct br_ssl *ssl, void *key, const struct bruit_tls_proof *proof)
-{
-    void *check = ssl->EVP_MD_CTX_new();
-    bool is_signed =
-        check != NULL &&
-        ssl->EVP_DigestVerifyInit(check, NULL, br_ssl_digest_for(ssl, key), NULL, key) == 1 &&
-        ssl->EVP_DigestVerify(check, proof->signature.data, proof->signature.size,
-                              proof->text.data, proof->text.size) == 1;
-    ssl->EVP_MD_CTX_free(check);
-    return is_signed;
-}
-
-static void read_crl_number(const struct br_ssl *ssl, const void *crl, uint8_t out[BRUIT_TLS_CRL_NUMBER_SIZE])
-{
-    void *number = ssl->X509_CRL_get_ext_d2i(crl, BR_NID_crl_number, NULL, NULL);
-    struct bruit_bytes digits = number != NULL ? bytes_of_string(ssl, number) : br_bytes(NULL, 0);
-    memset(out, 0, BRUIT_TLS_CRL_NUMBER_SIZE);
-    if (digits.size > 0 && digits.size <= BRUIT_TLS_CRL_NUMBER_SIZE)
-        memcpy(out + BRUIT_TLS_CRL_NUMBER_SIZE - digits.size, digits.data, digits.size);
-    ssl->ASN1_STRING_free(number);
-}
-
-/* Returns NULL unless the text is exactly what the issuer has signed, so that a CRL has one ID. */
-static void *join_crl(const struct br_ssl *ssl, const struct bruit_tls_proof *proof)
-{
-    size_t content = proof->text.size + proof->signature.size, size = 2 + sizeof(uint32_t) + content;
-    uint8_t *der = ssl->CRYPTO_zalloc(size, "", 0);
-    const uint8_t *at = der;
-    struct bruit_bytes text, signature;
-    struct br_writer w;
-    if (der == NULL)
-        return NULL;
-    br_writer_init(&w, der, size);
-    br_write_u8(&w, BR_DER_SEQUENCE);
-    br_write_u8(&w, BR_DER_LONG_SIZE | sizeof(uint32_t));
-    br_write_u32(&w, (uint32_t)content);
-    br_write_bytes(&w, proof->text);
-    br_write_bytes(&w, proof->signature);
-    bool is_exact = br_crl_split(br_writer_bytes(&w), &text, &signature) && text.size == proof->text.size;
-    void *crl = is_exact ? ssl->d2i_X509_CRL(NULL, &at, (long)size) : NULL;
-    ssl->CRYPTO_free(der, "", 0);
-    return crl;
-}
-
-/* The content of the CRL's extension at `place`, in DER. */
-static struct bruit_bytes extension_at(const struct br_ssl *ssl, const void *crl, int place)
-{
-    return bytes_of_string(ssl, ssl->X509_EXTENSION_get_data(ssl->X509_CRL_get_ext(crl, place)));
-}
-
-/* RFC 5280 wants both extensions critical (5.2.4, 5.2.5), but they mean the same if an issuer forgets that. */
-bool br_ssl_is_complete_crl(const struct br_ssl *ssl, const void *crl)
-{
-    int point = ssl->X509_CRL_get_ext_by_NID(crl, BR_NID_issuing_distribution_point, -1);
-    for (int place = -1; (place = ssl->X509_CRL_get_ext_by_critical(crl, 1, place)) >= 0;)
-        if (place != point)
-            return false;
-    if (ssl->X509_CRL_get_ext_by_NID(crl, BR_NID_delta_crl, -1) >= 0)
-        return false;
-    return point < 0 || (ssl->X509_CRL_get_ext_by_NID(crl, BR_NID_issuing_distribution_point, point) < 0 &&
-                         br_crl_scope_has_members(extension_at(ssl, crl, point)));
-}
-
-static bool read_crl(struct br_ssl *ssl, void *key, const struct bruit_tls_proof *proof, struct bruit_tls_crl *out)
-{
-    void *crl = join_crl(ssl, proof);
-    bool is_good = crl != NULL && ssl->X509_CRL_verify(crl, key) == 1 && br_ssl_is_complete_crl(ssl, crl);
-    int count = is_good ? ssl->OPENSSL_sk_num(ssl->X509_CRL_get_REVOKED(crl)) : 0;
-    size_t size = count > 0 ? (size_t)count * BRUIT_TLS_MARK_SIZE : 0;
-    ssl->CRYPTO_free(ssl->serials, "", 0);
-    ssl->serials = ssl->CRYPTO_zalloc(size + 1, "", 0);
-    is_good = is_good && ssl->serials != NULL;
-    for (int i = 0; i < count && is_good; i++) {
-        const void *entry = ssl->OPENSSL_sk_value(ssl->X509_CRL_get_REVOKED(crl), i);
-        is_good = mark_serial(ssl, out->issuer, ssl->X509_REVOKED_get0_serialNumber(entry),
-                              ssl->serials + (size_t)i * BRUIT_TLS_MARK_SIZE);
-    }
-    int64_t issued = is_good ? seconds_of(ssl, ssl->X509_CRL_get0_lastUpdate(crl)) : 0;
-    out->issued = issued > 0 ? (uint64_t)issued : 0; /* a date before 1970 must not wrap around to the newest */
-    if (is_good)
-        read_crl_number(ssl, crl, out->number);
-    out->marks = br_bytes(ssl->serials, size);
-    ssl->X509_CRL_free(crl);
-    return is_good;
-}
-
-/* Returns NULL unless we trust this key, and it may issue certificates. */
-static void *key_of_authority(const struct br_ssl *ssl, const uint8_t *authority)
-{
-    for (int i = 0; i < ssl->OPENSSL_sk_num(ssl->files.roots); i++) {
-        void *root = ssl->OPENSSL_sk_value(ssl->files.roots, i);
-        if (has_key(ssl, root, authority) && ssl->X509_check_ca(root) != 0)
-            return ssl->X509_get0_pubkey(root);
-    }
-    return NULL;
-}
-
-/*
- * Returns the key that must have signed the note, or NULL. Nothing counts but the note and its authority's key:
- * X509_verify_cert() would also weigh the root's certificate and the other roots, which differ between members.
- *
- * An intermediate signs only its CRL, which bans only what it has issued. With an order, or through an administrator
- * of its making, it could undo the CRL that revokes it. Through intermediates of its making, it could fill the table.
- */
-static void *key_of_signer(const struct br_ssl *ssl, void *certificate, const struct br_ssl_identity *signer,
-                           const struct bruit_tls_proof *proof)
-{
-    void *root = key_of_authority(ssl, proof->authority);
-    /* Our copy of the key: a mark does not cover the curve, which a made-up certificate could choose. */
-    if (root == NULL || memcmp(signer->marks, proof->authority, BRUIT_TLS_MARK_SIZE) == 0)
-        return root;
-    /* Other results than 1 are guesses, such as from the key usage of a certificate that is no authority. */
-    int can_issue = ssl->X509_check_ca(certificate);
-    bool may_sign = proof->is_crl ? can_issue == 1 : can_issue == 0 && is_administrator(signer);
-    return may_sign && ssl->X509_verify(certificate, root) == 1 ? ssl->X509_get0_pubkey(certificate) : NULL;
-}
-
-int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struct bruit_tls_crl *crl)
-{
-    struct br_ssl *ssl = context;
-    struct br_ssl_identity signer = {0};
-    void *chain = ssl->OPENSSL_sk_new_null(), *certificate = br_ssl_read_signer(ssl, proof->chain);
-    if (chain != NULL && certificate != NULL)
-        (void)ssl->OPENSSL_sk_push(chain, certificate); /* an empty chain has no identity */
-    void *key = br_ssl_identify(ssl, chain, NULL, &signer) ? key_of_signer(ssl, certificate, &signer, proof) : NULL;
-    memcpy(crl->issuer, signer.marks, sizeof crl->issuer);
-    bool is_good = key != NULL && (proof->is_crl ? read_crl(ssl, key, proof, crl) : is_signed_by(ssl, key, proof));
-    ssl->CRYPTO_free(signer.names, "", 0);
-    ssl->OPENSSL_sk_free(chain);
-    ssl->ERR_clear_error();
-    return is_good ? 0 : BRUIT_EKEY;
-}
-
-/* ---- what the agent asks before it takes a note; see inspect.h ---- */
-
-/* Of the listed certificates with this key, the one that lasts longest. */
-static void *find_latest_listed(const struct br_ssl *ssl, const uint8_t *key)
-{
-    void *latest = NULL;
-    int64_t last = INT64_MIN;
-    for (int i = 0; i < ssl->OPENSSL_sk_num(ssl->files.roots); i++) {
-        void *one = ssl->OPENSSL_sk_value(ssl->files.roots, i);
-        int64_t expires = seconds_of(ssl, ssl->X509_get0_notAfter(one));
-        if (expires >= last && has_key(ssl, one, key)) {
-            latest = one;
-            last = expires;
-        }
-    }
-    return latest;
-}
-
-/* We trust only our copy of a CA: the holder of the CA's key can issue another copy with any date. */
-static bool list_signer_chain(const struct br_ssl *ssl, void *signer, const uint8_t *authority, void *chain)
-{
-    if (!has_key(ssl, signer, authority) && ssl->OPENSSL_sk_push(chain, signer) <= 0)
-        return false;
-    void *next = find_latest_listed(ssl, authority);
-    while (next != NULL && ssl->OPENSSL_sk_num(chain) < BR_SSL_CHAIN_MAX) {
-        uint8_t key[BRUIT_TLS_MARK_SIZE];
-        const void *issuer = find_listed_issuer(ssl, ssl->files.roots, next);
-        if (ssl->OPENSSL_sk_push(chain, next) <= 0)
-            return false;
-        next = issuer != NULL && br_ssl_mark_key(ssl, issuer, key) ? find_latest_listed(ssl, key) : NULL;
-    }
-    return true;
-}
-
-static bool inspect_scope(const struct br_ssl *ssl, const struct bruit_tls_proof *proof, struct br_note_facts *out)
-{
-    void *crl = join_crl(ssl, proof);
-    if (crl == NULL)
-        return false;
-    int point = ssl->X509_CRL_get_ext_by_NID(crl, BR_NID_issuing_distribution_point, -1);
-    out->has_scope = point >= 0;
-    struct bruit_bytes scope = out->has_scope ? extension_at(ssl, crl, point) : br_bytes(NULL, 0);
-    bool is_good =
-        !out->has_scope || ssl->EVP_Digest(scope.data, scope.size, out->scope, NULL, ssl->EVP_sha256(), NULL) == 1;
-    ssl->X509_CRL_free(crl);
-    return is_good;
-}
-
-bool br_ssl_inspect_note(const struct bruit_tls_provider *provider, const struct bruit_tls_proof *proof,
-                         struct br_note_facts *out)
-{
-    const struct br_ssl *ssl = provider->context;
-    struct br_ssl_identity found = {0};
-    void *signer = br_ssl_read_signer(provider->context, proof->chain), *chain = ssl->OPENSSL_sk_new_null();
-    bool is_good = signer != NULL && chain != NULL && list_signer_chain(ssl, signer, proof->authority, chain) &&
-                   br_ssl_identify(ssl, chain, NULL, &found);
-    _Static_assert(sizeof out->marks == sizeof found.marks, "BR_NOTE_FACTS_MARKS_MAX is twice BR_SSL_CHAIN_MAX");
-    *out = (struct br_note_facts){
-        .marks_size = found.marks_size, .valid_from = (int64_t)found.valid_from, .expires = found.expiry.expires};
-    memcpy(out->marks, found.marks, sizeof out->marks);
-    is_good = is_good && (!proof->is_crl || inspect_scope(ssl, proof, out));
-    ssl->CRYPTO_free(found.names, "", 0);
-    ssl->OPENSSL_sk_free(chain);
-    ssl->ERR_clear_error();
-    return is_good;
 }

@@ -21,7 +21,8 @@
  *
  *     table.c     the stages and their timers                        wants.c     what we want, and when we dial
  *     stream.c    what the driver reports, and is told               greeting.c  the hellos
- *     traffic.c   records, channels and credit                       wire.c      the bytes
+ *     traffic.c   channels, credit, and the records that we send     wire.c      the bytes
+ *     receive.c   the records that we read
  *     stall.c     receipts, and the replacement of stalled links     invite.c    invitations
  *     stagger.c   when kernels probe the watch links                 verify.c    the whole-structure check
  */

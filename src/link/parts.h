@@ -8,6 +8,21 @@
 #define BR_LINK_LASTING (30 * BRUIT_SECOND)
 /* A receiver renews the credit of a channel whenever it has consumed this many bytes. Part of the wire. */
 #define BR_LINK_CREDIT_STEP 262144
+/* 10 MB a second at a round trip of 100 ms. Part of the wire: each side starts with it. */
+#define BR_LINK_CREDIT_FIRST 1048576
+#define BR_LINK_RECEIPT_SIZE 5
+
+enum { BR_BYE_RESTART = 1, BR_BYE_IDLE = 2 };
+
+static inline bool br_link_has_channel(const struct br_link *link, unsigned channel)
+{
+    return link->common >> channel & 1;
+}
+
+static inline size_t br_size_min(size_t a, size_t b)
+{
+    return a < b ? a : b;
+}
 
 /* Names a link on both of its sides. */
 static inline uint32_t br_link_id(const struct br_link *link)
@@ -81,7 +96,8 @@ void br_link_free_answer(struct br_links *links, struct br_link *link);
 /* Makes the channels that both sides have: 0, or BRUIT_ENOMEM. */
 int br_link_match_channels(struct br_links *links, struct br_link *link, struct bruit_bytes theirs);
 void br_link_free_channels(struct br_links *links, struct br_link *link);
-void br_link_read_records(struct br_links *links, struct br_link *link, struct bruit_bytes bytes);
+/* Frees the frames that we have sent in the first `read` records. */
+void br_link_free_receipted(struct br_links *links, struct br_channel *channel, uint32_t read);
 /* Writes what is owed into `out`, which stays empty if nothing is. Returns 0, BRUIT_ENOMEM or BRUIT_EIO. */
 int br_link_write_record(struct br_links *links, struct br_link *link);
 /* Writes the bye as `out`, which stays empty only if entropy or cipher fail. */
@@ -99,6 +115,10 @@ void br_link_move_channels(struct br_links *links, struct br_link *link, struct 
 
 /* For br_links_verify(): the queues agree with their counts, and what can go is announced to the driver. */
 void br_link_verify_channels(const struct br_links *links, const struct br_link *link);
+
+/* ---- receive.c ---- */
+
+void br_link_read_records(struct br_links *links, struct br_link *link, struct bruit_bytes bytes);
 
 /* ---- stall.c ---- */
 

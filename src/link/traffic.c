@@ -1,5 +1,5 @@
 /*
- * The records of a link, and the channels in them; see link.h.
+ * The channels of a link, and the records in which we send them; see link.h. receive.c reads records.
  *
  * Channels take turns in pieces, so a large message delays another module by one piece. Each direction of a channel
  * has a credit, which the receiver renews as it consumes. That bounds what waits in kernels, and lets a module slow
@@ -15,17 +15,12 @@
 #define TLS_OVERHEAD 128
 
 #define LINK_PIECE_MAX 16384
-/* 10 MB a second at a round trip of 100 ms. Part of the wire: each side starts with it. */
-#define CREDIT_FIRST 1048576
 #define RUN_SIZE_MIN 256
 #define RUN_SIZE_MAX (BR_LINK_HEAD_SIZE + LINK_PIECE_MAX)
-#define RECEIPT_SIZE 5
 #define RESUME_SIZE 11
 /* A want or a resume, a receipt, and a credit for each channel. */
 #define CONTROL_SIZE_MAX \
-    (2 * BR_LINK_HEAD_SIZE + RESUME_SIZE + RECEIPT_SIZE + BR_LINK_CHANNELS_MAX * (BR_LINK_HEAD_SIZE + 4))
-
-enum { BYE_RESTART = 1, BYE_IDLE = 2 };
+    (2 * BR_LINK_HEAD_SIZE + RESUME_SIZE + BR_LINK_RECEIPT_SIZE + BR_LINK_CHANNELS_MAX * (BR_LINK_HEAD_SIZE + 4))
 
 /*
  * Whole frames of one channel, ready to send. Small messages share a run, so they cost no allocation each. A record
@@ -39,11 +34,6 @@ struct br_link_run {
     uint8_t haste;   /* enum br_link_haste */
     uint8_t bytes[];
 };
-
-static bool has_channel(const struct br_link *link, unsigned channel)
-{
-    return link->common >> channel & 1;
-}
 
 int br_link_match_channels(struct br_links *links, struct br_link *link, struct bruit_bytes theirs)
 {
@@ -65,13 +55,8 @@ int br_link_match_channels(struct br_links *links, struct br_link *link, struct 
         return BRUIT_ENOMEM;
     link->common = common;
     for (unsigned i = 0; i < links->channel_count; i++)
-        link->channels[i].credit = CREDIT_FIRST;
+        link->channels[i].credit = BR_LINK_CREDIT_FIRST;
     return 0;
-}
-
-static size_t least_of(size_t a, size_t b)
-{
-    return a < b ? a : b;
 }
 
 /* Returns the next one. */
@@ -104,7 +89,7 @@ void br_link_free_channels(struct br_links *links, struct br_link *link)
 
 /* ---- resuming ---- */
 
-static void free_receipted(struct br_links *links, struct br_channel *channel, uint32_t read)
+void br_link_free_receipted(struct br_links *links, struct br_channel *channel, uint32_t read)
 {
     while (channel->sent_first != NULL && !br_link_is_later(channel->sent_first->record, read)) {
         channel->unreceipted -= channel->sent_first->size;
@@ -133,11 +118,11 @@ void br_link_offer_resume(struct br_link *link, const struct br_link *older)
 
 /*
  * Queues again what the other side has not read. The old link may have lost credits too, which would block the
- * channel, so both sides begin with CREDIT_FIRST again.
+ * channel, so both sides begin with BR_LINK_CREDIT_FIRST again.
  */
 static void rewind_channel(struct br_links *links, struct br_channel *channel, uint32_t read)
 {
-    free_receipted(links, channel, read);
+    br_link_free_receipted(links, channel, read);
     if (channel->sent_last != NULL) {
         channel->sent_last->next = channel->first;
         channel->last = channel->last == NULL ? channel->sent_last : channel->last;
@@ -146,7 +131,7 @@ static void rewind_channel(struct br_links *links, struct br_channel *channel, u
     channel->queued += channel->unreceipted;
     channel->sent_first = channel->sent_last = NULL;
     channel->unreceipted = channel->consumed = 0;
-    channel->credit = CREDIT_FIRST;
+    channel->credit = BR_LINK_CREDIT_FIRST;
 }
 
 void br_link_move_channels(struct br_links *links, struct br_link *link, struct br_link *older,
@@ -189,9 +174,9 @@ static int queue_runs(struct br_links *links, struct br_channel *channel, const 
     size_t size = 0;
     br_reader_init(&r, whole->payload);
     do {
-        struct bruit_bytes piece = br_read_bytes(&r, least_of(br_reader_left(&r), LINK_PIECE_MAX));
+        struct bruit_bytes piece = br_read_bytes(&r, br_size_min(br_reader_left(&r), LINK_PIECE_MAX));
         size_t needed = BR_LINK_HEAD_SIZE + piece.size, spare = RUN_SIZE_MIN + 2 * channel->queued;
-        size_t capacity = least_of(needed > spare ? needed : spare, RUN_SIZE_MAX);
+        size_t capacity = br_size_min(needed > spare ? needed : spare, RUN_SIZE_MAX);
         struct br_link_run *run = br_alloc_resize(&links->core->alloc, NULL, 0, sizeof *run + capacity);
         if (run == NULL) {
             free_runs(links, first);
@@ -215,7 +200,7 @@ int br_link_send(struct br_links *links, struct br_link *link, unsigned number, 
 {
     BR_ASSERT(link->stage == BR_LINK_UP);
     BR_ASSERT(haste == BR_LINK_SOON || haste == BR_LINK_UNHURRIED);
-    BR_ASSERT(has_channel(link, number));
+    BR_ASSERT(br_link_has_channel(link, number));
     struct br_channel *channel = &link->channels[number];
     if (message.size > links->message_max[number])
         return BRUIT_ETOOBIG;
@@ -242,7 +227,7 @@ int br_link_send(struct br_links *links, struct br_link *link, unsigned number, 
 
 void br_link_pause(struct br_links *links, struct br_link *link, unsigned number, bool is_paused)
 {
-    BR_ASSERT(has_channel(link, number));
+    BR_ASSERT(br_link_has_channel(link, number));
     link->channels[number].is_paused = is_paused;
     links->may_owe = true;
 }
@@ -250,7 +235,7 @@ void br_link_pause(struct br_links *links, struct br_link *link, unsigned number
 bool br_link_has_queued(const struct br_links *links, const struct br_link *link)
 {
     for (unsigned i = 0; i < links->channel_count; i++)
-        if (has_channel(link, i) && link->channels[i].queued > 0)
+        if (br_link_has_channel(link, i) && link->channels[i].queued > 0)
             return true;
     return false;
 }
@@ -259,14 +244,14 @@ uint32_t br_link_uncredited(const struct br_links *links, const struct br_link *
 {
     size_t bytes = 0;
     for (unsigned i = 0; i < links->channel_count; i++)
-        bytes += has_channel(link, i) ? CREDIT_FIRST - link->channels[i].credit : 0;
-    return (uint32_t)least_of(bytes, BR_LINK_CREDIT_STEP);
+        bytes += br_link_has_channel(link, i) ? BR_LINK_CREDIT_FIRST - link->channels[i].credit : 0;
+    return (uint32_t)br_size_min(bytes, BR_LINK_CREDIT_STEP);
 }
 
 void br_link_tell_writable(struct br_links *links, struct br_link *link)
 {
     for (unsigned i = 0; i < links->channel_count && link->stage == BR_LINK_UP; i++) {
-        if (!has_channel(link, i) || !link->channels[i].is_blocked ||
+        if (!br_link_has_channel(link, i) || !link->channels[i].is_blocked ||
             link->channels[i].queued > BRUIT_LINK_QUEUE_MAX / 2)
             continue;
         link->channels[i].is_blocked = false;
@@ -281,7 +266,7 @@ static void write_flag(struct br_writer *w, enum br_link_frame_type type, uint8_
 
 static bool owes_credit(const struct br_link *link, unsigned number)
 {
-    return has_channel(link, number) && link->channels[number].consumed >= BR_LINK_CREDIT_STEP &&
+    return br_link_has_channel(link, number) && link->channels[number].consumed >= BR_LINK_CREDIT_STEP &&
            !link->channels[number].is_paused;
 }
 
@@ -300,7 +285,7 @@ static void write_want(const struct br_links *links, struct br_link *link, struc
 
 static void write_receipt(struct br_links *links, struct br_link *link, struct br_writer *w)
 {
-    uint8_t receipt[RECEIPT_SIZE] = {[4] = link->asks_receipt};
+    uint8_t receipt[BR_LINK_RECEIPT_SIZE] = {[4] = link->asks_receipt};
     br_store_u32(receipt, (uint32_t)link->receiving.count);
     br_link_frame_write(w, &(struct br_link_frame){BR_LINK_RECEIPT, 0, br_bytes(receipt, sizeof receipt)});
     br_link_cancel_timer(links, &link->receipt_at);
@@ -325,11 +310,11 @@ static bool write_credits(const struct br_links *links, struct br_link *link, st
 /* A frame costs its head and its payload in credit. */
 static bool can_send_run(const struct br_link *link, unsigned number)
 {
-    if (!has_channel(link, number))
+    if (!br_link_has_channel(link, number))
         return false;
     const struct br_channel *channel = &link->channels[number];
     return channel->first != NULL && channel->first->size <= channel->credit &&
-           channel->unreceipted + channel->first->size <= CREDIT_FIRST;
+           channel->unreceipted + channel->first->size <= BR_LINK_CREDIT_FIRST;
 }
 
 /* Returns the greatest haste of the runs that it has written. */
@@ -387,7 +372,7 @@ static size_t owed_size(const struct br_links *links, const struct br_link *link
             size += link->channels[i].queued;
     }
     bool has_tls = link->wire != links->wire;
-    return owes ? least_of(size, BR_LINK_FRAMES_MAX - (has_tls ? TLS_OVERHEAD : 0)) : 0;
+    return owes ? br_size_min(size, BR_LINK_FRAMES_MAX - (has_tls ? TLS_OVERHEAD : 0)) : 0;
 }
 
 /*
@@ -401,7 +386,7 @@ void br_link_write_bye(struct br_link *link)
     size_t lead = br_link_record_lead(link->wire);
     struct br_writer w;
     br_writer_init(&w, link->bye + lead, sizeof link->bye - lead - BR_SEAL_TAG);
-    write_flag(&w, BR_LINK_BYE, link->says_idle ? BYE_IDLE : link->says_restart);
+    write_flag(&w, BR_LINK_BYE, link->says_idle ? BR_BYE_IDLE : link->says_restart);
     BR_ASSERT(!w.failed);
     size_t size = br_link_record_finish(link->wire, &link->sending, link->bye, br_writer_size(&w));
     link->out.bytes = br_bytes(link->bye, size);
@@ -428,193 +413,6 @@ int br_link_write_record(struct br_links *links, struct br_link *link)
     return size == 0 ? BRUIT_EIO : 0;
 }
 
-/* ---- receiving ---- */
-
-/* The buffer doubles, so that the pieces of a large message are copied about twice. */
-static int keep_piece(struct br_links *links, struct br_channel *channel, unsigned number,
-                      struct bruit_bytes piece)
-{
-    size_t needed = channel->in_size + piece.size;
-    if (needed > channel->in.capacity &&
-        br_buffer_reserve(&channel->in, &links->core->alloc,
-                          least_of(2 * needed, links->message_max[number])) != 0)
-        return BRUIT_ENOMEM;
-    if (piece.size > 0)
-        memcpy(channel->in.data + channel->in_size, piece.data, piece.size);
-    channel->in_heard_at = links->core->now;
-    if (channel->in_size == 0)
-        channel->in_since = links->core->now;
-    channel->in_size = needed;
-    return 0;
-}
-
-static void take_piece(struct br_links *links, struct br_link *link, unsigned number,
-                       const struct br_link_frame *frame)
-{
-    struct br_channel *channel = &link->channels[number];
-    struct bruit_bytes message = frame->payload;
-    channel->consumed += (uint32_t)(BR_LINK_HEAD_SIZE + message.size);
-    links->may_owe |= channel->consumed >= BR_LINK_CREDIT_STEP;
-    if (channel->consumed > CREDIT_FIRST || channel->in_size + message.size > links->message_max[number]) {
-        br_link_drop(links, link, BRUIT_DROP_LINK_OVERRUN);
-        return;
-    }
-    if (frame->type == BR_LINK_PIECE || channel->in_size > 0) {
-        if (keep_piece(links, channel, number, message) != 0) {
-            br_link_close(links, link, BR_LINK_END_ERROR, BRUIT_ENOMEM);
-            return;
-        }
-        message = br_bytes(channel->in.data, channel->in_size);
-    }
-    if (frame->type == BR_LINK_PIECE)
-        return;
-    links->listener->message(links->context, link->slot, number, message);
-    br_buffer_free(&channel->in, &links->core->alloc);
-    channel->in_size = 0;
-}
-
-static void take_credit(struct br_links *links, struct br_link *link, unsigned number,
-                        struct bruit_bytes payload)
-{
-    struct br_channel *channel = &link->channels[number];
-    if (payload.size < 4 || br_load_u32(payload.data) > CREDIT_FIRST - channel->credit) {
-        br_link_drop(links, link, BRUIT_DROP_MALFORMED);
-        return;
-    }
-    channel->credit += br_load_u32(payload.data);
-    links->may_owe = true;
-}
-
-static void take_bye(struct br_links *links, struct br_link *link, uint8_t reason)
-{
-    /*
-     * The error 0 tells our modules that their messages were not read. We send a want before its messages, so a
-     * side that found the link idle has read none of them.
-     */
-    br_link_close(links, link, reason == BYE_RESTART ? BR_LINK_END_RESTART : BR_LINK_END_BYE,
-                  reason == BYE_IDLE ? 0 : BRUIT_ECLOSED);
-    link->owes_bye = false;
-}
-
-static void take_receipt(struct br_links *links, struct br_link *link, struct bruit_bytes payload)
-{
-    if (payload.size < RECEIPT_SIZE ||
-        br_link_is_later(br_load_u32(payload.data), (uint32_t)link->sending.count)) {
-        br_link_drop(links, link, BRUIT_DROP_MALFORMED);
-        return;
-    }
-    link->receipted = br_load_u32(payload.data);
-    for (unsigned i = 0; i < links->channel_count; i++)
-        if (has_channel(link, i))
-            free_receipted(links, &link->channels[i], link->receipted);
-    links->may_owe |= br_link_has_queued(links, link);
-    if (payload.data[4] == 1)
-        br_link_owe_receipt(links, link, BR_LINK_AT_ONCE);
-}
-
-static void take_resume(struct br_links *links, struct br_link *link, struct bruit_bytes payload)
-{
-    struct br_link_resume resume;
-    struct br_reader r;
-    br_reader_init(&r, payload);
-    link->they_want = br_read_u8(&r) == 1;
-    resume.older = br_read_u32(&r);
-    resume.read = br_read_u32(&r);
-    resume.channels = br_read_u16(&r);
-    if (r.failed)
-        br_link_drop(links, link, BRUIT_DROP_MALFORMED);
-    else
-        br_link_confirm(links, link, &resume);
-}
-
-static void take_link_frame(struct br_links *links, struct br_link *link, const struct br_link_frame *frame)
-{
-    uint8_t flag = frame->payload.size > 0 ? frame->payload.data[0] : 0;
-    if (frame->type == BR_LINK_BYE) {
-        take_bye(links, link, flag);
-    } else if (frame->type == BR_LINK_WANT) {
-        link->they_want = flag == 1;
-        if (link->stage == BR_LINK_CONFIRMING)
-            br_link_confirm(links, link, NULL);
-        br_link_stagger(links, link);
-    } else if (frame->type == BR_LINK_RESUME && link->has_receipts && link->stage == BR_LINK_CONFIRMING) {
-        take_resume(links, link, frame->payload);
-    } else if (frame->type == BR_LINK_RECEIPT && link->has_receipts && link->stage == BR_LINK_UP) {
-        take_receipt(links, link, frame->payload);
-    } else if (frame->type > BR_LINK_BYE && !(frame->type == BR_LINK_NOTE && link->has_receipts)) {
-        return;
-    } else if (link->stage != BR_LINK_UP || frame->channel >= BR_LINK_CHANNELS_MAX ||
-               link->ours[frame->channel] == 0) {
-        br_link_drop(links, link, BRUIT_DROP_MALFORMED);
-    } else {
-        if (link->has_receipts)
-            br_link_owe_receipt(links, link, frame->type == BR_LINK_NOTE ? BR_LINK_UNHURRIED : BR_LINK_SOON);
-        if (frame->type == BR_LINK_CREDIT)
-            take_credit(links, link, link->ours[frame->channel] - 1u, frame->payload);
-        else
-            take_piece(links, link, link->ours[frame->channel] - 1u, frame);
-    }
-}
-
-static void take_record(struct br_links *links, struct br_link *link, struct bruit_bytes record)
-{
-    struct bruit_bytes frames;
-    struct br_link_frame frame;
-    struct br_reader r;
-    enum bruit_drop reason = BRUIT_DROP_NONE;
-    int status = br_link_record_open(link->wire, links->scratch, &link->receiving, record, &frames, &reason);
-    if (status == BRUIT_ENOMEM) {
-        br_link_close(links, link, BR_LINK_END_ERROR, status);
-        return;
-    }
-    br_reader_init(&r, frames);
-    while (status == 0 && link->stage <= BR_LINK_UP && br_link_frame_read(&r, &frame))
-        take_link_frame(links, link, &frame);
-    if (status != 0 || r.failed)
-        br_link_drop(links, link, status != 0 ? reason : BRUIT_DROP_MALFORMED);
-}
-
-/* Takes bytes for the record at the front: a whole one in place, a part into `in`. */
-static void read_link_record(struct br_links *links, struct br_link *link, struct br_reader *r)
-{
-    struct bruit_bytes have = link->in_size > 0 ? br_bytes(link->in.data, link->in_size) : br_reader_rest(r);
-    bool has_head = have.size >= BR_LINK_HEAD_SIZE;
-    size_t size = has_head ? br_link_record_size(have.data) : BR_LINK_HEAD_SIZE;
-    if (size == 0) {
-        br_link_drop(links, link, BRUIT_DROP_MALFORMED);
-        return;
-    }
-    if (link->in_size == 0 && has_head && have.size >= size) {
-        take_record(links, link, br_read_bytes(r, size));
-        return;
-    }
-    if (br_buffer_reserve(&link->in, &links->core->alloc, size) != 0 ||
-        br_link_keep(links, link, br_read_bytes(r, least_of(size - link->in_size, br_reader_left(r)))) != 0) {
-        br_link_close(links, link, BR_LINK_END_ERROR, BRUIT_ENOMEM);
-        return;
-    }
-    if (!has_head || link->in_size < size)
-        return;
-    take_record(links, link, br_bytes(link->in.data, size));
-    br_buffer_free(&link->in, &links->core->alloc);
-    link->in_size = 0;
-}
-
-void br_link_read_records(struct br_links *links, struct br_link *link, struct bruit_bytes bytes)
-{
-    struct br_reader r;
-    br_reader_init(&r, bytes);
-    while (br_reader_left(&r) > 0 && link->stage <= BR_LINK_UP)
-        read_link_record(links, link, &r);
-    if (link->stage != BR_LINK_UP)
-        return;
-    /* On a slow path one record can take seconds. We confirm a part too, or the sender would see a stall. */
-    if (link->has_receipts && link->in_size > 0)
-        br_link_owe_receipt(links, link, BR_LINK_SOON);
-    br_link_heard(links, link);
-    br_link_review(links, link);
-}
-
 /* ---- the whole-structure check ---- */
 
 static size_t size_of_runs(const struct br_link_run *run, const struct br_link_run *last)
@@ -632,13 +430,13 @@ static size_t size_of_runs(const struct br_link_run *run, const struct br_link_r
 void br_link_verify_channels(const struct br_links *links, const struct br_link *link)
 {
     for (unsigned i = 0; i < links->channel_count; i++) {
-        if (!has_channel(link, i))
+        if (!br_link_has_channel(link, i))
             continue;
         const struct br_channel *channel = &link->channels[i];
         BR_ASSERT(channel->queued == size_of_runs(channel->first, channel->last));
         BR_ASSERT(channel->unreceipted == size_of_runs(channel->sent_first, channel->sent_last));
-        BR_ASSERT(channel->unreceipted <= CREDIT_FIRST);
-        BR_ASSERT(channel->credit <= CREDIT_FIRST);
+        BR_ASSERT(channel->unreceipted <= BR_LINK_CREDIT_FIRST);
+        BR_ASSERT(channel->credit <= BR_LINK_CREDIT_FIRST);
         BR_ASSERT(channel->in_size <= channel->in.capacity);
         BR_ASSERT(channel->in_size > 0 || channel->in.capacity == 0);
     }

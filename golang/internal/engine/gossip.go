@@ -11,6 +11,7 @@ package engine
 // #include "link/greeting.c"
 // #include "link/invite.c"
 // #include "link/offer.c"
+// #include "link/receive.c"
 // #include "link/stagger.c"
 // #include "link/stall.c"
 // #include "link/stream.c"

@@ -28,6 +28,7 @@ package engine
 // #include "module/kv/initial_sync/phase.c"
 // #include "module/kv/initial_sync/sources.c"
 // #include "module/kv/initial_sync/withheld_keys.c"
+// #include "module/kv/limits.c"
 // #include "module/kv/load.c"
 // #include "module/kv/module.c"
 // #include "module/kv/replication/batches.c"

@@ -1,5 +1,5 @@
 /*
- * The notes of a member, and whom they ban.
+ * The notes of a member. bans.c says whom they ban.
  *
  * Notes only accumulate, so two members can always unite theirs. All members agree on the exceptions:
  * an issuer's newest CRL replaces its older ones, so does the repeat of an order, and a note rests while its authority
@@ -9,8 +9,6 @@
  * But what is banned does not depend on the authority that a CRL names: of all in force, the issuer's newest counts.
  */
 #include "base/array.h"
-#include "codec/addr.h"
-#include "engine/heartbeat/core.h"
 #include "engine/tls/state.h"
 #include "engine/tls/view.h"
 
@@ -361,160 +359,6 @@ void br_notes_confirm(struct br_tls *tls, struct bruit_bytes ledger)
     }
 }
 
-/* ---- bans ---- */
-
-static bool note_bans_name(const struct br_tls *tls, const struct br_kept_note *note)
-{
-    return note->arrival != 0 && note->lift == 0 && note->parts.order.lift == 0 && note->parts.order.name.size > 0 &&
-           br_tls_patterns_meet(tls->pattern, note->parts.order.pattern);
-}
-
-bool br_tls_bans_name(const struct br_tls *tls, struct bruit_bytes name)
-{
-    for (uint32_t i = 0; i < tls->note_count && tls->mode != BRUIT_TLS_OFF; i++)
-        if (br_tls_names_equal(tls->notes[i].parts.order.name, name) && note_bans_name(tls, &tls->notes[i]))
-            return !br_bytes_equal(name, tls->core->config.name); /* we cannot do without ourselves */
-    return false;
-}
-
-bool br_notes_ban_marks(const struct br_tls *tls, struct bruit_bytes marks)
-{
-    for (uint32_t i = 0; i < tls->note_count; i++) {
-        const struct br_kept_note *note = &tls->notes[i];
-        struct bruit_bytes banned = note->parts.proof.is_crl ? br_buf_bytes(note->serials) : note->parts.order.marks;
-        /* An order bans only a member's own key: the thief may have reported its issuer's mark as that. */
-        size_t size = note->parts.proof.is_crl || marks.size == 0 ? marks.size : BRUIT_TLS_MARK_SIZE;
-        bool is_active = note->arrival != 0 && note->lift == 0 && !note->is_overruled;
-        for (size_t at = 0; at < size && is_active; at += BRUIT_TLS_MARK_SIZE)
-            if (br_marks_have(banned, marks.data + at))
-                return true;
-    }
-    return false;
-}
-
-/* The member has *left*, not failed: nobody shall wait for it, or count it in a cut. */
-static void expel_member(struct br_tls *tls, struct bruit_bytes name)
-{
-    struct br_core *core = tls->core;
-    uint32_t slot = br_view_find_text(&core->view, name);
-    if (slot == 0 || slot == core->self || !br_view_is_live(&core->view, slot))
-        return;
-    if (core->config.detector == BRUIT_DETECTOR_HEARTBEAT)
-        br_heartbeat_become(tls->engine, slot, BRUIT_LEFT);
-    else /* without memory it fails instead, since it has no key */
-        (void)br_claim_dead(tls->engine, &(struct br_dead){.incarnation = core->view.incarnation[slot],
-                                                           .node = name,
-                                                           .from = name});
-}
-
-static bool readmits_name(const struct br_tls *tls, const struct br_kept_note *note, struct bruit_bytes name)
-{
-    const struct br_order *order = &note->parts.order;
-    return note->arrival != 0 && note->lift == 0 && order->lift == BR_LIFT_NAME &&
-           br_tls_names_equal(order->name, name) && br_tls_patterns_meet(tls->pattern, order->pattern);
-}
-
-bool br_tls_readmits_name(const struct br_tls *tls, struct bruit_bytes name)
-{
-    for (uint32_t i = 0; i < tls->note_count && tls->mode != BRUIT_TLS_OFF; i++)
-        if (readmits_name(tls, &tls->notes[i], name))
-            return true;
-    return false;
-}
-
-/*
- * A ban has only the keys that members remembered. So a readmitted name admits no certificate that is older than the
- * new host's. Both dates are an issuer's, and no member's clock counts.
- */
-static bool is_shut_out_by_readmission(const struct br_tls *tls, struct bruit_bytes name,
-                                       const struct bruit_tls_identity *peer)
-{
-    for (uint32_t i = 0; i < tls->note_count; i++) {
-        const struct br_order *order = &tls->notes[i].parts.order;
-        if (readmits_name(tls, &tls->notes[i], name) &&
-            (peer->valid_from < order->valid_from || br_marks_have(order->marks, peer->marks.data)))
-            return true;
-    }
-    return false;
-}
-
-static bool names_banned_peer(const struct br_tls *tls, struct bruit_bytes name, const struct bruit_tls_identity *peer)
-{
-    for (uint32_t i = 0; i < tls->note_count; i++)
-        if (br_tls_names_equal(tls->notes[i].parts.order.name, name) && note_bans_name(tls, &tls->notes[i]))
-            return true;
-    return is_shut_out_by_readmission(tls, name, peer);
-}
-
-bool br_notes_ban_peer(const struct br_tunnel *tunnel)
-{
-    return br_notes_ban_marks(tunnel->tls, tunnel->peer.marks) ||
-           (tunnel->stage > BR_TUNNEL_HELLO &&
-            names_banned_peer(tunnel->tls, br_buf_bytes(tunnel->name), &tunnel->peer));
-}
-
-/*
- * A readmitted name belongs to a new host, which a leave would hit. So we tell nobody, and end only a record that has
- * the old host's address. We may have refused the new address because of that record, and a sync brings it again.
- */
-static void end_old_host(struct br_tls *tls, struct bruit_bytes name, const struct bruit_addr *addr)
-{
-    struct br_core *core = tls->core;
-    uint32_t slot = br_view_find_text(&core->view, name);
-    if (slot == 0 || slot == core->self || !br_view_is_live(&core->view, slot) ||
-        core->config.detector != BRUIT_DETECTOR_SWIM) /* with heartbeats, the later generation takes the name */
-        return;
-    struct bruit_addr listed = br_core_addr(core, slot);
-    if (!br_addr_equal(&listed, addr))
-        return;
-    (void)br_claim_verdict(tls->engine, slot, 0, BR_TELL_NOTHING); /* which cannot fail */
-    br_sync_heard_join(&tls->engine->sync, true, core->now);
-}
-
-static void ask_for_certificate(struct br_tls *tls, struct bruit_bytes name)
-{
-    uint32_t slot = br_view_find_text(&tls->core->view, name);
-    if (slot != 0 && slot != tls->core->self && br_view_is_live(&tls->core->view, slot) && tls->mode != BRUIT_TLS_OFF)
-        br_tunnel_visit(tls, slot);
-}
-
-/*
- * A member that has renewed just before its revocation gets the new datagram key over its older connections. It can
- * then refute its leave, which is how we learn of that.
- */
-static void expel_by_certificate(struct br_tls *tls, struct bruit_bytes name)
-{
-    const struct br_view *view = &tls->core->view;
-    uint32_t slot = br_view_find_text(view, name);
-    if (slot != 0 && slot != tls->core->self && view->state[slot] == BRUIT_ALIVE && view->since[slot] > tls->arrived_at)
-        br_keys_after_narrowing(tls, tls->core->now);
-    expel_member(tls, name);
-}
-
-/*
- * A connection shows the certificate that a member had when it began, and the member may have renewed since. So only a
- * handshake that we began under our present notes makes it leave.
- *
- * Before the hello, the name is only that of the member whom we dialled. A thief may have answered at its address.
- * So a certificate that admits any name, such as "*", counts only if the member has shown it before.
- */
-void br_notes_refuse_peer(struct br_tunnel *tunnel)
-{
-    struct br_tls *tls = tunnel->tls;
-    struct bruit_bytes name = br_buf_bytes(tunnel->name);
-    if (tunnel->name != NULL && br_tls_pattern_admits(tls->pattern, tunnel->peer.names, name)) {
-        bool is_named = !br_tls_pattern_admits(tls->pattern, tunnel->peer.names, br_bytes_text("*")) ||
-                        br_report_knows_peer(tunnel);
-        if (is_shut_out_by_readmission(tls, name, &tunnel->peer))
-            end_old_host(tls, name, &tunnel->addr);
-        else if (is_named && tunnel->stage == BR_TUNNEL_HELLO && tunnel->first_arrivals == tls->arrivals)
-            expel_by_certificate(tls, name);
-        else if (is_named)
-            ask_for_certificate(tls, name);
-    }
-    br_opening_refuse(tunnel, BR_REFUSAL_REVOKED);
-}
-
 void br_notes_settle(struct br_tls *tls, uint32_t arrivals)
 {
     remove_outdated_notes(tls);
@@ -525,33 +369,7 @@ void br_notes_settle(struct br_tls *tls, uint32_t arrivals)
     tls->version++;
     tls->arrived_at = tls->core->now;
     br_keys_after_notes(tls);
-    br_notes_shut_out(tls);
-}
-
-void br_notes_shut_out(struct br_tls *tls)
-{
-    const struct br_view *view = &tls->core->view;
-    for (uint32_t slot = 1; slot < view->used; slot++)
-        if (br_view_is_listed(view, slot) && br_tls_bans_name(tls, br_core_name(tls->core, slot)))
-            expel_member(tls, br_core_name(tls->core, slot));
-    for (uint32_t i = 0; i < tls->tunnel_count; i++) {
-        struct br_tunnel *tunnel = tls->tunnels[i];
-        if (tunnel->stage >= BR_TUNNEL_HELLO && tunnel->stage != BR_TUNNEL_ENDING && br_notes_ban_peer(tunnel))
-            br_notes_refuse_peer(tunnel);
-    }
-    for (size_t i = 0; i < tls->engine->host_count; i++)
-        if (tls->engine->hosts[i].on_revocation != NULL)
-            tls->engine->hosts[i].on_revocation(tls->engine->hosts[i].state);
-}
-
-bool br_host_is_revoked(const struct bruit_host *host, struct bruit_bytes name)
-{
-    return host->engine->tls != NULL && br_tls_bans_name(host->engine->tls, name);
-}
-
-void br_host_set_on_revocation(struct bruit_host *host, void (*on_revocation)(void *self))
-{
-    host->on_revocation = on_revocation;
+    br_bans_shut_out(tls);
 }
 
 /* ---- new files ---- */
@@ -581,8 +399,8 @@ static const char *check_own_marks(const struct br_tls *tls, const struct bruit_
     }
     find_lifts(trial);
     provider->self(provider->context, &self);
-    bool is_banned = br_notes_ban_marks(trial, self.marks);
-    bool is_too_old = is_shut_out_by_readmission(trial, tls->core->config.name, &self);
+    bool is_banned = br_bans_cover_marks(trial, self.marks);
+    bool is_too_old = br_bans_cover_old_host(trial, tls->core->config.name, &self);
     for (uint32_t i = 0; i < trial->note_count; i++)
         br_buf_drop(alloc, trial->notes[i].serials);
     br_alloc_free(alloc, trial, size);
@@ -604,7 +422,7 @@ static bool is_in_good_standing(const struct br_tls *tls)
     if (tls->mode == BRUIT_TLS_OFF)
         return false;
     tls->provider->self(tls->provider->context, &self);
-    return !br_notes_ban_marks(tls, self.marks) && !is_shut_out_by_readmission(tls, tls->core->config.name, &self);
+    return !br_bans_cover_marks(tls, self.marks) && !br_bans_cover_old_host(tls, tls->core->config.name, &self);
 }
 
 /* An intermediate of the dropped CA may stay as the anchor, and admit again those whom these notes have banned. */

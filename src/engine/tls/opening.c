@@ -100,8 +100,8 @@ void br_opening_begin(struct br_tunnel *tunnel)
     tunnel->expires_at = br_time_add(tls->core->now, br_time_min(self.lasts, tunnel->peer.lasts));
     if (br_opening_refuse_stranger(tunnel))
         return;
-    if (br_notes_ban_peer(tunnel))
-        br_notes_refuse_peer(tunnel);
+    if (br_bans_cover_peer(tunnel))
+        br_bans_refuse_peer(tunnel);
     else if (tunnel->is_dialled)
         send_tls_hello(tunnel);
 }
@@ -118,7 +118,7 @@ void br_opening_send_update(struct br_tunnel *tunnel)
     struct br_tls_update update;
     struct br_writer w;
     BR_ASSERT(tunnel->stage == BR_TUNNEL_UPDATE || tunnel->stage == BR_TUNNEL_OPEN);
-    BR_ASSERT_SLOW(!br_notes_ban_peer(tunnel));
+    BR_ASSERT_SLOW(!br_bans_cover_peer(tunnel));
     if (tunnel->stage == BR_TUNNEL_UPDATE && tunnel->told_version == 0 &&
         br_notes_match(tls, br_buf_bytes(tunnel->ledger), br_buf_bytes(tunnel->ledger)))
         tunnel->told_arrivals = tls->arrivals;
@@ -178,7 +178,7 @@ static enum br_tls_refusal judge_tls_hello(struct br_tunnel *tunnel, struct brui
         return BR_REFUSAL_OTHER;
     tunnel->stage = BR_TUNNEL_UPDATE;
     tunnel->admits_more = admits_more_than_we(tls, &hello);
-    if (br_notes_ban_peer(tunnel))
+    if (br_bans_cover_peer(tunnel))
         return BR_REFUSAL_REVOKED;
     /* Only one side could dial the other, which would pass for a member although nothing that it begins arrives. */
     if (hello.mode + 1u < tls->mode || tls->mode + 1u < hello.mode)

@@ -139,7 +139,7 @@ static struct bruit_bytes list_seen_keys(struct br_tls *tls, struct bruit_bytes 
     for (int is_banned = 0; is_banned <= 1; is_banned++)
         for (const struct br_seen_peer *peer = tls->seen; peer < tls->seen + BR_TLS_SEEN_MAX; peer++)
             if (peer->folded_hash == folded_hash && br_writer_room(&w) > 0 &&
-                br_notes_ban_marks(tls, br_bytes(peer->key, sizeof peer->key)) == is_banned) {
+                br_bans_cover_marks(tls, br_bytes(peer->key, sizeof peer->key)) == is_banned) {
                 br_write_bytes(&w, br_bytes(peer->key, sizeof peer->key));
                 br_write_u8(&w, (uint8_t)((has_other_name(tls, folded_hash, peer->key) ? BR_SEEN_SHARED : 0) |
                                           (peer->is_administrator ? BR_SEEN_ADMINISTRATOR : 0)));
@@ -152,7 +152,7 @@ static bool was_last_seen_banned(const struct br_tls *tls, struct bruit_bytes na
     uint64_t name_hash = hash_peer_name(name);
     for (const struct br_seen_peer *peer = tls->seen; peer < tls->seen + BR_TLS_SEEN_MAX; peer++)
         if (peer->name_hash == name_hash)
-            return br_notes_ban_marks(tls, br_buf_bytes(peer->marks));
+            return br_bans_cover_marks(tls, br_buf_bytes(peer->marks));
     return false;
 }
 
@@ -294,7 +294,7 @@ static bool does_note_hold(const struct br_tls *tls, const struct br_kept_note *
     if (note->parts.proof.is_crl)
         return note->lift == 0 && !note->is_overruled;
     for (size_t at = 0; at < order->marks.size; at += BRUIT_TLS_MARK_SIZE)
-        if (!br_notes_ban_marks(tls, br_bytes(order->marks.data + at, BRUIT_TLS_MARK_SIZE)))
+        if (!br_bans_cover_marks(tls, br_bytes(order->marks.data + at, BRUIT_TLS_MARK_SIZE)))
             return false;
     if (order->name.size == 0)
         return are_names_freed_by(tls, order);

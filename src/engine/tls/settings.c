@@ -147,14 +147,14 @@ static bool may_admit_fewer(const struct br_tls *tls, const struct bruit_tls_pro
 
 /*
  * Ends the connections that a handshake would refuse now, and returns whether there were any. Another copy of an
- * intermediate can also bring a peer under an old CRL. That counts too, and br_notes_shut_out() ends it.
+ * intermediate can also bring a peer under an old CRL. That counts too, and br_bans_shut_out() ends it.
  */
 static bool refuse_strangers(struct br_tls *tls)
 {
     bool has_refused = false;
     for (uint32_t i = 0; i < tls->tunnel_count; i++)
         if (tls->tunnels[i]->stage >= BR_TUNNEL_HELLO && tls->tunnels[i]->stage != BR_TUNNEL_ENDING)
-            has_refused |= br_opening_refuse_stranger(tls->tunnels[i]) || br_notes_ban_peer(tls->tunnels[i]);
+            has_refused |= br_opening_refuse_stranger(tls->tunnels[i]) || br_bans_cover_peer(tls->tunnels[i]);
     return has_refused;
 }
 
@@ -220,7 +220,7 @@ int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_opti
     if (options->mode != tls->mode)
         change_mode(tls, options->mode);
     if (is_on)
-        br_notes_shut_out(tls);
+        br_bans_shut_out(tls);
     if (has_changed)
         retry_refused(engine);
     return 0;

@@ -2,9 +2,10 @@
  * TLS between members: its state, and what its files do for each other (docs/spec/wire/tls.md).
  *
  *     tunnel.c   TLS around one stream or link        opening.c   the frames with which a tunnel begins
- *     notes.c    revocations, and whom they ban       keys.c      the rules of the datagram key
+ *     notes.c    the table of revocations             keys.c      the rules of the datagram key
  *     datagram.c envelopes                            settings.c  modes, timers, and the renewal of links
  *     report.c   what an operator is told             tokens.c    signed tokens
+ *     bans.c     whom the revocations ban
  *
  * Two rules keep a key from those whom its notes ban. We hold only keys that were made under exactly our notes, and we
  * tell keys only to a peer whom our notes do not ban, and whom our present authorities and pattern admit.
@@ -239,17 +240,23 @@ int br_notes_load(struct br_tls *tls, struct bruit_bytes id, struct bruit_bytes 
 void br_notes_review(struct br_tls *tls);
 /* Sums the notes up. If some have come since `arrivals`, drops the keys and shuts the banned out. */
 void br_notes_settle(struct br_tls *tls, uint32_t arrivals);
-/* Marks banned members as left, and ends their tunnels. */
-void br_notes_shut_out(struct br_tls *tls);
 void br_notes_save(struct br_tls *tls);
 /* Is a write of a note under way, or has one failed? */
 bool br_notes_are_unsaved(const struct br_tls *tls);
-bool br_notes_ban_marks(const struct br_tls *tls, struct bruit_bytes marks); /* of one chain */
-bool br_notes_ban_peer(const struct br_tunnel *tunnel); /* by its marks, and after its hello by its name */
-/* Refuses a peer that is banned, and marks it as left once it is certain that it has no other certificate by now. */
-void br_notes_refuse_peer(struct br_tunnel *tunnel);
 /* Does `ledger` have our notes, for each authority that we trust and, unless `among` is empty, it lists? */
 bool br_notes_match(const struct br_tls *tls, struct bruit_bytes ledger, struct bruit_bytes among);
+
+/* ---- bans.c ---- */
+
+/* Marks banned members as left, and ends their tunnels. */
+void br_bans_shut_out(struct br_tls *tls);
+bool br_bans_cover_marks(const struct br_tls *tls, struct bruit_bytes marks); /* of one chain */
+bool br_bans_cover_peer(const struct br_tunnel *tunnel); /* by its marks, and after its hello by its name */
+/* Refuses a peer that is banned, and marks it as left once it is certain that it has no other certificate by now. */
+void br_bans_refuse_peer(struct br_tunnel *tunnel);
+/* Was the name readmitted for a new host, while this certificate is one of the old host? */
+bool br_bans_cover_old_host(const struct br_tls *tls, struct bruit_bytes name,
+                            const struct bruit_tls_identity *peer);
 
 /* ---- tokens.c ---- */
 

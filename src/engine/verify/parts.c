@@ -167,7 +167,7 @@ static void verify_tls_tunnel(const struct br_tunnel *tunnel)
     if (!is_open)
         return;
     BR_ASSERT(tunnel->has_stream && tunnel->held.size == 0 && tunnel->name != NULL);
-    BR_ASSERT(!br_notes_ban_peer(tunnel));
+    BR_ASSERT(!br_bans_cover_peer(tunnel));
     BR_ASSERT(tunnel->told_version <= tls->version && tunnel->told_arrivals <= tls->arrivals);
     BR_ASSERT(tunnel->told_version != tls->version || tunnel->told_arrivals == tls->arrivals);
     BR_ASSERT(tls->renew_at != BRUIT_NEVER || (tunnel->epoch == tls->epoch && tunnel->expires_at == BRUIT_NEVER));

@@ -20,6 +20,7 @@
  *     module.c         options and hooks
  *     reserved.c       the keys of module/service, which includes only reserved.h
  *     verify.c         the whole-structure check
+ *     limits.c         whether a write of the program fits
  *     api.c            the functions of <bruit/kv.h>
  *
  * One rule applies everywhere: no other member sees our write before it is durable here. A crash would otherwise
@@ -47,10 +48,12 @@
 #include "module/kv/gossip_loss.h"
 #include "module/kv/health.h"
 #include "module/kv/initial_sync.h"
+#include "module/kv/publish.h"
 #include "module/kv/replication.h"
 #include "module/kv/request.h"
 #include "module/kv/reserved.h"
 #include "module/kv/shutdown.h"
+#include "module/kv/sync.h"
 #include "module/kv/upgrade.h"
 
 #include <bruit/kv.h>
@@ -123,5 +126,9 @@ static inline uint64_t br_kv_wall_ms(const struct br_kv *kv)
 {
     return br_kv_clock_wall(&kv->clock, br_kv_now(kv)) / BRUIT_MILLISECOND;
 }
+
+/* limits.c: bruit_kv_check(), except for the queue of the disk. */
+int br_kv_check_limits(const struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value, char *text,
+                       size_t size);
 
 #endif

@@ -7,8 +7,10 @@
 
 #include "engine/engine.h"
 #include "module/kv/core.h"
+#include "module/kv/publish.h"
 #include "module/kv/replication.h"
 #include "module/kv/store/map.h"
+#include "module/kv/sync.h"
 #include "support/kv.h"
 #include "support/puppet.h"
 

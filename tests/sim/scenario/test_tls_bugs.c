@@ -38,9 +38,9 @@ PLANT(void, br_keys_after_notes, struct br_tls *tls)
         __real_br_keys_after_notes(tls);
 }
 
-PLANT(bool, br_notes_ban_peer, const struct br_tunnel *tunnel)
+PLANT(bool, br_bans_cover_peer, const struct br_tunnel *tunnel)
 {
-    return planted_bug != ADMITS_THE_BANNED && __real_br_notes_ban_peer(tunnel);
+    return planted_bug != ADMITS_THE_BANNED && __real_br_bans_cover_peer(tunnel);
 }
 
 PLANT(bool, br_keys_take, struct br_tls *tls, const struct br_tls_update *update, struct bruit_bytes trusted)

@@ -1,0 +1,135 @@
+/*
+ * How a new write spreads. The files are in replication/:
+ *
+ *     publish.c         chooses the way of our write by the load
+ *     gossip.c          single writes: broadcast, or announced and fetched; acknowledgements
+ *     flood.c           under load, or with zones: batches of all writers along a spanning tree (flood.h)
+ *     spanning_tree.c   the shape of that tree
+ *     targets.c         to whom a flood sends
+ *     batches.c         sends a flood to one target
+ *     bursts.c          under load, beside older releases: offers our bursts, and pulls those of others
+ *     log.c             keeps the writes of the last seconds for floods and bursts
+ */
+#ifndef BR_MODULE_KV_PUBLISH_H
+#define BR_MODULE_KV_PUBLISH_H
+
+#include "base/buf.h"
+#include "base/ring.h"
+#include "module/broadcast_log.h"
+#include "module/kv/replication.h"
+
+/* ---- gossip.c ---- */
+
+/* Fetches of large values that are remembered: about those of one second. */
+#define BR_KV_FETCHES_MAX 64
+
+struct br_kv_fetch {
+    struct br_kv_dot dot;
+    bruit_time at;
+};
+
+struct br_kv_gossip {
+    struct br_told sent;
+    struct br_kv_fetch fetches[BR_KV_FETCHES_MAX]; /* a ring */
+    uint32_t fetch_next;
+    bruit_handle newest;   /* our last broadcast */
+    bruit_handle expiring; /* the broadcasts up to this one end at `expire_at` */
+    bruit_time expire_at;
+};
+
+/* An item is an encoded write with its key. Its memory is reserved before the store changes, and filled after. */
+struct br_buf *br_kv_item_space(struct br_kv *kv, const struct br_kv_put *put);
+void br_kv_item_fill(struct br_buf *item, const struct br_kv_write *write);
+struct bruit_bytes br_kv_item_bytes(const struct br_buf *item);
+
+/* Does `peer` hold a value as large as this one? */
+bool br_kv_item_suits(const struct br_kv *kv, struct bruit_bytes item, bruit_node peer);
+/* Is its value above BR_KV_SMALL_VALUE_MAX? */
+bool br_kv_item_is_huge(struct bruit_bytes item);
+bool br_kv_fits_datagram(const struct br_kv *kv, struct bruit_bytes item);
+/* Broadcasts our write, or announces it if it does not fit into a datagram. */
+void br_kv_gossip_write(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item);
+void br_kv_announce_write(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes key, size_t size);
+/* Sends a write to one peer, which acknowledges it with the number `ack`. */
+int br_kv_send_write(struct br_kv *kv, bruit_node to, struct br_buf *item, uint64_t ack);
+void br_kv_send_ack(struct br_kv *kv, const struct bruit_addr *to, uint64_t ack, struct br_kv_dot dot,
+                    uint8_t status);
+
+void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes message);
+void br_kv_on_announce(struct br_kv *kv, struct br_reader *r);
+void br_kv_on_ack(struct br_kv *kv, struct br_reader *r);
+
+/* ---- log.c ---- */
+
+/* Bytes of a batch, or of an answer with BR_KV_BULK. Merging them takes a few milliseconds. */
+#define BR_KV_BULK_MAX 262144
+
+/* A receiver asks for larger answers only while they arrive within this time, so slow links do not time out. */
+#define BR_KV_QUICK (300 * BRUIT_MILLISECOND)
+
+/*
+ * The log keeps a write so long. Its ttl stands still meanwhile, so the value may expire this much later at a
+ * receiver.
+ */
+#define BR_KV_LOG_RETENTION (4 * BRUIT_SECOND)
+
+struct br_kv_log {
+    struct br_ring segments; /* the oldest first */
+    size_t size;             /* their memory */
+    uint64_t first;          /* the *position* of the oldest one; positions count segments from 1 */
+    uint64_t sent;           /* a flood has sent the segments before this position, so they take no more writes */
+};
+
+void br_kv_log_init(struct br_kv *kv);
+void br_kv_log_fini(struct br_kv *kv);
+void br_kv_log_verify(const struct br_kv *kv);
+/* Copies an exposed write into the log. Returns false without memory or without a peer. */
+bool br_kv_log_append(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes item);
+/* The same for a flood. `source` has sent the write, or is ourselves. `following`: the bytes behind it in its batch. */
+bool br_kv_log_queue(struct br_kv *kv, bruit_node source, struct bruit_bytes item, size_t following);
+uint64_t br_kv_log_end(const struct br_kv *kv);
+bruit_time br_kv_log_deadline(const struct br_kv *kv);
+void br_kv_log_expire(struct br_kv *kv);
+void br_kv_on_pull(struct br_kv *kv, bruit_node from, struct br_reader *r);
+
+/* ---- publish.c ---- */
+
+/* Measures whether writes come faster than gossip should carry them. */
+struct br_kv_pace {
+    bruit_time busy_until;
+    bool is_burst;
+};
+
+struct br_kv_paces {
+    struct br_kv_pace small, large; /* separate, so that a burst of large values does not delay small ones */
+    struct br_kv_pace shared;       /* the small writes of all members */
+};
+
+/* Sends our exposed write to the others. */
+void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item);
+/* Counts a new write of any member. Returns whether gossip has no room for it. */
+bool br_kv_count_load(struct br_kv *kv, struct bruit_bytes item);
+
+/* ---- bursts.c ---- */
+
+struct br_kv_feeds {
+    struct br_kv_feed *items; /* owned; one for each actor with a current burst */
+    uint32_t count;
+    uint32_t capacity;
+    bruit_time due_at; /* no feed has a timer before this */
+};
+
+void br_kv_feeds_fini(struct br_kv *kv);
+void br_kv_feeds_tick(struct br_kv *kv);
+void br_kv_feeds_verify(const struct br_kv *kv);
+/* Offers our write, which is in the log. Returns false at the limit of feeds or without memory. */
+bool br_kv_feed_write(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item);
+/* Tells all peers that they can pull the writes up to `dot` from us. */
+void br_kv_broadcast_offer(struct br_kv *kv, struct br_kv_dot dot);
+/* Are we pulling the writes of this actor? And does any feed know of writes that we lack? */
+bool br_kv_is_following(const struct br_kv *kv, uint64_t actor);
+bool br_kv_feeds_are_behind(const struct br_kv *kv);
+void br_kv_on_offer(struct br_kv *kv, bruit_node from, struct br_reader *r);
+void br_kv_on_batch(struct br_kv *kv, bruit_node from, struct br_reader *r);
+
+#endif
