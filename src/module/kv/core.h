@@ -45,6 +45,7 @@
 #include "module/kv/ephemeral.h"
 #include "module/kv/expiry.h"
 #include "module/kv/flood.h"
+#include "module/kv/flush.h"
 #include "module/kv/gossip_loss.h"
 #include "module/kv/health.h"
 #include "module/kv/initial_sync.h"
@@ -52,7 +53,6 @@
 #include "module/kv/replication.h"
 #include "module/kv/request.h"
 #include "module/kv/reserved.h"
-#include "module/kv/shutdown.h"
 #include "module/kv/sync.h"
 #include "module/kv/upgrade.h"
 

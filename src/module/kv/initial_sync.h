@@ -8,7 +8,7 @@
  *     sources.c         with which peer the store compares
  *     disk_marks.c      records on the disk that the store is incomplete
  *     obstacle.c        what holds an empty store back, and how the store says why
- *     missing_stores.c  signs of a store that we could not compare with
+ *     doubt.c           signs of a store that we could not compare with
  *     withheld_keys.c   the keys that a source has left out of each comparison
  */
 #ifndef BR_MODULE_KV_INITIAL_SYNC_H

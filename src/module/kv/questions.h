@@ -1,7 +1,7 @@
 /*
  * The open questions of a comparison, and how many a line can take (docs/internals/decisions/0135-far-copies.md).
  *
- * Questions go to the peer and to its mirrors (parallel_fetch.c), the *suppliers*. Each supplier has a *window*: the
+ * Questions go to the peer and to its mirrors (mirrors.c), the *suppliers*. Each supplier has a *window*: the
  * bytes that it has lately delivered in two round trips plus BR_KV_QUICK. We ask until the expected answers fill the
  * window. So a long line stays busy, and the queue of a thin line stays short.
  */

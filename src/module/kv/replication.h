@@ -9,7 +9,7 @@
  *     publish.h       how a new write spreads
  *     sync.h          anti-entropy repairs what a member has missed
  *     gossip_loss.h   repairs soon after a partition too short to fail a member
- *     shutdown.h      a graceful shutdown flushes our writes to a peer that stays
+ *     flush.h         a graceful shutdown flushes our writes to a peer that stays
  */
 #ifndef BR_MODULE_KV_REPLICATION_H
 #define BR_MODULE_KV_REPLICATION_H

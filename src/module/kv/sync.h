@@ -8,7 +8,7 @@
  *     questions.c      asks and repeats our questions (questions.h)
  *     sync_reply.c     handles the answers, and pushes what the peer lacks
  *     sync_archive.c   compares the archives
- *     parallel_fetch.c fetches a part of the missing keys from other peers
+ *     mirrors.c        fetches a part of the missing keys from other peers
  *     serve.c          answers the questions of a peer
  */
 #ifndef BR_MODULE_KV_SYNC_H
@@ -220,7 +220,7 @@ void br_kv_search_peer(struct br_kv *kv);
  * omit. */
 void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, struct br_reader *r);
 
-/* ---- parallel_fetch.c ---- */
+/* ---- mirrors.c ---- */
 
 /* Do both members have the same tag `zone`, or both none? */
 bool br_kv_share_zone(const struct br_kv *kv, bruit_node a, bruit_node b);

@@ -3,7 +3,7 @@
  * calls them through module/serf/status/partition.h. This header has what the files here do for each other.
  *
  *     minority.c         counts the members, and decides whether we are in the minority
- *     majority_sample.c  proves that a failure has left us with a majority
+ *     tally.c            proves that a failure has left us with a majority
  *     failed_lists.c     tells newcomers and restarted processes who has failed
  *     remembered.c       moves members between the table and what is remembered across a restart (remembered.h)
  *     rejoin.c           finds the cluster again through the remembered members
@@ -37,7 +37,7 @@ void br_reach_note_loss(struct br_status *s, uint32_t entry, bruit_time age);
 bruit_time br_reach_loss_age(const struct br_status *s, uint32_t entry);
 bool br_reach_is_written_off(const struct br_status *s, uint32_t entry);
 
-/* ---- majority_sample.c ---- */
+/* ---- tally.c ---- */
 
 /* Drops the answers so far, and counts those that come after `delay`. */
 void br_tally_begin(struct br_status *s, bruit_time delay);

@@ -2,7 +2,7 @@
  * Whether we are in the minority of a partition: member/reach.h says who counts, and this file counts the member
  * table. We are *cut off* while we answer as a minority.
  *
- * A failure counts until a tally settles it (majority_sample.c). A minority can settle nothing, so a member that is out
+ * A failure counts until a tally settles it (tally.c). A minority can settle nothing, so a member that is out
  * of reach for cut_off_timeout is *written off*: we answer as if it had ended, and the survivors are a cluster of their
  * own. It may still run, so for whatever could destroy its data we stay a minority
  * (docs/internals/decisions/0096-writing-off.md).

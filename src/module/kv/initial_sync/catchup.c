@@ -13,7 +13,7 @@
  *     it is alone without a doubt, and neither the program nor the engine has anybody left to ask
  *     it is alone without a doubt, and all members that it knew have left; if its disk says so, its seeds get 2 s
  *
- * missing_stores.c says what a doubt is, sources.c with whom the store compares, and disk_marks.c what its disk says
+ * doubt.c says what a doubt is, sources.c with whom the store compares, and disk_marks.c what its disk says
  * of all this.
  *
  * The program waits until the store is complete, or *gives up*. A store that has given up serves, still catches up,

@@ -111,7 +111,7 @@ bruit_time br_kv_obstacle_next_warning(const struct br_kv *kv);
 /* Logs the reason, if that is due. */
 void br_kv_obstacle_warn(struct br_kv *kv);
 
-/* ---- missing_stores.c ---- */
+/* ---- doubt.c ---- */
 
 /* The member has failed before we had its keys. */
 void br_kv_doubt_note_lost(struct br_kv *kv, bruit_node node);

@@ -38,9 +38,9 @@ struct br_roll_entry {
     uint8_t status;            /* enum bruit_status */
     bool is_time_synced : 1;   /* a sync set status_time, and the intent with this time may still arrive */
     bool is_unconfirmed : 1;   /* it has left, and neither an ack nor a join intent has shown it back */
-    bool is_settled : 1;       /* its failure no longer counts (partition/majority_sample.c) */
+    bool is_settled : 1;       /* its failure no longer counts (partition/tally.c) */
     bool has_announced : 1;    /* it has announced a restart, and is not back yet */
-    bool has_answered : 1;     /* it has acked a ping in the present tally (partition/majority_sample.c) */
+    bool has_answered : 1;     /* it has acked a ping in the present tally (partition/tally.c) */
     bool is_unsaved : 1;       /* these two are for partition/member_records.c */
     bool is_saved_discounted : 1;
     uint8_t untold;            /* enum bruit_status_change bits that found no room in the queue of events */

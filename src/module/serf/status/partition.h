@@ -57,7 +57,7 @@ extern const struct br_count_keeper br_reach_keeper;
 /* For br_host_set_recall(). */
 bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former *out);
 
-/* ---- majority_sample.c ---- */
+/* ---- tally.c ---- */
 
 /*
  * At each reap, and when the remembered members are listed: settles old failures if the detector has no acks, and

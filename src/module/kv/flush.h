@@ -2,8 +2,8 @@
  * The store's part of a graceful shutdown: we flush our writes until a peer that stays has all that we have seen.
  * In identifiers, *handover* is that flush, and the *heir* is the receiving peer.
  */
-#ifndef BR_MODULE_KV_SHUTDOWN_H
-#define BR_MODULE_KV_SHUTDOWN_H
+#ifndef BR_MODULE_KV_FLUSH_H
+#define BR_MODULE_KV_FLUSH_H
 
 #include "codec/kv.h"
 #include "module/kv/store/context.h"
