@@ -40,6 +40,12 @@ static void verify_link(const struct br_links *links, const struct br_link *link
     BR_ASSERT(links->may_invite || !link->owes_invitation);
     BR_ASSERT(links->may_owe || (link->stage != BR_LINK_OWED && link->stage != BR_LINK_CLOSED));
     BR_ASSERT(links->may_owe || link->is_chunk_out == (link->out.bytes.size > 0));
+    BR_ASSERT(!link->owes_invitation || (link->is_dialled && !link->is_invited));
+    BR_ASSERT(!link->says_resume || link->owes_want);
+    BR_ASSERT(!link->asks_receipt || link->owes_receipt);
+    BR_ASSERT(link->has_receipts ? !link->is_probed : !link->owes_receipt && !link->is_superseded);
+    BR_ASSERT(!link->says_idle || !link->says_restart);
+    BR_ASSERT(link->stage > BR_LINK_UP || !(link->owes_bye || link->says_idle || link->says_restart));
     verify_link_timers(links, link);
     br_link_verify_channels(links, link);
 }

@@ -53,6 +53,8 @@ struct target_choice {
 static struct br_kv_target *choose_target(struct br_kv *kv, struct target_choice *choice, bruit_node node,
                                           const struct br_kv_target *late)
 {
+    BR_ASSERT(choice->count <= choice->count_max);
+    BR_ASSERT(late == NULL || late->is_late);
     if (choice->count == choice->count_max || find_flood_target(choice->items, choice->count, node) != NULL ||
         !br_kv_is_in_flood(kv, node) || (kv->flood.contact_count == 0 && bruit_host_link_open(kv->host, node) != 0))
         return NULL;
@@ -84,6 +86,7 @@ static bool choose_neighbours(struct br_kv *kv, struct target_choice *choice, co
 
 static void choose_contacts(struct br_kv *kv, struct target_choice *choice, const struct br_kv_zone_contact *contacts)
 {
+    BR_ASSERT(kv->flood.contact_count <= BR_KV_CONTACTS_MAX);
     choice->count_max = BR_KV_TARGETS_MAX;
     for (uint32_t i = 0; i < kv->flood.contact_count; i++) {
         struct br_kv_target *target = choose_target(kv, choice, contacts[i].node, NULL);
@@ -98,6 +101,8 @@ static void choose_contacts(struct br_kv *kv, struct target_choice *choice, cons
 /* With zones, we give up the link to an idle target: a small zone has no room for a link from each writer. */
 static void replace_targets(struct br_kv *kv, struct target_choice *choice)
 {
+    BR_ASSERT(kv->flood.targets != NULL);
+    BR_ASSERT(choice->count <= BR_KV_TARGETS_MAX);
     struct br_kv_flood *f = &kv->flood;
     for (struct br_kv_target *old = f->targets; old < f->targets + f->target_count; old++) {
         bool is_dropped = find_flood_target(choice->items, choice->count, old->node) == NULL;

@@ -1,6 +1,8 @@
 /* See capacity.h. */
 #include "module/kv/store/capacity.h"
 
+#include "base/check.h"
+
 static uint64_t extra_of(uint64_t limit, uint64_t services)
 {
     return services < limit / 16 ? services : limit / 16;
@@ -14,6 +16,7 @@ static uint64_t ceiling_of(uint64_t limit)
 /* Keys can be above the limit, for example after an operator has lowered it. Services then keep their sixteenth. */
 static uint64_t capacity_of(uint64_t limit, uint64_t total, uint64_t services, bool is_service)
 {
+    BR_ASSERT(services <= total);
     uint64_t excess = total - services > limit ? total - services - limit : 0;
     uint64_t above = is_service ? excess + limit / 16 : extra_of(limit, services);
     return above < ceiling_of(limit) - limit ? limit + above : ceiling_of(limit);
