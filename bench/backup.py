@@ -30,7 +30,7 @@ def status_mib(pid: int, field: str) -> float:
     return int(found[1]) / 1024 if found else 0
 
 
-def measure_command(cluster: state.Cluster, name: str, path: str, store_mib: float) -> state.Column:
+def measure_command(cluster: state.KvCluster, name: str, path: str, store_mib: float) -> state.Column:
     agent = cluster.writer.pid
     Path(f"/proc/{agent}/clear_refs").write_text("5")  # resets the peak
     cpu, begun, peak = common.cpu_seconds(agent) + sum(os.times()[2:4]), time.monotonic(), 0.0
@@ -51,8 +51,9 @@ def measure_command(cluster: state.Cluster, name: str, path: str, store_mib: flo
             f"{name}: memory of the agent beyond its store": f"{beyond:.1f} MiB"}
 
 
-def start_cluster(stack: contextlib.ExitStack, has_disk: bool, size: int, options: argparse.Namespace) -> state.Cluster:
-    cluster = state.Cluster(stack, [options.bruit], has_disk, options.client)
+def start_cluster(stack: contextlib.ExitStack, has_disk: bool, size: int,
+                  options: argparse.Namespace) -> state.KvCluster:
+    cluster = state.KvCluster(stack, [options.bruit], has_disk, options.client)
     if size > 1:
         cluster.grow_to_three()
     return cluster

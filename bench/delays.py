@@ -45,7 +45,7 @@ def write_with_ack(line: Rpc, number: int) -> bool:
 
 def measure_beside(load: str, programs: list[str], has_disk: bool, client: str) -> state.Column:
     with contextlib.ExitStack() as stack:
-        cluster = state.Cluster(stack, programs, has_disk, client)
+        cluster = state.KvCluster(stack, programs, has_disk, client)
         cluster.grow_to_three()
         listener = stack.enter_context(contextlib.closing(Rpc((cluster.ip(2), state.CLIENT_PORT))))
         listener.call("stream", {"Type": "user"})
@@ -79,7 +79,7 @@ def without_noise(column: state.Column) -> state.Column:
 
 def measure_partition(programs: list[str], has_disk: bool, client: str) -> state.Column:
     with contextlib.ExitStack() as stack:
-        cluster = state.Cluster(stack, programs, has_disk, client)
+        cluster = state.KvCluster(stack, programs, has_disk, client)
         for _ in range(MEMBERS - 1):
             cluster.add()
         state.wait(lambda: set(cluster.stat("peers")) == {MEMBERS - 1}, 60)

@@ -88,7 +88,9 @@ def command(kind: str, number: int, host: str, bruit: str) -> list[str]:
             f"-rpc-addr={host}:7373", *join, *BRUIT_FLAGS.get(kind, [])]
 
 
-class Cluster:
+class VictimCluster:
+    """Agents whose logs we read. The victims stand in a network namespace of their own."""
+
     def __init__(self, kind: str, count: int, bruit: str, victims: int = 1) -> None:
         self.victims = range(VICTIM, VICTIM + victims)
         self.selector = selectors.DefaultSelector()
@@ -104,7 +106,7 @@ class Cluster:
             self.selector.register(process.stdout, selectors.EVENT_READ, number)
             self.processes.append(process)
 
-    def __enter__(self) -> "Cluster":
+    def __enter__(self) -> "VictimCluster":
         count = len(self.processes)
         missing = {(seer, other) for seer in range(count) for other in range(count) if seer != other}
         for _, seer, line in self.lines(PATIENCE):
@@ -137,7 +139,7 @@ class Cluster:
         collections.deque(self.lines(seconds), maxlen=0)
 
 
-def time_verdict(cluster: Cluster, fault: str) -> float:
+def time_verdict(cluster: VictimCluster, fault: str) -> float:
     waiting = set(range(len(cluster.processes))) - {VICTIM}
     cluster.pass_time(SETTLE + random.random())
     if fault == "silent":
@@ -156,7 +158,7 @@ def time_verdict(cluster: Cluster, fault: str) -> float:
     return float("inf")
 
 
-def time_news(cluster: Cluster, start: float, gone: range, cut_off: range) -> tuple[float, float]:
+def time_news(cluster: VictimCluster, start: float, gone: range, cut_off: range) -> tuple[float, float]:
     """When all others have failed the members `gone`, and when the members `cut_off` know that they are."""
     pairs = {(seer, other) for seer in range(len(cluster.processes)) if seer not in gone for other in gone}
     unaware = set(cut_off)
@@ -183,7 +185,7 @@ def compare_verdicts(options: argparse.Namespace, count: int) -> None:
     times: dict[str, list[float]] = {kind: [] for kind in options.kinds}
     for _ in range(options.runs):
         for kind in options.kinds:
-            with Cluster(kind, count, options.bruit) as cluster:
+            with VictimCluster(kind, count, options.bruit) as cluster:
                 times[kind].append(time_verdict(cluster, options.what))
     for kind, values in times.items():
         show(f"{options.what}, {count} of {kind}", values, "s")
@@ -194,7 +196,7 @@ def compare_groups(options: argparse.Namespace, count: int) -> None:
     times: dict[str, list[float]] = collections.defaultdict(list)
     for _ in range(options.runs):
         for kind in options.kinds:
-            with Cluster(kind, count, options.bruit, count // 8 if is_cut else 1) as cluster:
+            with VictimCluster(kind, count, options.bruit, count // 8 if is_cut else 1) as cluster:
                 cluster.pass_time(SETTLE + random.random())
                 gone = cluster.victims if is_cut else range(3, count)
                 start = time.monotonic()
@@ -221,7 +223,7 @@ def compare_rest(options: argparse.Namespace, count: int) -> None:
     samples: dict[tuple[str, str], list[float]] = collections.defaultdict(list)
     for _ in range(options.runs):
         for kind in options.kinds:
-            with Cluster(kind, count, options.bruit) as cluster:
+            with VictimCluster(kind, count, options.bruit) as cluster:
                 cluster.pass_time(12)
                 pids = [process.pid for process in cluster.processes]
                 cpu, busy, packets = sum(map(common.cpu_seconds, pids)), common.machine_busy(), loopback_packets()
@@ -238,7 +240,7 @@ def compare_rest(options: argparse.Namespace, count: int) -> None:
 
 def count_under_load(options: argparse.Namespace, count: int) -> None:
     for kind in options.kinds:
-        with Cluster(kind, count, options.bruit) as cluster:
+        with VictimCluster(kind, count, options.bruit) as cluster:
             loops = [common.spawn(["sh", "-c", "while :; do :; done"]) for _ in range(50)]
             lines = [line for _, _, line in cluster.lines(options.seconds)]
             for loop in loops:

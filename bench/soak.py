@@ -27,7 +27,7 @@ def anonymous_kib(pid: int) -> int:
     return int(Path(f"/proc/{pid}/smaps_rollup").read_text().split("Anonymous:")[1].split()[0])
 
 
-def disturb(cluster: state.Cluster, minute: int) -> None:
+def disturb(cluster: state.KvCluster, minute: int) -> None:
     visitor = cluster.add()
     line = cluster.lines[-1]
     state.wait(cluster.is_equal, 10)
@@ -55,7 +55,8 @@ def main() -> int:
     options = parser.parse_args()
     samples = []
     with contextlib.ExitStack() as stack:
-        clusters = [state.Cluster(stack, [options.bruit], bool(i), options.client, options.network + i) for i in (0, 1)]
+        clusters = [state.KvCluster(stack, [options.bruit], bool(i), options.client, options.network + i)
+                    for i in (0, 1)]
         for cluster in clusters:
             cluster.grow_to_three()
         begun = time.monotonic() + 5

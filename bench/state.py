@@ -70,7 +70,7 @@ def costs(pid: int, write: Callable[[], object], count_keys: Callable[[], int]) 
             MEMORY_ROW: f"{(common.memory(pid)['private'] - memory) * 1024 / count_keys():.0f} B"}
 
 
-class Cluster:
+class KvCluster:
     """Agents that end with `stack`. The first one is the writer."""
 
     def __init__(self, stack: contextlib.ExitStack, programs: list[str], has_disk: bool, client: str,
@@ -136,7 +136,7 @@ def measure_wire(programs: list[str], has_disk: bool, options: argparse.Namespac
     if os.geteuid() != 0:
         return ""
     with contextlib.ExitStack() as stack:
-        cluster = Cluster(stack, programs, has_disk, options.client)
+        cluster = KvCluster(stack, programs, has_disk, options.client)
         cluster.grow_to_three()
         tap = stack.enter_context(contextlib.closing(common.Tap(NETWORK, CLIENT_PORT)))
         cluster.write(count, size)
@@ -149,19 +149,19 @@ def measure_bruit(programs: list[str], has_disk: bool, options: argparse.Namespa
     column = {}
     for count, size in BURSTS:
         with contextlib.ExitStack() as stack:
-            cluster = Cluster(stack, programs, has_disk, options.client)
+            cluster = KvCluster(stack, programs, has_disk, options.client)
             cluster.grow_to_three()
             written = cluster.write(count, size)
             column[burst_row(count, size)] = f"{written:.2f} + {wait(cluster.is_equal, options.limit)}"
         row = f"bytes on the wire for each byte of these {count:,} and each receiver"
         column[row] = measure_wire(programs, has_disk, options, count, size)
     with contextlib.ExitStack() as stack:
-        cluster = Cluster(stack, programs, has_disk, options.client)
+        cluster = KvCluster(stack, programs, has_disk, options.client)
         column |= costs(cluster.writer.pid, lambda: cluster.write(KEYS, 100), lambda: KEYS)
         cluster.add()
         column[f"{KEYS:,} keys to a newcomer from one holder"] = wait(cluster.is_equal, options.limit)
     with contextlib.ExitStack() as stack:
-        cluster = Cluster(stack, programs, has_disk, options.client)
+        cluster = KvCluster(stack, programs, has_disk, options.client)
         cluster.write(KEYS, 100)
         rewrite = costs(cluster.writer.pid, lambda: cluster.write(KEYS, 100, "scattered"), lambda: KEYS)
         column["CPU for a pipelined rewrite, scattered, alone"] = rewrite[CPU_ROW]
@@ -173,7 +173,7 @@ def measure_sustained(programs: list[str], has_disk: bool, options: argparse.Nam
     column = {}
     for name, order in (("in order", []), ("scattered", ["scattered"])):
         with contextlib.ExitStack() as stack:
-            cluster = Cluster(stack, programs, has_disk, options.client)
+            cluster = KvCluster(stack, programs, has_disk, options.client)
             cluster.grow_to_three()
             row = f"rewriting {KEYS:,} keys for {options.seconds:g} s, {name}: rate, greatest lag"
             column[row] = cluster.sustain(15_000 if has_disk else 50_000, options.seconds, *order)

@@ -29,7 +29,7 @@ BUCKET_SHIFT = 52
 def measure_once(programs: list[str], has_disk: bool, options: argparse.Namespace) -> state.Column:
     column = {}
     with contextlib.ExitStack() as stack:
-        cluster = state.Cluster(stack, programs, has_disk, options.client)
+        cluster = state.KvCluster(stack, programs, has_disk, options.client)
         cluster.grow_to_three()
         times = []
         for number in range(ACK_TRIALS):
@@ -47,18 +47,18 @@ def measure_once(programs: list[str], has_disk: bool, options: argparse.Namespac
             column[f"{row}: until three agents are equal"] = f"{1000 * (time.monotonic() - begun):.0f} ms"
             column[f"{row}: CPU of all three"] = f"{1000 * (cluster_cpu(cluster) - cpu):.0f} ms"
     with contextlib.ExitStack() as stack:
-        cluster = state.Cluster(stack, programs, has_disk, options.client)
+        cluster = state.KvCluster(stack, programs, has_disk, options.client)
         return column | state.costs(cluster.writer.pid, lambda: cluster.write(state.KEYS, 100), lambda: state.KEYS)
 
 
-def cluster_cpu(cluster: state.Cluster) -> float:
+def cluster_cpu(cluster: state.KvCluster) -> float:
     return float(sum(common.cpu_seconds(process.pid) for process in cluster.processes))
 
 
 def measure_scattered(programs: list[str], options: argparse.Namespace) -> state.Column:
     """Writes as fast as the agent answers, once all keys exist."""
     with contextlib.ExitStack() as stack:
-        cluster = state.Cluster(stack, programs, True, options.client)
+        cluster = state.KvCluster(stack, programs, True, options.client)
         cluster.grow_to_three()
         cluster.write(state.KEYS, 100)
         state.wait(cluster.is_equal, 30)
@@ -79,7 +79,7 @@ def archive_records(count: int) -> list[tuple[bytes, bytes]]:
             for bucket, group in itertools.groupby(places, lambda place: place >> BUCKET_SHIFT)]
 
 
-def restart_with(cluster: state.Cluster, records: list[list[tuple[bytes, bytes]]]) -> None:
+def restart_with(cluster: state.KvCluster, records: list[list[tuple[bytes, bytes]]]) -> None:
     """Stops all agents, adds a list of records to the state.db of each, and starts them again."""
     for process in cluster.processes:
         process.terminate()
@@ -95,12 +95,12 @@ def restart_with(cluster: state.Cluster, records: list[list[tuple[bytes, bytes]]
         cluster.add()
 
 
-def footprint(cluster: state.Cluster, index: int) -> str:
+def footprint(cluster: state.KvCluster, index: int) -> str:
     disk = sum(entry.stat().st_size for entry in os.scandir(f"{cluster.folder}/{index}"))
     return f"{disk / 1e6:.1f} MB, {common.memory(cluster.processes[index].pid)['private'] * 1024 / 1e6:.1f} MB"
 
 
-def measure_newcomer(cluster: state.Cluster, writers: int) -> state.Column:
+def measure_newcomer(cluster: state.KvCluster, writers: int) -> state.Column:
     begun = time.monotonic()
     cluster.add()
     address = f"-rpc-addr={cluster.ip(2)}:{state.CLIENT_PORT}"
@@ -116,7 +116,7 @@ def measure_newcomer(cluster: state.Cluster, writers: int) -> state.Column:
 def measure_writers(program: str, options: argparse.Namespace) -> dict[str, state.Column]:
     """A cluster without past writers and one with them rest at the same time."""
     with contextlib.ExitStack() as stack:
-        clusters = {count: state.Cluster(stack, [program], True, options.client, network)
+        clusters = {count: state.KvCluster(stack, [program], True, options.client, network)
                     for network, count in enumerate((0, WRITERS))}
         columns: dict[int, state.Column] = {count: {} for count in clusters}
         for count, cluster in clusters.items():

@@ -43,7 +43,7 @@ MESSAGES = {"200 B": (200, 100, 0.02), "10 kB": (10_000, 50, 0.04), "1 MiB": (1 
 Rows = dict[str, dict[str, list[float]]]    # by row, whose name ends in its unit, and by column
 
 
-class Cluster:
+class SecuredCluster:
     """Each agent has certificates of two authorities at hand, which the shared key leaves unused."""
 
     def __init__(self, stack: contextlib.ExitStack, options: argparse.Namespace, kind: str) -> None:
@@ -122,7 +122,7 @@ def add(rows: Rows, row: str, column: str, *values: float) -> None:
     rows.setdefault(row, {}).setdefault(column, []).extend(values)
 
 
-def measure_rest(clusters: list[Cluster], options: argparse.Namespace, rows: Rows) -> None:
+def measure_rest(clusters: list[SecuredCluster], options: argparse.Namespace, rows: Rows) -> None:
     before, begun = [cluster.cpu_seconds() for cluster in clusters], now()
     time.sleep(options.seconds)
     for cluster, earlier in zip(clusters, before, strict=True):
@@ -132,7 +132,7 @@ def measure_rest(clusters: list[Cluster], options: argparse.Namespace, rows: Row
             *(common.memory(agent.process.pid)["private"] / 1024 for agent in cluster.agents))
 
 
-def publish_round(cluster: Cluster, topic: str, size: int, count: int, pause: float) -> float:
+def publish_round(cluster: SecuredCluster, topic: str, size: int, count: int, pause: float) -> float:
     """Seconds of CPU for each message. Asking whether all have arrived comes afterwards, since it costs CPU too."""
     before = sum(cluster.cpu_seconds())
     with contextlib.closing(cluster.agents[0].open_rpc()) as rpc:
@@ -145,7 +145,7 @@ def publish_round(cluster: Cluster, topic: str, size: int, count: int, pause: fl
     return used / count
 
 
-def measure_topics(clusters: list[Cluster], options: argparse.Namespace, rows: Rows) -> None:
+def measure_topics(clusters: list[SecuredCluster], options: argparse.Namespace, rows: Rows) -> None:
     for cluster in clusters:
         publish_round(cluster, "first", 200, 10, 0.1)   # the links open
     for turn in range(options.runs):
@@ -155,7 +155,7 @@ def measure_topics(clusters: list[Cluster], options: argparse.Namespace, rows: R
                     1000 * publish_round(cluster, f"{label}/{turn}/", *shape))
 
 
-def measure_crashes(clusters: list[Cluster], options: argparse.Namespace, rows: Rows) -> None:
+def measure_crashes(clusters: list[SecuredCluster], options: argparse.Namespace, rows: Rows) -> None:
     for _ in range(options.runs):
         for cluster in clusters:
             victim, mark = cluster.agents.pop(), cluster.logs.mark()
@@ -167,7 +167,7 @@ def measure_crashes(clusters: list[Cluster], options: argparse.Namespace, rows: 
             cluster.run("force-leave", victim.name)
 
 
-def revoke_one(cluster: Cluster, rows: Rows) -> None:
+def revoke_one(cluster: SecuredCluster, rows: Rows) -> None:
     thief, mark, begun = cluster.agents.pop(), cluster.logs.mark(), now()
     cluster.run("revoke", "-signer=old/ca.pem", thief.name)
     add(rows, "the commands for a revocation or a new key return, ms", TLS, 1000 * (now() - begun))
@@ -180,7 +180,7 @@ def revoke_one(cluster: Cluster, rows: Rows) -> None:
     cluster.expect_no_failure(mark)
 
 
-def measure_revocations(clusters: list[Cluster], options: argparse.Namespace, rows: Rows) -> None:
+def measure_revocations(clusters: list[SecuredCluster], options: argparse.Namespace, rows: Rows) -> None:
     keys = [OLD_KEY, NEW_KEY]
     for _ in range(options.runs):
         begun = now()
@@ -192,7 +192,7 @@ def measure_revocations(clusters: list[Cluster], options: argparse.Namespace, ro
 
 
 @contextlib.contextmanager
-def traffic(cluster: Cluster, row: str, column: str, rows: Rows) -> Iterator[None]:
+def traffic(cluster: SecuredCluster, row: str, column: str, rows: Rows) -> Iterator[None]:
     """The agents in turn write a key and publish a message. At the end, each must have all of them."""
     is_over, sent, name = threading.Event(), [0], f"{row} ({column})"
 
@@ -225,7 +225,7 @@ def traffic(cluster: Cluster, row: str, column: str, rows: Rows) -> Iterator[Non
     add(rows, f"{row}: writes meanwhile, and as many messages; none lost, nobody failed", column, sent[0])
 
 
-def take_step(cluster: Cluster, verdict: str, **settings: Any) -> None:
+def take_step(cluster: SecuredCluster, verdict: str, **settings: Any) -> None:
     cluster.settings |= settings
     for agent in cluster.agents:
         cluster.write_settings(agent)
@@ -235,7 +235,7 @@ def take_step(cluster: Cluster, verdict: str, **settings: Any) -> None:
           "doctor says: " + verdict)
 
 
-def measure_move(cluster: Cluster, rows: Rows) -> None:
+def measure_move(cluster: SecuredCluster, rows: Rows) -> None:
     with traffic(cluster, "a new key or authority", KEY, rows):
         take_step(cluster, "that answer have the same", decrypt_keys=[NEW_KEY])
         take_step(cluster, "that answer have the same", encrypt_key=NEW_KEY, decrypt_keys=[OLD_KEY])
@@ -285,7 +285,7 @@ def main() -> None:
     rows: Rows = {}
     if set(parts) & set(side_by_side):
         with contextlib.ExitStack() as stack:
-            clusters = [Cluster(stack, options, kind) for kind in (KEY, TLS)]
+            clusters = [SecuredCluster(stack, options, kind) for kind in (KEY, TLS)]
             time.sleep(SETTLING_S)
             for name in (name for name in side_by_side if name in parts):
                 common.progress(name)
@@ -293,7 +293,7 @@ def main() -> None:
     if "move" in parts:
         common.progress("move")
         with contextlib.ExitStack() as stack:
-            measure_move(Cluster(stack, options, KEY), rows)
+            measure_move(SecuredCluster(stack, options, KEY), rows)
     print_table(options.n, rows)
 
 

@@ -56,7 +56,7 @@ def is_listening(port: int) -> bool:
         return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
-class Cluster:
+class PubSubNodes:
     """The nodes of one system. bench/topic_node.c describes their commands and rows."""
 
     def __init__(self, stack: contextlib.ExitStack, options: argparse.Namespace, kind: str, count: int) -> None:
@@ -119,7 +119,7 @@ class Cluster:
         return [after - first for first, after in zip(before, self.counters(), strict=True)]
 
 
-def measure_singles(cluster: Cluster, label: str, idle: list[float], figures: Figures) -> None:
+def measure_singles(cluster: PubSubNodes, label: str, idle: list[float], figures: Figures) -> None:
     size, count = SINGLES[label]
     count = 1 if cluster.kind == "gossipsub" and size == MIB else count  # one takes seconds
     cluster.clear()
@@ -139,7 +139,7 @@ def measure_singles(cluster: Cluster, label: str, idle: list[float], figures: Fi
         figures.setdefault(f"{label}: {name}", []).append(value)
 
 
-def measure_rate(cluster: Cluster, publishers: int, rate: int, figures: Figures) -> bool:
+def measure_rate(cluster: PubSubNodes, publishers: int, rate: int, figures: Figures) -> bool:
     """Returns whether the system has kept up."""
     each = rate * RATE_SECONDS // publishers
     total = each * publishers
@@ -161,9 +161,9 @@ def measure_rate(cluster: Cluster, publishers: int, rate: int, figures: Figures)
     return has_kept_up
 
 
-def start_warm(stack: contextlib.ExitStack, options: argparse.Namespace, kind: str, publishers: int) -> Cluster:
+def start_warm(stack: contextlib.ExitStack, options: argparse.Namespace, kind: str, publishers: int) -> PubSubNodes:
     """Meshes and trees form with the first messages."""
-    cluster = Cluster(stack, options, kind, options.nodes)
+    cluster = PubSubNodes(stack, options, kind, options.nodes)
     time.sleep(2 if kind == "gossipsub" else 0.2)
     for i in range(publishers):
         cluster.tell(i, f"publish {2 * i} 2 200 2")
@@ -198,7 +198,7 @@ def measure_requests(options: argparse.Namespace, kinds: list[str]) -> dict[str,
     results: dict[str, Figures] = {kind: {} for kind in kinds}
     for kind in kinds * (1 if options.quick else 3):
         with contextlib.ExitStack() as stack:
-            cluster = Cluster(stack, options, kind, 2)
+            cluster = PubSubNodes(stack, options, kind, 2)
             for size in (200, 10_000):
                 cluster.clear()
                 cluster.tell(1, f"ask {REQUESTS} {size}")

@@ -8,7 +8,7 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-from network import SEED_NAME, Host, Network
+from network import SEED_NAME, Host, Sites
 from rig.agent import RPC_PORT, Agent
 from rig.lines import REGION_COUNT
 from rig.rpc import Rpc
@@ -99,7 +99,7 @@ class Cluster:
             raise Skip("needs a C compiler with the name cc")
         subprocess.run(["cc", "-shared", "-fPIC", Path(__file__).parents[1] / "rig/wall_clock.c",
                         "-o", root / "wall_clock.so"], check=True)
-        self.network, self.key = Network(root, network), new_key()
+        self.network, self.key = Sites(root, network), new_key()
         self.members = [Member(*each, number, root, self.key, (number - 1) % REGION_COUNT if network else None)
                         for number, each in enumerate(programs, 1)]
         self.agents = [member for member in self.members if member.kind != "serf"]

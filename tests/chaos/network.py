@@ -49,7 +49,7 @@ class Host:
         self.run("ip -batch -", f"addr flush dev eth0\naddr add {self.addresses[-1]}/16 dev eth0\n")
 
 
-class Network:
+class Sites:
     """Make it before the first thread: a process with threads cannot get a user namespace."""
 
     def __init__(self, folder: Path, name: str | None) -> None:

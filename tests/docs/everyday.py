@@ -2,7 +2,7 @@
 import json
 import re
 
-from hosts import Network
+from hosts import Lan
 from manual import DOCS, inline_code
 from rig.waiting import until
 from sections import SECONDS, follows, need, on_new_cluster, start_agent, start_as_consul
@@ -23,7 +23,7 @@ haproxy_options="-D -f haproxy.cfg -p $PWD/haproxy.pid"
 
 @follows("configure.md", "Read the log")
 @on_new_cluster
-def change_tag_and_monitor(network: Network) -> None:
+def change_tag_and_monitor(network: Lan) -> None:
     host = network.hosts[0]
     host.run(inline_code(CONFIGURE, "bruit tags -set") + "\nbruit members -tag role=db      # prints web1\n" +
              inline_code("spec/installation.md", "bruit reload -pid") + '="$(cat "$HOST_ROOT/pid")"\n'
@@ -36,7 +36,7 @@ def change_tag_and_monitor(network: Network) -> None:
 
 @follows("monitoring.md", "Metrics")
 @on_new_cluster
-def explain_and_remove_member(network: Network) -> None:
+def explain_and_remove_member(network: Lan) -> None:
     failed = """curl -fsS localhost:8500/metrics      # prints bruit_members{state="failed"} """
     network.hosts[2].kill_agent()
     network.follow(failed + "1",
@@ -46,13 +46,13 @@ def explain_and_remove_member(network: Network) -> None:
 
 @follows("troubleshooting.md", "An agent hangs or crashes")
 @on_new_cluster
-def take_backtrace(network: Network, block: str) -> None:
+def take_backtrace(network: Lan, block: str) -> None:
     need("gdb")
     network.hosts[0].run(block.strip() + "      # prints br_cli_main")    # an optimised main() leaves no frame
 
 
 @follows("monitoring.md", "The web page")
-def show_demo(network: Network) -> None:
+def show_demo(network: Lan) -> None:
     host = network.new_host()
     log = host.start(f'cd {DOCS.parent}; BRUIT="$(command -v bruit)" ' + inline_code(MONITORING, "./demo"))
     page = until(lambda: re.search(r"The page: (\S+)", log.read_text()), 2 * SECONDS, log.read_text)
@@ -60,7 +60,7 @@ def show_demo(network: Network) -> None:
 
 
 @follows("joining.md", "Addresses that change hands")
-def join_on_purpose(network: Network) -> None:
+def join_on_purpose(network: Lan) -> None:
     seed, host = network.new_host(), network.new_host()
     for each in seed, host:
         start_agent(each, "bruit agent")
@@ -69,7 +69,7 @@ def join_on_purpose(network: Network) -> None:
 
 
 @follows("concepts/topics.md", "Watch and size")
-def resume_and_list_topic(network: Network) -> None:
+def resume_and_list_topic(network: Lan) -> None:
     host = network.new_host()
     start_agent(host, "bruit agent")
     host.run("for word in first second; do echo $word | bruit topic publish words; done")
@@ -80,7 +80,7 @@ def resume_and_list_topic(network: Network) -> None:
 
 
 @follows("processes.md", "Bind a service to its process")
-def tie_in_each_way(network: Network) -> None:
+def tie_in_each_way(network: Lan) -> None:
     host = network.new_host()
     start_agent(host, "bruit agent")
     host.write("/etc/bruit/filed.json", '{"service": {"name": "filed"}}')
@@ -101,7 +101,7 @@ def tie_in_each_way(network: Network) -> None:
 
 
 @follows("spec/processes.md", "The other checks of the service")
-def reload_haproxy(network: Network) -> None:
+def reload_haproxy(network: Lan) -> None:
     """The service follows the new process, and passes once the old one has ended."""
     need("haproxy")
     host = network.new_host()
@@ -119,7 +119,7 @@ bruit service show proxy || true      # prints critical""")
 
 
 @follows("spec/from-consul.md", "Settings under `consul agent`")
-def change_key_as_consul(network: Network) -> None:
+def change_key_as_consul(network: Lan) -> None:
     host = network.new_host()
     old, new = host.output_of("bruit keygen; bruit keygen").split()
     start_as_consul(host, f'server = true\nencrypt = "{old}"')
@@ -135,7 +135,7 @@ def change_key_as_consul(network: Network) -> None:
 
 
 @follows("spec/from-consul.md", "Commands and variables")
-def use_commands_of_consul(network: Network) -> None:
+def use_commands_of_consul(network: Lan) -> None:
     host = network.new_host()
     start_as_consul(host, "server = true")
     host.run(f"""{AS_CONSUL}cd {host.folder}
@@ -151,7 +151,7 @@ openssl verify -CAfile consul-agent-ca.pem -verify_hostname web.client.dc1.consu
 
 
 @follows("from-consul.md", "Snapshots")
-def restore_snapshot(network: Network, block: str) -> None:
+def restore_snapshot(network: Lan, block: str) -> None:
     host = network.new_host()
     start_as_consul(host, "server = true")
     host.run(f"""{AS_CONSUL}cd {host.folder}
@@ -163,7 +163,7 @@ consul kv get colour      # prints green""")
 
 
 @follows("upgrade.md", "Which release a member runs")
-def show_releases(network: Network) -> None:
+def show_releases(network: Lan) -> None:
     host = network.new_host()
     start_as_consul(host, "server = true")
     host.run(inline_code("operating/upgrade.md", "bruit members -detailed") + "      # prints Release: 0.5")

@@ -1,5 +1,5 @@
 """Follows operating/hosts.md; see sections.py. Each section begins with the cluster of start.md."""
-from hosts import Host, Network
+from hosts import Host, Lan
 from manual import shell_blocks
 from sections import follows, on_new_cluster
 
@@ -14,26 +14,26 @@ def pull_plugs(survivor: Host, *hosts: Host) -> None:
 
 @follows("hosts.md", "Add a host")
 @on_new_cluster
-def add_host(network: Network, block: str) -> None:
+def add_host(network: Lan, block: str) -> None:
     network.new_host()
     network.follow(block)
 
 
 @follows("hosts.md", "Remove a host")
 @on_new_cluster
-def remove_and_replace_host(network: Network, *blocks: str) -> None:
+def remove_and_replace_host(network: Lan, *blocks: str) -> None:
     network.follow(*blocks)
     replace_web3(network)
 
 
 @follows("hosts.md", "Replace a dead host")
 @on_new_cluster
-def replace_dead_host(network: Network) -> None:
+def replace_dead_host(network: Lan) -> None:
     pull_plugs(network.hosts[0], network.hosts[2])
     replace_web3(network)
 
 
-def replace_web3(network: Network) -> None:
+def replace_web3(network: Lan) -> None:
     """A host with another address and an empty disk takes the name."""
     successor = network.new_host()
     successor.run("hostname web3")
@@ -43,7 +43,7 @@ def replace_web3(network: Network) -> None:
 
 @follows("hosts.md", "Remove a dead host")
 @on_new_cluster
-def remove_dead_hosts(network: Network, by_name: str, all_failed: str) -> None:
+def remove_dead_hosts(network: Lan, by_name: str, all_failed: str) -> None:
     web1, web2, web3 = network.hosts
     pull_plugs(web1, web3)
     network.follow(by_name, "bruit members -status=left    # prints web3")
@@ -53,7 +53,7 @@ def remove_dead_hosts(network: Network, by_name: str, all_failed: str) -> None:
 
 @follows("hosts.md", "Lose half of the hosts at once")
 @on_new_cluster
-def lose_majority(network: Network, block: str) -> None:
+def lose_majority(network: Lan, block: str) -> None:
     pull_plugs(*network.hosts)
     ready = "curl -sS localhost:8500/v1/bruit/ready    # prints "
     network.follow(ready + '"CutOff":true', "bruit kv put shape round",
@@ -63,7 +63,7 @@ def lose_majority(network: Network, block: str) -> None:
 
 @follows("hosts.md", "Autoscaling")
 @on_new_cluster
-def scale_in(network: Network, settings: str) -> None:
+def scale_in(network: Lan, settings: str) -> None:
     network.follow(settings)
     web3 = network.hosts[2]
     web3.write("/etc/bruit/leave.json", '{"leave_on_terminate": true}')

@@ -21,7 +21,9 @@ def run_shell(script: str) -> None:
     subprocess.run(["sh", "-ec", script], check=True)
 
 
-class Network:
+class Lan:
+    """The hosts of the manual, on one switch."""
+
     def __init__(self, top: Path) -> None:
         self.top = top
         self.hosts: list[Host] = []
@@ -44,9 +46,9 @@ class Network:
                 host.run(block)
 
     @contextmanager
-    def another(self) -> Iterator["Network"]:
+    def another(self) -> Iterator["Lan"]:
         """A network with a folder of its own, for a section that would spoil web1 to web3 for the next."""
-        network = Network(Path(tempfile.mkdtemp(dir=self.top)))
+        network = Lan(Path(tempfile.mkdtemp(dir=self.top)))
         yield network
         for host in network.hosts:
             host.close()

@@ -2,7 +2,7 @@
 import glob
 import json
 
-from hosts import Host, Network
+from hosts import Host, Lan
 from manual import inline_code
 from rig.waiting import Skip
 from sections import follows, need
@@ -76,7 +76,7 @@ def move_patroni(host: Host, programs: str) -> None:
 
 
 @follows(PAGE, "Programs that need locks")
-def move_to_other_stores(network: Network) -> None:
+def move_to_other_stores(network: Lan) -> None:
     """Terraform's new store is the database of Patroni."""
     need("consul", "vault", "terraform", "patroni", "etcd")
     programs = max(glob.glob("/usr/lib/postgresql/*/bin"), default=None)

@@ -1,7 +1,7 @@
 """Follows the sections that mend a cluster after a loss or a theft; see sections.py."""
 import re
 
-from hosts import Host, Network
+from hosts import Host, Lan
 from manual import DOCS, inline_code, only_block, section_blocks
 from revocations import move_to_certificates
 from sections import follows, on_new_cluster
@@ -12,7 +12,7 @@ BACKUP_RULES = "spec/backups.md"
 HAS_KEY = "bruit wait -synced -timeout=1m\nbruit kv get colour      # prints green\n"
 
 
-def change_key_in_files(network: Network, column: int, path: str) -> None:
+def change_key_in_files(network: Lan, column: int, path: str) -> None:
     """Takes the files from a column of the table. All members must answer after each single reload."""
     rows = re.findall(r'^\| [^|]+ \| `(\{"encrypt_key.*)` \| `(.*)` \|$', (DOCS / SECURITY).read_text(), re.MULTILINE)
     assert len(rows) == 3
@@ -27,7 +27,7 @@ def change_key_in_files(network: Network, column: int, path: str) -> None:
 
 @follows("security.md", "Change the key in files")
 @on_new_cluster
-def change_key(network: Network) -> None:
+def change_key(network: Lan) -> None:
     change_key_in_files(network, 1, "/var/lib/bruit/keyring")
     network.follow("""# on each host
         sed -i /keyring_file/d /etc/bruit/cluster.json
@@ -39,7 +39,7 @@ def change_key(network: Network) -> None:
 
 @follows("spec/security.md", "Reset the store")
 @on_new_cluster
-def reset_store(network: Network, back_up: str, delete: str, start: str, restore: str, revoke: str) -> None:
+def reset_store(network: Lan, back_up: str, delete: str, start: str, restore: str, revoke: str) -> None:
     """web3 is stolen, and writes a key after the backup."""
     *kept, stolen = network.hosts
     move_to_certificates(network)
@@ -55,7 +55,7 @@ def reset_store(network: Network, back_up: str, delete: str, start: str, restore
     assert "forged" not in kept[1].output_of("bruit kv list")
 
 
-def lose_all_disks(network: Network) -> None:
+def lose_all_disks(network: Lan) -> None:
     """Leaves each host with only a new keyring."""
     for host in network.hosts:
         host.kill_agent()
@@ -65,7 +65,7 @@ def lose_all_disks(network: Network) -> None:
 
 @follows("backup.md", "Restore keys")
 @on_new_cluster
-def restore_into_empty_cluster(network: Network, restore: str) -> None:
+def restore_into_empty_cluster(network: Lan, restore: str) -> None:
     network.follow(only_block(BACKUP, "Take a backup"))
     lose_all_disks(network)
     network.follow("# on each host\nsystemctl start bruit", "# on web2\nbruit wait -synced")
@@ -76,7 +76,7 @@ def restore_into_empty_cluster(network: Network, restore: str) -> None:
 
 
 @follows("backup.md", "Rebuild a cluster from its CA")
-def rebuild_from_ca(network: Network, rebuild: str) -> None:
+def rebuild_from_ca(network: Lan, rebuild: str) -> None:
     """The commands know only the real /etc/bruit, so they are told where this host has it."""
     host = network.new_host()
     start = f"cd {host.folder}; mkdir -p /var/lib/bruit; export BRUIT_TOKEN_FILE=/etc/bruit/tokens\n"
@@ -91,7 +91,7 @@ def rebuild_from_ca(network: Network, rebuild: str) -> None:
 
 @follows(BACKUP_RULES, "Restore a data directory")
 @on_new_cluster
-def restore_lone_host(network: Network, restore: str) -> None:
+def restore_lone_host(network: Lan, restore: str) -> None:
     """web3 is the first to come back, and waits 30 s for its seeds. The others then start empty."""
     network.follow(only_block(BACKUP_RULES, "Copy a data directory"))
     lose_all_disks(network)
@@ -106,7 +106,7 @@ def expect_refusal(host: Host) -> None:
 
 @follows("troubleshooting.md", "A disk fails")
 @on_new_cluster
-def mend_disk(network: Network, move_away: str) -> None:
+def mend_disk(network: Lan, move_away: str) -> None:
     """The two faults with which the agent refuses to start."""
     host = network.hosts[0]
     host.run("cp /var/lib/bruit/state.db-wal earlier-wal; bruit kv put later yes; systemctl stop bruit\n"

@@ -1,5 +1,5 @@
 """Follows the sections of spec/certificates.md that revoke web3 or free it again; see sections.py."""
-from hosts import Network
+from hosts import Lan
 from manual import inline_code, section_blocks
 from sections import follows, on_new_cluster
 
@@ -34,18 +34,18 @@ systemctl reload bruit
 """
 
 
-def move_to_certificates(network: Network) -> None:
+def move_to_certificates(network: Lan) -> None:
     network.follow(*section_blocks(GUIDE, "Move a running cluster"))
 
 
-def move_to_intermediate(network: Network) -> None:
+def move_to_intermediate(network: Lan) -> None:
     move_to_certificates(network)
     network.follow(AUTHORITY + "intermediate intermediate", INSTALL.format("intermediate"))
 
 
 @follows(PAGE, "Undo a revocation")
 @on_new_cluster
-def take_back(network: Network, undo: str) -> None:
+def take_back(network: Lan, undo: str) -> None:
     """The block, and then the other lines of the table."""
     move_to_certificates(network)
     # web3 refuses writes once it knows of its revocation, so it writes while it is off the network.
@@ -61,7 +61,7 @@ def take_back(network: Network, undo: str) -> None:
 
 @follows(PAGE, "Revoke without the CA's key")
 @on_new_cluster
-def revoke_as_administrator(network: Network, make: str, revoke: str) -> None:
+def revoke_as_administrator(network: Lan, make: str, revoke: str) -> None:
     move_to_certificates(network)
     network.follow(inline_code(PAGE, "openssl x509") + "      # prints Authority Key Identifier")
     network.follow(make, "mkdir alice; mv alice*.pem alice", "cd alice\n" + revoke, IS_OUT)
@@ -69,7 +69,7 @@ def revoke_as_administrator(network: Network, make: str, revoke: str) -> None:
 
 @follows(PAGE, "Revoke with an intermediate CA")
 @on_new_cluster
-def revoke_as_intermediate(network: Network, trust: str, revoke: str) -> None:
+def revoke_as_intermediate(network: Lan, trust: str, revoke: str) -> None:
     """Then the three steps that retire the intermediate."""
     move_to_intermediate(network)
     network.follow(trust, revoke, IS_OUT, AUTHORITY + "intermediate successor")
@@ -85,7 +85,7 @@ def revoke_as_intermediate(network: Network, trust: str, revoke: str) -> None:
 
 @follows(PAGE, "Revoke with a CRL")
 @on_new_cluster
-def give_crl(network: Network, give: str) -> None:
+def give_crl(network: Lan, give: str) -> None:
     """Then a newer CRL mends it."""
     move_to_intermediate(network)
     network.follow(AUTHORITY + "crl intermediate/web3.pem", give, IS_OUT)
@@ -94,7 +94,7 @@ def give_crl(network: Network, give: str) -> None:
 
 @follows(PAGE, "Certificates of your own CA")
 @on_new_cluster
-def issue_with_other_tools(network: Network) -> None:
+def issue_with_other_tools(network: Lan) -> None:
     """OpenSSL's certificate is taken only with the page's extension."""
     move_to_certificates(network)
     host = network.hosts[0]

@@ -25,7 +25,7 @@ import other_stores  # noqa: E402, F401
 import recovery  # noqa: E402, F401
 import revocations  # noqa: E402, F401
 import tokens  # noqa: E402, F401
-from hosts import Network  # noqa: E402
+from hosts import Lan  # noqa: E402
 from manual import DOCS, TRIAL_SECTIONS, blocks_of, sections_of, shell_blocks  # noqa: E402
 from rig.waiting import Skip  # noqa: E402
 from sections import FOLLOWERS  # noqa: E402
@@ -49,14 +49,14 @@ RESOLVERS = sections_of("dns.md", "The agent", "systemd-resolved", "dnsmasq", "C
 ISOLATED = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
 
 
-def run_page(page: str, network: Network) -> None:
+def run_page(page: str, network: Lan) -> None:
     blocks = shell_blocks(page)
     assert blocks, f"{page} has no commands"
     print(f"--- {page}", flush=True)
     network.follow(*blocks)
 
 
-def run_sections(network: Network, words: str) -> None:
+def run_sections(network: Lan, words: str) -> None:
     chosen = [(page, heading) for page, heading in FOLLOWERS if words in f"{page}, {heading}"]
     assert chosen, f"no section has '{words}' in its page or heading"
     for page, heading in chosen:
@@ -82,7 +82,7 @@ def run_pages(bruit: Path, top: Path) -> int:
     (top / "bin").mkdir()
     (top / "bin/bruit").symlink_to(bruit)
     os.environ["PATH"] = f"{top}/bin:{HERE}:{CLIENTS}:{os.environ['PATH']}"
-    network = Network(top)
+    network = Lan(top)
     for _ in range(3):
         network.new_host()
     option, _, words = "".join(sys.argv[2:]).partition("=")

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from functools import wraps
 from pathlib import Path
 
-from hosts import Host, Network, run_shell
+from hosts import Host, Lan, run_shell
 from manual import inline_code, path_of, script_of, shell_blocks
 from rig.waiting import Skip, until
 
@@ -24,7 +24,7 @@ def follows(page: str, heading: str) -> Callable[[Callable[..., None]], Callable
 def on_new_cluster(follow: Callable[..., None]) -> Callable[..., None]:
     """Gives the function a network of its own, with the cluster as start.md leaves it."""
     @wraps(follow)
-    def follow_apart(shared: Network, *blocks: str) -> None:
+    def follow_apart(shared: Lan, *blocks: str) -> None:
         with shared.another() as network:
             for _ in range(3):
                 network.new_host()
@@ -45,7 +45,7 @@ def start_agent(host: Host, script: str) -> Path:
 
 
 @follows("joining.md", "Joining: seeds, names and datacenters")
-def join_by_name(network: Network, agent: str) -> None:
+def join_by_name(network: Lan, agent: str) -> None:
     hosts = [network.new_host() for _ in range(2)]
     (network.top / "hosts").write_text("127.0.0.1 localhost\n" +
                                        "".join(f"{host.address} bruit.example.internal\n" for host in hosts))
@@ -56,7 +56,7 @@ def join_by_name(network: Network, agent: str) -> None:
 
 
 @follows("joining.md", "Datacenters")
-def refuse_other_datacenter(network: Network, sentence: str) -> None:
+def refuse_other_datacenter(network: Lan, sentence: str) -> None:
     seed, newcomer = network.new_host(), network.new_host()
     start_agent(seed, "bruit agent -datacenter=prod")
     log = start_agent(newcomer, "bruit agent -datacenter=staging -retry-join=" + seed.address)
@@ -64,7 +64,7 @@ def refuse_other_datacenter(network: Network, sentence: str) -> None:
 
 
 @follows("monitoring.md", "Monitoring")
-def serve_metrics(network: Network, agent: str) -> None:
+def serve_metrics(network: Lan, agent: str) -> None:
     host = network.new_host()
     start_agent(host, agent)
     host.run("curl -fsS localhost:8500/             # prints <html\n"
@@ -72,21 +72,21 @@ def serve_metrics(network: Network, agent: str) -> None:
 
 
 @follows("security.md", "Encrypt the gossip")
-def encrypt(network: Network, agent: str) -> None:
+def encrypt(network: Lan, agent: str) -> None:
     host = network.new_host()
     start_agent(host, agent)
     host.run("""bruit keys -list | grep -F "$(cut -d '"' -f 2 keyring)" """)
 
 
 @follows("certificates.md", "A new cluster")
-def start_with_certificate(network: Network, script: str) -> None:
+def start_with_certificate(network: Lan, script: str) -> None:
     host = network.new_host()
     start_agent(host, f"mkdir {host.folder}/own; cd {host.folder}/own\n{script}")
     host.run("bruit info      # prints mode = require")
 
 
 @follows("certificates.md", "Invitations")
-def start_with_invitation(network: Network, script: str) -> None:
+def start_with_invitation(network: Lan, script: str) -> None:
     host = network.new_host()
     host.run(f"mkdir {host.folder}/own; cd {host.folder}/own; bruit init -node=first -config-dir=first")
     host.start(f"cd {host.folder}/own\n{script}")
@@ -95,12 +95,12 @@ def start_with_invitation(network: Network, script: str) -> None:
 
 
 @follows("sizing.md", "10,000 members and a million instances")
-def simulate(network: Network, command: str) -> None:
+def simulate(network: Lan, command: str) -> None:
     network.hosts[0].run(command)
 
 
 @follows("health-checks.md", "Health checks")
-def check_web_server(network: Network, register: str) -> None:
+def check_web_server(network: Lan, register: str) -> None:
     host = network.new_host()
     start_agent(host, "bruit agent")
     host.start(f"cd {host.folder}; touch health; python3 -m http.server 8080")
@@ -108,12 +108,12 @@ def check_web_server(network: Network, register: str) -> None:
 
 
 @follows("processes.md", "Run a command as a service")
-def wrap_command(network: Network, script: str) -> None:
+def wrap_command(network: Lan, script: str) -> None:
     assert "ended with 143" in network.new_host().output_of(script)
 
 
 @follows("from-serf.md", "Replace the agents")
-def replace_serf(network: Network, validate: str, agent: str, gate: str, way_back: str) -> None:
+def replace_serf(network: Lan, validate: str, agent: str, gate: str, way_back: str) -> None:
     need("serf")
     hosts = [network.new_host() for _ in range(5)]
     for host in hosts:
@@ -140,7 +140,7 @@ def start_as_consul(host: Host, settings: str, command: str = "bruit consul agen
 
 
 @follows("from-consul.md", "Move a cluster as a whole")
-def link_program(network: Network, script: str) -> None:
+def link_program(network: Lan, script: str) -> None:
     host = network.new_host()
     host.write("/usr/bin/consul", "#!/bin/false\n")
     host.run(script)
@@ -148,7 +148,7 @@ def link_program(network: Network, script: str) -> None:
 
 
 @follows("from-consul.md", "Move side by side")
-def run_beside_consul(network: Network, agent: str) -> None:
+def run_beside_consul(network: Lan, agent: str) -> None:
     need("consul")
     host = network.new_host()
     host.write("/etc/consul.d/consul.hcl", f'data_dir = "{host.folder}/data"\nserver = true\nbootstrap = true')
@@ -161,7 +161,7 @@ def run_beside_consul(network: Network, agent: str) -> None:
 
 
 @follows("from-consul.md", "Addresses")
-def find_addresses(network: Network, bind: str, join: str) -> None:
+def find_addresses(network: Lan, bind: str, join: str) -> None:
     """A script stands in for `discover`, which would ask a cloud."""
     seed, host = network.new_host(), network.new_host()
     start_as_consul(seed, "server = true\n" + bind)
@@ -171,7 +171,7 @@ def find_addresses(network: Network, bind: str, join: str) -> None:
 
 
 @follows("spec/from-consul.md", "Watches")
-def run_watches(network: Network, watches: str) -> None:
+def run_watches(network: Lan, watches: str) -> None:
     host = network.new_host()
     host.write("/usr/local/bin/update-proxy", "#!/bin/sh\ncat >>instances\n")
     requests = host.start("python3 -u -m http.server 8000")
@@ -196,7 +196,7 @@ def expect_stream(log: Path, wanted: str, publish: Callable[[], object]) -> None
 
 
 @follows("concepts/services.md", "Five minutes")
-def take_tour(network: Network, *blocks: str) -> None:
+def take_tour(network: Lan, *blocks: str) -> None:
     """The steps share one shell, because the last one ends its jobs."""
     need("curl", "dig", "haproxy", "prometheus")
     host = network.new_host()
@@ -205,7 +205,7 @@ def take_tour(network: Network, *blocks: str) -> None:
 
 
 @follows("concepts/topics.md", "Publish and subscribe")
-def use_topics(network: Network, subscribe: str, publish: str, hand_out: str) -> None:
+def use_topics(network: Lan, subscribe: str, publish: str, hand_out: str) -> None:
     publisher, reader = network.hosts[:2]
     ([subscription], stream), ([publication], receipt) = parse_session(subscribe), parse_session(publish)
     assert publisher.output_of(publication) == receipt
@@ -216,7 +216,7 @@ def use_topics(network: Network, subscribe: str, publish: str, hand_out: str) ->
 
 
 @follows("concepts/topics.md", "Over HTTP")
-def use_topics_over_http(network: Network, first: str, rest: str) -> None:
+def use_topics_over_http(network: Lan, first: str, rest: str) -> None:
     publisher, reader = network.hosts[:2]
     (put, get), stream = parse_session(first + "\n" + rest)
     reader.run(f"echo new rules >rules.tar\n{put}")
