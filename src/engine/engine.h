@@ -403,6 +403,9 @@ uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
 
 /* ---- stale_gossip.c ---- */
 
+/* Does a module remember members that the view has forgotten? An engine without one does as memberlist does. */
+bool br_engine_recalls_members(const struct bruit_engine *engine);
+
 /*
  * Another member tells of one that is not live in the view. Returns true if we know of its end, so the alive must be
  * ignored. It may correct the alive as br_claim_alive_of() does. `partner` is the teller's address if we have begun a

@@ -44,8 +44,7 @@ static bool recall_former(const struct bruit_engine *engine, struct bruit_bytes 
     return false;
 }
 
-/* An engine without such a module does as memberlist does. */
-static bool has_memory(const struct bruit_engine *engine)
+bool br_engine_recalls_members(const struct bruit_engine *engine)
 {
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].recall != NULL)
@@ -182,7 +181,7 @@ static bool find_former(const struct bruit_engine *engine, const struct br_alive
     BR_ASSERT(!br_view_is_live(&core->view, slot));
     *out = (struct br_former){.incarnation = core->view.incarnation[slot], .life = br_process_number(core, slot)};
     return slot != core->self && !br_fragment_same_address(br_core_fragment(core, slot), alive) &&
-           has_memory(engine) && br_claim_may_move(engine, slot);
+           br_engine_recalls_members(engine) && br_claim_may_move(engine, slot);
 }
 
 static void ask_subject_to_speak(struct bruit_engine *engine, struct br_alive *alive, uint32_t incarnation,

@@ -118,7 +118,7 @@ void br_link_offer_resume(struct br_link *link, const struct br_link *older)
 
 /*
  * Queues again what the other side has not read. The old link may have lost credits too, which would block the
- * channel, so both sides begin with BR_LINK_CREDIT_FIRST again.
+ * channel, so both sides begin with the first credit again.
  */
 static void rewind_channel(struct br_links *links, struct br_channel *channel, uint32_t read)
 {

@@ -22,11 +22,6 @@ static const struct br_watch_prober *find_witness(const struct br_confirm *exam,
     return NULL;
 }
 
-static bool is_witness(const struct br_confirm *exam, uint32_t slot)
-{
-    return find_witness(exam, slot) != NULL;
-}
-
 struct witness_choice {
     const struct br_watch *watch;
     const struct br_confirm *exam;
@@ -36,7 +31,7 @@ static bool fits_witness(const void *context, uint32_t slot)
 {
     const struct witness_choice *choice = context;
     const struct br_watch *w = choice->watch;
-    return slot != choice->exam->slot && !is_witness(choice->exam, slot) && br_watch_takes_part(w, slot) &&
+    return slot != choice->exam->slot && find_witness(choice->exam, slot) == NULL && br_watch_takes_part(w, slot) &&
            br_quorum_admits_prober(w, slot);
 }
 
@@ -143,7 +138,7 @@ void br_confirm_ask_probers(struct br_watch *w, struct br_confirm *exam)
  */
 void br_confirm_pass_suspicion_through(struct br_watch *w, const struct br_confirm *exam, uint32_t witness)
 {
-    BR_ASSERT(is_witness(exam, witness));
+    BR_ASSERT(find_witness(exam, witness) != NULL);
     if (w->core->view.state[exam->slot] == BRUIT_SUSPECT && br_watch_takes_part(w, witness) &&
         br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_TELL, .slot = exam->slot, .witness = witness}))
         send_ask(w, exam, witness);

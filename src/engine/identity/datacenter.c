@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "base/time.h"
+#include "codec/tls/pattern.h"
 #include "engine/engine.h"
 
 /* Syncs spread the freshest adoption in log(n) intervals of 30 s and more. */
@@ -79,20 +80,10 @@ static struct datacenter_mark their_mark(const struct br_their_state *state)
     return (struct datacenter_mark){br_reader_rest(&r), seconds};
 }
 
-static uint8_t lower(uint8_t c)
-{
-    return c >= 'A' && c <= 'Z' ? (uint8_t)(c + 'a' - 'A') : c;
-}
-
 /* Datacenters are labels of DNS names, so case does not count. */
 static bool is_same_datacenter(struct bruit_bytes a, struct bruit_bytes b)
 {
-    if (a.size != b.size)
-        return false;
-    for (size_t i = 0; i < a.size; i++)
-        if (lower(a.data[i]) != lower(b.data[i]))
-            return false;
-    return true;
+    return br_tls_names_equal(a, b);
 }
 
 bool br_datacenter_admits(const struct bruit_engine *engine, const struct br_their_state *state,

@@ -31,14 +31,6 @@ bool br_absent_is_silent(const struct bruit_engine *engine, uint32_t slot)
            !br_process_is_restarting(&engine->core, slot);
 }
 
-static bool does_module_remember(const struct bruit_engine *engine)
-{
-    for (size_t i = 0; i < engine->host_count; i++)
-        if (engine->hosts[i].recall != NULL)
-            return true;
-    return false;
-}
-
 /* Returns NULL if there is no room. */
 static struct br_absent_member *add_absent(struct bruit_engine *engine)
 {
@@ -67,7 +59,7 @@ void br_absent_review(struct bruit_engine *engine, uint32_t slot)
     br_ports_forget(engine, slot);
     br_dials_review(engine, slot);
     bool is_absent = core->view.state[slot] == BRUIT_DEAD;
-    if ((!is_absent && absent->count == 0) || does_module_remember(engine) ||
+    if ((!is_absent && absent->count == 0) || br_engine_recalls_members(engine) ||
         bruit_member_get(engine, slot, &member) != 0)
         return;
     struct br_identity identity = br_identity_of(member.name, &member.addr);

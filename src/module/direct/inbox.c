@@ -104,8 +104,9 @@ void br_direct_call_complete(struct br_direct *d, struct br_direct_peer *peer)
     peer->call_in = NULL;
 }
 
-bool br_direct_take_plain(struct br_direct *d, struct bruit_bytes message, const struct bruit_addr *from)
+bool br_direct_take_plain(void *self, struct bruit_bytes message, const struct bruit_addr *from)
 {
+    struct br_direct *d = self;
     if (!d->is_listening || !br_is_plain_cluster(bruit_host_config(d->host)) || message.size > BRUIT_DIRECT_SIZE_MAX)
         return false;
     struct br_parcel *call = admit_call(d, BR_DIRECT_MESSAGE, 0, message.size, br_bytes(NULL, 0));

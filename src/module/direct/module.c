@@ -159,11 +159,6 @@ static void direct_on_delivered(void *self, uint64_t number, int error)
     br_direct_advance(self, peer);
 }
 
-static bool direct_on_unclaimed(void *self, struct bruit_bytes message, const struct bruit_addr *from)
-{
-    return br_direct_take_plain(self, message, from);
-}
-
 static void direct_on_member(void *self, bruit_node node, uint32_t changes)
 {
     struct br_direct *d = self;
@@ -228,7 +223,7 @@ static int direct_init(void *self, struct bruit_host *host)
                                                         .on_link_writable = direct_on_link_ready,
                                                         .on_stop = br_direct_on_stop,
                                                         .hand_over = br_direct_hand_over,
-                                                        .on_unclaimed = direct_on_unclaimed,
+                                                        .on_unclaimed = br_direct_take_plain,
                                                         .on_delivered = direct_on_delivered,
                                                         .link_resumes = true});
 }

@@ -174,7 +174,7 @@ void br_direct_call_begin(struct br_direct *d, struct br_direct_peer *peer, enum
 void br_direct_call_complete(struct br_direct *d, struct br_direct_peer *peer);
 void br_direct_call_abandon(struct br_direct *d, struct br_direct_peer *peer);
 /* A plain program's user message. False if it is not taken. */
-bool br_direct_take_plain(struct br_direct *d, struct bruit_bytes message, const struct bruit_addr *from);
+bool br_direct_take_plain(void *self, struct bruit_bytes message, const struct bruit_addr *from);
 /* Drops what has expired, and repeats an event that had no room. */
 void br_direct_inbox_review(struct br_direct *d);
 /* Refuses the calls in the inbox whose senders wait for a reply. */

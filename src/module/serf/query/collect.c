@@ -1,6 +1,7 @@
 /* Our current queries; see collect.h. */
 #include "module/serf/query/collect.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/siphash.h"
 #include "base/time.h"
@@ -26,23 +27,13 @@ void br_collectors_fini(struct br_collectors *cs)
 
 /* ---- the table ---- */
 
-static bool reserve_item(struct br_collectors *cs)
-{
-    if (cs->count < cs->capacity)
-        return true;
-    uint32_t grown = cs->capacity == 0 ? 4 : 2 * cs->capacity;
-    struct br_collector **items =
-        br_alloc_resize(cs->alloc, cs->items, cs->capacity * sizeof items[0], grown * sizeof items[0]);
-    if (items == NULL)
-        return false;
-    cs->items = items;
-    cs->capacity = grown;
-    return true;
-}
-
 struct br_collector *br_collectors_add(struct br_collectors *cs)
 {
-    struct br_collector *c = reserve_item(cs) ? br_alloc_new(cs->alloc, sizeof *c) : NULL;
+    void *items = br_array_reserve(cs->alloc, cs->items, &cs->capacity, cs->count + 1, sizeof cs->items[0]);
+    if (items == NULL)
+        return NULL;
+    cs->items = items;
+    struct br_collector *c = br_alloc_new(cs->alloc, sizeof *c);
     if (c == NULL)
         return NULL;
     if (++cs->request_last == 0)
