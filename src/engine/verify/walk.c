@@ -10,7 +10,7 @@
 #include "module/kv/core.h"
 #include "module/serf/status/core.h"
 #include "module/service/core.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 
 /* Pays for the part of a walk that does not depend on the size. */
 #define TICKS_MIN 8

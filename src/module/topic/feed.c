@@ -15,7 +15,7 @@
  */
 #include "base/check.h"
 #include "base/text.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 
 #include <bruit/trace.h>
 

@@ -11,7 +11,7 @@
  */
 #include "base/check.h"
 #include "base/plain.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 
 /*
  * We send so many datagrams at once, and then one with each call, so that a thin uplink does not drop them. That is

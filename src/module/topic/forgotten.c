@@ -7,7 +7,7 @@
  * notice, which gives readers BRUIT_GAP_UNKNOWN (session.c).
  */
 #include "base/check.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 
 static bool has_mark(const struct br_topic *t, uint64_t id, uint64_t head)
 {

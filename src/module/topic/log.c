@@ -4,7 +4,7 @@
  * and neighbours have had them. So a slow reader costs nothing, and learns of its loss from its cursor.
  */
 #include "base/check.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 
 /* We keep a message at least so long after its arrival, or a late one would expire before our readers got it. */
 #define TOPIC_STAY_MIN (10 * BR_TOPIC_SECOND)

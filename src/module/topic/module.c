@@ -1,7 +1,7 @@
 /* The topic module's hooks, timers, events and options, and publishing; see state.h. */
 #include "base/check.h"
 #include "base/siphash.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 
 #include <bruit/tls.h>
 

@@ -10,7 +10,7 @@
  * the first one, until one of them asks for a replay.
  */
 #include "base/check.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 
 #define READ_FLAGS (BRUIT_TOPIC_EXACT | BRUIT_TOPIC_REPLAY | BRUIT_TOPIC_NEWEST)
 /* An age is summed up by the members that pass the message on. Their clocks may run faster than ours by one part

@@ -1,5 +1,5 @@
 /* The lists of feeds and topics, and the counters. */
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 
 #define METER_PERIOD (5 * BR_TOPIC_SECOND)
 

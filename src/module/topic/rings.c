@@ -13,7 +13,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/rng.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 
 #define RINGS_WANTED_MAX (BR_TOPIC_SIDES + 4)
 /* We wait so long before we search the rings again. Members change in bursts, and each search looks at all of them. */

@@ -8,7 +8,7 @@
 #ifndef BR_MODULE_TOPIC_ROUTE_H
 #define BR_MODULE_TOPIC_ROUTE_H
 
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 
 /* False for BR_TOPIC_NO_PARENT. */
 bool br_topic_is_far(const struct br_topic *t, uint8_t peer);

@@ -7,7 +7,7 @@
  * be missing. It spreads to all members, and each reports BRUIT_GAP_UNKNOWN.
  */
 #include "base/check.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 
 /* The limit of sessions that only the other member wants. It keeps slots free for the neighbours that we choose. */
 #define SESSION_GUESTS_MAX (BR_TOPIC_PEERS_MAX - BR_TOPIC_SIDES - 4)

@@ -10,7 +10,7 @@
  * stopped_peers.c has the neighbours' side.
  */
 #include "base/check.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 
 /* All children share our bandwidth. After this time we know the fastest child of each feed, and send only to that
  * child. */

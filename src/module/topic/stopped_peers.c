@@ -7,7 +7,7 @@
  */
 #include "base/check.h"
 #include "base/time.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 
 /* How long after the end of a sender another neighbour may still announce more. Announcements take 250 ms. */
 #define LAST_PATIENCE (600 * BR_TOPIC_MS)

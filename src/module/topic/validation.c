@@ -8,7 +8,7 @@
 #include "base/array.h"
 #include "base/check.h"
 #include "base/siphash.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 
 bool br_topic_is_checked(const struct br_topic *t, struct bruit_bytes name)
 {

@@ -3,7 +3,7 @@
  * we owe a neighbour waits for another input. It holds between any two calls of the engine.
  */
 #include "base/check.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 
 static bool has_topic_timer(const struct br_topic *t, enum br_topic_timer timer)
 {

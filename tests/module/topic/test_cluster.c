@@ -1,5 +1,5 @@
 /* Topics among whole engines. Every reader checks the promise: each message once and in order, or a gap. */
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 #include "support/planted.h"
 #include "support/world.h"
 

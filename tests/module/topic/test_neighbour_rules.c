@@ -1,7 +1,7 @@
 /* docs/spec/wire/topics.md: the rings, and the exact times and fields of sessions, rounds and parents. */
 #include "engine/engine.h"
 #include "link/parts.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 
 #include "module/topic/neighbours.h"
 

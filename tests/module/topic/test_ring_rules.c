@@ -1,6 +1,6 @@
 /* Whom a member dials for topics when addresses are IPv6, or others lack the module or cannot dial (wire/topics.md). */
 #include "engine/engine.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 #include "support/peer.h"
 
 #include "module/topic/neighbours.h"

@@ -10,7 +10,7 @@
 #include "engine/engine.h"
 #include "member/transition.h"
 #include "module/kv/core.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 #include "sim/scenario/swarm/shrink.h"
 #include "sim/scenario/swarm/swarm.h"
 

@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "engine/engine.h"
-#include "module/topic/state.h"
+#include "module/topic/parts.h"
 #include "sim/scenario/truth.h"
 
 /* The module keeps a message that came late at least this long, and a feed an hour after its last message. */
