@@ -12,6 +12,9 @@
 /* No flag has a longer name; a longer word is cut for the error message. */
 #define NAME_SIZE_MAX 64
 
+/* Arguments of texts that have a default. Any text is a valid default, so parsing would not show a swap. */
+#define PLACEHOLDERS "path|name|domain|addr|addr:port"
+
 /* What an error message asks for. */
 static const char *const wanted[BR_FLAG_HEADING] = {
     [BR_FLAG_TEXT] = "a text",
@@ -180,13 +183,41 @@ static bool store_value(const struct br_flag *flag, void *target, const char *te
     return false;
 }
 
+static bool is_sentence(const char *text)
+{
+    return text != NULL && strchr(text, ' ') != NULL;
+}
+
+const char *br_flag_mistake(const struct br_flag *flag)
+{
+    const char *argument = flag->argument, *fallback = flag->fallback;
+    if (is_sentence(fallback) ||
+        (fallback != NULL && (strpbrk(fallback, "|[") != NULL || br_word_is_one_of(fallback, PLACEHOLDERS))))
+        return "a value as the default";
+    if (flag->name == NULL || flag->kind == BR_FLAG_HEADING)
+        return NULL;
+    if (!islower((unsigned char)flag->name[0]) || strpbrk(flag->name, " _.:=|") != NULL)
+        return "a word as the name";
+    if (flag->kind == BR_FLAG_SWITCH && argument != NULL)
+        return "NULL as the argument";
+    if (flag->kind != BR_FLAG_SWITCH && (argument == NULL || argument[0] == 0 || is_sentence(argument)))
+        return "a word as the argument";
+    return is_sentence(flag->help) ? NULL : "a sentence as the help";
+}
+
 void br_flags_defaults(const struct br_flag *flags, size_t count, void *target)
 {
     char reason[BR_WHY_MAX];
     for (size_t i = 0; i < count; i++) {
-        bool is_valid =
-            flags[i].fallback == NULL || store_value(&flags[i], target, flags[i].fallback, reason);
-        BR_ASSERT(is_valid);
+        const struct br_flag *flag = &flags[i];
+        const char *expected = br_flag_mistake(flag);
+        if (expected == NULL && flag->fallback != NULL && !store_value(flag, target, flag->fallback, reason))
+            expected = "a valid default";
+        if (expected == NULL)
+            continue;
+        (void)snprintf(reason, sizeof reason, "%s in the row of the flag \"%s\"", expected,
+                       flag->name != NULL ? flag->name : flag->fallback);
+        br_check_failed(__FILE__, __LINE__, reason);
     }
 }
 

@@ -76,7 +76,13 @@ enum br_flags_result {
     BR_FLAGS_BAD_VALUE = -2, /* an invalid duration, which Serf reports in another way */
 };
 
-/* Stores the defaults of the table in `target`. */
+/*
+ * The strings of a row are positional, so two swapped ones compile. Their shapes differ, however. Returns what the row
+ * should have, such as "a sentence as the help", or NULL if each string has the shape for its place.
+ */
+const char *br_flag_mistake(const struct br_flag *flag);
+
+/* Stores the defaults of the table in `target`. A row with a mistake fails an assertion that names the flag. */
 void br_flags_defaults(const struct br_flag *flags, size_t count, void *target);
 
 /*

@@ -1,6 +1,8 @@
 /* The program as a new user meets it: help, unknown commands, and a simulator that is not built. */
 #include "cli/capture.h"
 
+#include "agent/config/options.h"
+
 #define BRUIT(...) run_captured(NULL, WORDS("bruit", __VA_ARGS__))
 
 static void expect_help(int code, const char *usage)
@@ -65,6 +67,44 @@ static void test_completion_knows_every_subcommand(void **state)
     }
 }
 
+static void assert_swap_is_caught(struct br_flag *flag, const char **one, const char **other)
+{
+    const char *first = *one, *second = *other;
+    *one = second;
+    *other = first;
+    bool is_same = first == NULL || second == NULL ? first == second : strcmp(first, second) == 0;
+    if (!is_same && br_flag_mistake(flag) == NULL)
+        fail_msg("swapped strings of the flag %s go unnoticed", flag->name);
+    *one = first;
+    *other = second;
+}
+
+/* The default of a number or a duration is parsed, which test_flags.c covers. */
+static void test_swapped_strings_of_a_flag_are_caught(void **state)
+{
+    struct br_flag flags[128];
+    (void)state;
+    for (size_t i = 0; i < br_command_count; i++) {
+        size_t count = br_commands[i] == &br_command_agent ? br_options_flags(flags, 128)
+                                                           : br_command_flags(br_commands[i], flags);
+        for (struct br_flag *flag = flags; flag < flags + count; flag++) {
+            if (br_flag_mistake(flag) != NULL)
+                fail_msg("the flag %s lacks %s", flag->name, br_flag_mistake(flag));
+            assert_swap_is_caught(flag, &flag->help, &flag->name);
+            assert_swap_is_caught(flag, &flag->help, &flag->argument);
+            assert_swap_is_caught(flag, &flag->help, &flag->fallback);
+            if (flag->kind == BR_FLAG_TEXT || flag->kind == BR_FLAG_SWITCH || flag->fallback == NULL)
+                assert_swap_is_caught(flag, &flag->argument, &flag->fallback);
+        }
+    }
+    /* A row of the agent also has its key in a file, which stands between the default and the help. */
+    for (size_t i = 0; br_option_at(i) != NULL; i++) {
+        const struct br_option *row = br_option_at(i);
+        if (row->key == NULL && !br_word_is_one_of(row->flag.name, "config-dir|config-file|join-token"))
+            fail_msg("the flag %s lacks a key", row->flag.name);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -72,6 +112,7 @@ int main(void)
         cmocka_unit_test(test_unknown_commands_get_a_suggestion),
         cmocka_unit_test(test_missing_simulator_names_the_build_command),
         cmocka_unit_test(test_completion_knows_every_subcommand),
+        cmocka_unit_test(test_swapped_strings_of_a_flag_are_caught),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

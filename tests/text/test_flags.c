@@ -8,6 +8,9 @@
 
 #include "text/flags.h"
 
+#include <sys/wait.h>
+#include <unistd.h>
+
 static struct target {
     int64_t number;
     bruit_time ttl, retry;
@@ -57,9 +60,33 @@ static void test_only_signed_durations_may_be_negative(void **state)
     assert_non_null(strstr(why, "write -ttl without a minus"));
 }
 
+/* The argument and the default have changed places. */
+static void test_assertion_names_the_flag(void **state)
+{
+    static const struct br_flag swapped = {"copies", BR_FLAG_INT, offsetof(struct target, number),
+                                           "3",      "count",     "How many."};
+    char line[BR_WHY_MAX] = "";
+    int ends[2], status;
+    (void)state;
+    assert_int_equal(pipe(ends), 0);
+    pid_t child = fork();
+    if (child == 0) {
+        (void)dup2(ends[1], STDERR_FILENO);
+        br_flags_defaults(&swapped, 1, &target);
+        _exit(0);
+    }
+    (void)close(ends[1]);
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_not_equal(status, 0);
+    assert_true(read(ends[0], line, sizeof line - 1) > 0);
+    assert_non_null(strstr(line, "not a valid default in the row of the flag \"copies\""));
+    (void)close(ends[0]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_assertion_names_the_flag),
         cmocka_unit_test(test_integers_have_gos_syntax),
         cmocka_unit_test(test_only_signed_durations_may_be_negative),
     };
