@@ -1,5 +1,5 @@
 /*
- * The life of an HTTP connection and of its current request.
+ * The life of an HTTP connection and of its current request. wait.c and stream.c serve WAITING and STREAMING.
  *
  *     from                 to          when
  *     IDLE                 RECEIVING   the headers have come, and the request is admitted
@@ -17,7 +17,6 @@
 
 #include "agent/config/network.h"
 #include "agent/files/shares.h"
-#include "agent/http/local.h"
 #include "agent/http/target.h"
 #include "driver/uv/sock.h"
 
@@ -34,9 +33,6 @@
 /* How long a request without a timeout, such as a query, stays open for a client that may have gone. */
 #define DEPARTED_PATIENCE_MS 5000
 
-/* The server writes a large answer for this long, and then leaves the same time to DNS and probes. */
-#define SLICE_MS 2
-
 /* The time for a TLS handshake and the first line of a request. Go's clients allow as much for the handshake. */
 #define GREETING_MS 10000
 
@@ -44,8 +40,7 @@
 #define SURPLUS_TURNS 4
 
 #define STREAMS_MAX 256
-#define KEEP_ALIVE_MS 15000 /* between comments in a stream, so that proxies keep it (HTML, section 9.2.7) */
-#define LINGER_MS 100       /* the time for the library to read the last bytes of a client */
+#define LINGER_MS 100 /* the time for the library to read the last bytes of a client */
 
 #define TO(state) (1u << BR_HTTP_##state)
 
@@ -63,7 +58,7 @@ static bool is_open_ended(const struct br_http_connection *connection)
     return connection->state == BR_HTTP_WAITING || connection->state == BR_HTTP_STREAMING;
 }
 
-static void set_state(struct br_http_connection *connection, enum br_http_state state)
+void br_http_set_state(struct br_http_connection *connection, enum br_http_state state)
 {
     struct br_http_stats *stats = &connection->http->stats;
     BR_ASSERT(((transitions[connection->state] | TO(IDLE) | TO(ABORTED)) & 1u << state) != 0);
@@ -77,8 +72,7 @@ static void set_state(struct br_http_connection *connection, enum br_http_state 
     connection->state = state;
 }
 
-/* Suspends the connection in the library, which allows this only inside its callbacks. */
-static void park_connection(struct br_http_connection *connection)
+void br_http_park(struct br_http_connection *connection)
 {
     if (connection->is_parked)
         return;
@@ -86,7 +80,7 @@ static void park_connection(struct br_http_connection *connection)
     br_mhd.suspend_connection(connection->handle);
 }
 
-static void unpark_connection(struct br_http_connection *connection)
+void br_http_unpark(struct br_http_connection *connection)
 {
     if (!connection->is_parked)
         return;
@@ -95,13 +89,12 @@ static void unpark_connection(struct br_http_connection *connection)
     br_http_schedule(connection->http);
 }
 
-/* Closes the connection without an answer. */
-static void abort_connection(struct br_http_connection *connection)
+void br_http_abort(struct br_http_connection *connection)
 {
-    set_state(connection, BR_HTTP_ABORTED);
+    br_http_set_state(connection, BR_HTTP_ABORTED);
     br_blob_release(&connection->backlog);
     (void)shutdown(connection->fd, SHUT_RDWR); /* wakes the library */
-    unpark_connection(connection);
+    br_http_unpark(connection);
 }
 
 /* The library's own timeout starts again with each byte, so a slow sender could stay for ever. */
@@ -111,7 +104,7 @@ static void on_arrival_timeout(uv_timer_t *timer)
     if (connection->state == BR_HTTP_RECEIVING || connection->state == BR_HTTP_REFUSING)
         br_http_refuse_directly(connection, 408,
                                 "The body did not end in time: check its length or its last chunk");
-    abort_connection(connection);
+    br_http_abort(connection);
 }
 
 /* The library misses an end of input that arrives together with data. A shutdown makes it read again. */
@@ -132,7 +125,7 @@ static void call_on_close(struct br_http_request *request)
 static void reset_request(struct br_http_connection *connection)
 {
     BR_ASSERT(!connection->is_parked);
-    set_state(connection, BR_HTTP_IDLE);
+    br_http_set_state(connection, BR_HTTP_IDLE);
     call_on_close(&connection->request);
     br_blob_release(&connection->target);
     br_blob_release(&connection->key_filter);
@@ -160,8 +153,6 @@ static void reset_request(struct br_http_connection *connection)
 
 /* ------------------------------------------------------------------ connections */
 
-static void on_request_timeout(uv_timer_t *timer);
-
 /*
  * A client that sends no more may have gone, or may still read (RFC 9112, section 9.6). So a write gets its answer. A
  * read, which could wait for minutes, gets what is known now.
@@ -170,9 +161,9 @@ static void shorten_wait(struct br_http_connection *connection)
 {
     bool is_read = connection->request.method == BR_HTTP_GET || connection->request.method == BR_HTTP_HEAD;
     if (is_read && connection->state == BR_HTTP_STREAMING)
-        abort_connection(connection);
+        br_http_abort(connection);
     else if ((is_read || connection->request.route->is_long_poll) && connection->on_timeout != NULL)
-        (void)uv_timer_start(&connection->timer, on_request_timeout, 0, 0);
+        (void)uv_timer_start(&connection->timer, br_http_on_timeout, 0, 0);
     else if (connection->on_timeout == NULL || connection->state == BR_HTTP_STREAMING)
         (void)uv_timer_start(&connection->timer, on_arrival_timeout, DEPARTED_PATIENCE_MS, 0);
 }
@@ -185,7 +176,7 @@ static void on_departure(uv_poll_t *poll, int status, int events)
     (void)uv_poll_stop(poll);
     connection->has_departed = true;
     if (status != 0)
-        abort_connection(connection);
+        br_http_abort(connection);
     else if (is_open_ended(connection))
         shorten_wait(connection);
     else
@@ -213,7 +204,7 @@ bool br_http_shed_surplus(struct br_http *http)
         br_list_remove(&oldest->link);
         if (oldest->state != BR_HTTP_ANSWERING && oldest->tls == NULL)
             br_http_refuse_surplus(http, oldest->fd);
-        abort_connection(oldest);
+        br_http_abort(oldest);
     }
     return false;
 }
@@ -299,7 +290,7 @@ void br_http_cancel(struct br_http_connection *connection, struct br_http_refusa
     if (connection->state == BR_HTTP_WAITING || connection->state == BR_HTTP_RECEIVING)
         br_http_fail(&connection->request, refusal.status, "%s", refusal.reason);
     if (connection->state == BR_HTTP_RECEIVING)
-        set_state(connection, BR_HTTP_REFUSING);
+        br_http_set_state(connection, BR_HTTP_REFUSING);
     br_http_finish(&connection->request);
     call_on_close(&connection->request);
 }
@@ -322,7 +313,7 @@ void br_http_cancel_at_end(struct br_http_connection *connection)
 void br_http_expel(struct br_http_connection *connection)
 {
     if (connection->state != BR_HTTP_ANSWERING && !is_waiting_write(connection))
-        abort_connection(connection);
+        br_http_abort(connection);
 }
 
 /* ------------------------------------------------------------------ requests */
@@ -338,7 +329,7 @@ void *br_http_on_target(void *server, const char *target, struct MHD_Connection 
                              0);
     }
     if (connection != NULL && target != NULL && !br_http_admit_target(connection, target)) {
-        abort_connection(connection);
+        br_http_abort(connection);
     } else if (connection != NULL && target != NULL) {
         br_blob_release(&connection->target);
         (void)br_http_target_parse(&connection->target, target); /* br_http_admit() refuses an empty target */
@@ -357,7 +348,7 @@ static void answer_before_body(struct br_http_connection *connection)
 /* What has come of a refused body is freed at once, or it would make the agent refuse the other bodies too. */
 static void refuse_body(struct br_http_connection *connection)
 {
-    set_state(connection, BR_HTTP_REFUSING);
+    br_http_set_state(connection, BR_HTTP_REFUSING);
     connection->discarded += connection->body.size;
     connection->http->held -= connection->held;
     connection->held = 0;
@@ -371,14 +362,14 @@ static int receive_headers(struct br_http_connection *connection, const char *me
     bool waits = br_http_header(&connection->request, "Expect") != NULL;
     connection->has_rights = br_http_admit(connection, method, version);
     bool is_admitted = connection->has_rights && br_http_admit_body(connection, size);
-    set_state(connection, is_admitted ? BR_HTTP_RECEIVING : BR_HTTP_REFUSING);
+    br_http_set_state(connection, is_admitted ? BR_HTTP_RECEIVING : BR_HTTP_REFUSING);
     if (is_admitted || (size <= DISCARDED_MAX && !waits))
         return BR_MHD_YES;
     if (connection->has_rights && !waits && size <= OVERSIZED_MAX) {
         answer_before_body(connection);
         return BR_MHD_YES;
     }
-    set_state(connection, BR_HTTP_ANSWERING);
+    br_http_set_state(connection, BR_HTTP_ANSWERING);
     return br_http_queue_answer(connection);
 }
 
@@ -414,7 +405,7 @@ static void call_handler(struct br_http_connection *connection)
 {
     struct br_http_request *request = &connection->request;
     struct br_http *http = connection->http;
-    set_state(connection, BR_HTTP_HANDLING);
+    br_http_set_state(connection, BR_HTTP_HANDLING);
     (void)uv_timer_stop(&connection->timer);
     request->body = connection->body.size == 0 ? br_bytes_string("") : br_blob_bytes(&connection->body);
     bruit_time start = uv_hrtime();
@@ -452,17 +443,17 @@ int br_http_on_request(void *server, struct MHD_Connection *handle, const char *
     if (connection->is_answered)
         return BR_MHD_NO;
     if (connection->state == BR_HTTP_RECEIVING && connection->http->turn_spent > TURN_TIME_MAX) {
-        park_connection(connection);
-        unpark_connection(connection); /* takes effect in the next turn */
+        br_http_park(connection);
+        br_http_unpark(connection); /* takes effect in the next turn */
         return BR_MHD_YES;
     }
     if (connection->state == BR_HTTP_RECEIVING)
         call_handler(connection);
     if (connection->state == BR_HTTP_HANDLING || connection->state == BR_HTTP_REFUSING)
-        set_state(connection, BR_HTTP_ANSWERING);
+        br_http_set_state(connection, BR_HTTP_ANSWERING);
     if (connection->state != BR_HTTP_WAITING)
         return connection->state == BR_HTTP_ABORTED ? BR_MHD_NO : br_http_queue_answer(connection);
-    park_connection(connection);
+    br_http_park(connection);
     return BR_MHD_YES;
 }
 
@@ -475,202 +466,11 @@ void br_http_on_completed(void *server, struct MHD_Connection *handle, void **co
         reset_request(*context);
 }
 
-/* ------------------------------------------------------------------ answering later */
-
-static void on_request_timeout(uv_timer_t *timer)
-{
-    struct br_http_connection *connection = timer->data;
-    BR_ASSERT(connection->state == BR_HTTP_WAITING);
-    connection->on_timeout(&connection->request);
-    if (!connection->request.is_overdue)
-        br_http_finish(&connection->request);
-}
-
-void br_http_suspend(struct br_http_request *request, struct br_list *list, bruit_time timeout,
-                     br_http_fn *on_timeout)
-{
-    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
-    set_state(connection, BR_HTTP_WAITING);
-    br_list_push_back(list, &request->link);
-    connection->on_timeout = on_timeout;
-    if (on_timeout == NULL)
-        return;
-    /* The loop's clock stands still during a turn, and has millisecond resolution. */
-    uv_update_time(connection->timer.loop);
-    (void)uv_timer_start(&connection->timer, on_request_timeout, timeout / BRUIT_MILLISECOND + 2, 0);
-}
-
-static void resume_request(struct br_http_request *request)
-{
-    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
-    set_state(connection, BR_HTTP_RECEIVING);
-    unpark_connection(connection);
-}
-
-bool br_http_postpone(struct br_http_request *request, bruit_time timeout)
-{
-    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
-    if (connection->was_postponed)
-        return false;
-    connection->was_postponed = true;
-    br_http_suspend(request, &connection->http->postponed, timeout, resume_request);
-    return true;
-}
-
-bool br_http_retry_soon(struct br_http_request *request)
-{
-    if (br_http_is_local(request))
-        return false;
-    br_http_suspend(request, &BR_HTTP_CONNECTION_OF(request)->http->postponed, 5 * BRUIT_MILLISECOND, resume_request);
-    return true;
-}
-
-void br_http_resume_postponed(struct br_http *http)
-{
-    while (!br_list_is_empty(&http->postponed))
-        resume_request(BR_LIST_OF(http->postponed.next, struct br_http_request, link));
-}
-
-/* Returns true if the answer is complete. */
-static bool write_slice(struct br_http_connection *connection)
-{
-    uint64_t deadline = uv_hrtime() + SLICE_MS * BRUIT_MILLISECOND;
-    while (!connection->step(&connection->request))
-        if (uv_hrtime() > deadline)
-            return false;
-    return true;
-}
-
-/* Only the oldest request goes on. Otherwise many clients would fill the loop's time, and the memory with bodies. */
-static void on_slice_due(struct br_http_request *request)
-{
-    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
-    request->is_overdue = connection->http->sliced.next != &request->link || !write_slice(connection);
-    uv_update_time(connection->timer.loop);
-    if (request->is_overdue)
-        (void)uv_timer_start(&connection->timer, on_request_timeout, SLICE_MS, 0);
-}
-
-void br_http_write_in_slices(struct br_http_request *request, bool (*step)(struct br_http_request *request))
-{
-    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
-    BR_ASSERT(!br_http_is_local(request));
-    connection->step = step;
-    if (!write_slice(connection))
-        br_http_suspend(request, &connection->http->sliced, 0, on_slice_due);
-}
-
 void br_http_finish(struct br_http_request *request)
 {
     struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
     if (!is_open_ended(connection))
         return;
-    set_state(connection, BR_HTTP_ANSWERING);
-    unpark_connection(connection);
-}
-
-static void on_keep_alive_timer(uv_timer_t *timer)
-{
-    struct br_http_connection *connection = timer->data;
-    BR_ASSERT(connection->state == BR_HTTP_STREAMING);
-    /* A stream that is not parked may be in the middle of an event that on_drained() writes in pieces. */
-    if (connection->is_parked && connection->backlog.size == connection->backlog_sent)
-        br_blob_text(&connection->backlog, ":\n\n");
-    unpark_connection(connection);
-}
-
-void br_http_stream_text(struct br_http_request *request, struct br_list *list)
-{
-    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
-    set_state(connection, BR_HTTP_STREAMING);
-    br_list_push_back(list, &request->link);
-    connection->is_stream = true;
-    request->content_type = BR_HTTP_TEXT;
-    br_http_add_header(request, "Cache-Control", "no-store");
-    br_http_add_header(request, "X-Accel-Buffering", "no"); /* or nginx would hold events back */
-}
-
-void br_http_stream(struct br_http_request *request, struct br_list *list)
-{
-    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
-    br_http_stream_text(request, list);
-    request->content_type = BR_HTTP_EVENTS;
-    br_blob_text(&connection->backlog, ":\n\n");            /* a comment, which pushes the headers out */
-    (void)uv_timer_start(&connection->timer, on_keep_alive_timer, KEEP_ALIVE_MS, KEEP_ALIVE_MS);
-}
-
-/* Returns whether a stream takes more. Cuts it off if it is too far behind. */
-static bool begin_sending(struct br_http_connection *connection)
-{
-    if (connection->state != BR_HTTP_STREAMING)
-        return false;
-    if (connection->backlog_sent > 0)
-        br_blob_consume(&connection->backlog, connection->backlog_sent);
-    connection->backlog_sent = 0;
-    if (connection->backlog.size > BR_HTTP_BACKLOG_MAX)
-        abort_connection(connection);
-    return connection->state == BR_HTTP_STREAMING;
-}
-
-static void end_sending(struct br_http_connection *connection)
-{
-    if (connection->backlog.failed)
-        abort_connection(connection);
-    unpark_connection(connection);
-}
-
-void br_http_send_event(struct br_http_request *request, const char *name, struct bruit_bytes data)
-{
-    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
-    BR_ASSERT_SLOW(data.size == 0 || memchr(data.data, '\n', data.size) == NULL);
-    if (!begin_sending(connection))
-        return;
-    br_blob_printf(&connection->backlog, "event: %s\ndata: %.*s\n\n", name, BR_PRINT_BYTES(data));
-    end_sending(connection);
-}
-
-void br_http_send_text(struct br_http_request *request, struct bruit_bytes text)
-{
-    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
-    if (!begin_sending(connection))
-        return;
-    br_blob_add(&connection->backlog, text);
-    end_sending(connection);
-}
-
-void br_http_break_stream(struct br_http_request *request)
-{
-    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
-    if (connection->is_stream && connection->state != BR_HTTP_IDLE)
-        abort_connection(connection);
-}
-
-bool br_http_is_writable(const struct br_http_request *request)
-{
-    const struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
-    return connection->backlog.size - connection->backlog_sent < BR_HTTP_BACKLOG_MAX / 16;
-}
-
-ssize_t br_http_on_stream_writable(void *context, uint64_t position, char *buffer, size_t capacity)
-{
-    struct br_http_connection *connection = context;
-    (void)position;
-    if (connection->state == BR_HTTP_STREAMING && connection->backlog.size == connection->backlog_sent &&
-        connection->request.on_drained != NULL)
-        connection->request.on_drained(&connection->request);
-    if (connection->state == BR_HTTP_ABORTED)
-        return BR_MHD_CONTENT_READER_END_WITH_ERROR;
-    size_t size = connection->backlog.size - connection->backlog_sent;
-    if (size > 0) {
-        size = size < capacity ? size : capacity;
-        memcpy(buffer, connection->backlog.data + connection->backlog_sent, size);
-        connection->backlog_sent += size;
-        return (ssize_t)size;
-    }
-    if (connection->state != BR_HTTP_STREAMING)
-        return BR_MHD_CONTENT_READER_END_OF_STREAM;
-    br_blob_release(&connection->backlog);
-    connection->backlog_sent = 0;
-    park_connection(connection);
-    return 0;
+    br_http_set_state(connection, BR_HTTP_ANSWERING);
+    br_http_unpark(connection);
 }

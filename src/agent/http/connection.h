@@ -116,8 +116,23 @@ void br_http_schedule(struct br_http *http);
 void br_http_on_connection(void *server, struct MHD_Connection *handle, void **context, int event);
 void *br_http_on_target(void *server, const char *target, struct MHD_Connection *handle);
 br_mhd_request_fn br_http_on_request;
-br_mhd_reader_fn br_http_on_stream_writable;
 void br_http_on_completed(void *server, struct MHD_Connection *handle, void **context, int reason);
+
+/* stream.c: the library's callback for the next bytes of a stream. */
+br_mhd_reader_fn br_http_on_stream_writable;
+
+/* wait.c: the callback of `timer` while the request waits. */
+void br_http_on_timeout(uv_timer_t *timer);
+
+/* connection.c: a request that stops waiting or streaming also leaves its feature's list, and its timer stops. */
+void br_http_set_state(struct br_http_connection *connection, enum br_http_state state);
+
+/* connection.c: suspend and resume the connection in the library. Only the library's callbacks may suspend it. */
+void br_http_park(struct br_http_connection *connection);
+void br_http_unpark(struct br_http_connection *connection);
+
+/* connection.c: closes the connection without an answer. */
+void br_http_abort(struct br_http_connection *connection);
 
 /* connection.c: closes the oldest connections beyond the limit. Returns true if some must wait for a later turn. */
 bool br_http_shed_surplus(struct br_http *http);
