@@ -215,6 +215,11 @@ void br_options_help(struct br_blob *out);
 /* The row of the option table with this index, or NULL. */
 const struct br_option *br_option_at(size_t index);
 
+/* All rows, their number, and a bound of it for arrays on the stack. */
+extern const struct br_option br_option_table[];
+extern const size_t br_option_count;
+#define BR_OPTIONS_MAX 128
+
 /* Copies up to `room` flags and returns their number. */
 size_t br_options_flags(struct br_flag *out, size_t room);
 
