@@ -158,71 +158,8 @@ const char *br_command_name_in(const struct br_command *command, const struct br
 /* Appends name and synopsis of each command in the group. */
 void br_command_list(const struct br_command *group, struct br_blob *out);
 
-extern const struct br_command br_command_accept;
-extern const struct br_command br_command_agent;
-extern const struct br_command br_command_agg;
-extern const struct br_command br_command_backup;
-extern const struct br_command br_command_check;
-extern const struct br_command br_command_check_fail;
-extern const struct br_command br_command_check_list;
-extern const struct br_command br_command_check_pass;
-extern const struct br_command br_command_check_warn;
-extern const struct br_command br_command_completion;
-extern const struct br_command br_command_consul;
-extern const struct br_command br_command_doctor;
-extern const struct br_command br_command_event;
-extern const struct br_command br_command_force_leave;
-extern const struct br_command br_command_heartbeat;
-extern const struct br_command br_command_info;
-extern const struct br_command br_command_init;
-extern const struct br_command br_command_invite;
-extern const struct br_command br_command_join;
-extern const struct br_command br_command_keygen;
-extern const struct br_command br_command_keys;
-extern const struct br_command br_command_kv;
-extern const struct br_command br_command_kv_cas;
-extern const struct br_command br_command_kv_delete;
-extern const struct br_command br_command_kv_get;
-extern const struct br_command br_command_kv_list;
-extern const struct br_command br_command_kv_put;
-extern const struct br_command br_command_kv_stat;
-extern const struct br_command br_command_kv_watch;
-extern const struct br_command br_command_leave;
-extern const struct br_command br_command_maintenance;
-extern const struct br_command br_command_man;
-extern const struct br_command br_command_members;
-extern const struct br_command br_command_monitor;
-extern const struct br_command br_command_owner;
-extern const struct br_command br_command_query;
-extern const struct br_command br_command_reachability;
-extern const struct br_command br_command_reload;
-extern const struct br_command br_command_restore;
-extern const struct br_command br_command_revoke;
-extern const struct br_command br_command_rtt;
-extern const struct br_command br_command_service;
-extern const struct br_command br_command_service_deregister;
-extern const struct br_command br_command_service_list;
-extern const struct br_command br_command_service_register;
-extern const struct br_command br_command_service_run;
-extern const struct br_command br_command_service_show;
-extern const struct br_command br_command_sim;
-extern const struct br_command br_command_tags;
-extern const struct br_command br_command_tls;
-extern const struct br_command br_command_tls_ca;
-extern const struct br_command br_command_tls_cert;
-extern const struct br_command br_command_token;
-extern const struct br_command br_command_token_add;
-extern const struct br_command br_command_token_hash;
-extern const struct br_command br_command_token_list;
-extern const struct br_command br_command_token_remove;
-extern const struct br_command br_command_token_sign;
-extern const struct br_command br_command_topic;
-extern const struct br_command br_command_topic_list;
-extern const struct br_command br_command_topic_publish;
-extern const struct br_command br_command_topic_subscribe;
-extern const struct br_command br_command_validate;
-extern const struct br_command br_command_version;
-extern const struct br_command br_command_wait;
-extern const struct br_command br_command_why;
+#define COMMAND(name) extern const struct br_command br_command_##name;
+#include "cli/commands.def"
+#undef COMMAND
 
 #endif
