@@ -4,11 +4,13 @@
  */
 #include "fuzz.h"
 
+#include "agent/common/text.h"
 #include "agent/consul/value.h"
 #include "agent/http/guard.h"
 #include "agent/http/target.h"
 #include "base/check.h"
 #include "codec/addr.h"
+#include "text/flags.h"
 
 #include <stdlib.h>
 
@@ -22,8 +24,8 @@ static void read_params(struct br_blob *target)
     bool flag;
     br_blob_trim(target); /* so that the sanitizer sees its end */
     for (const char *value = NULL; (value = br_http_target_param(target, "x", value)) != NULL;) {
-        (void)br_consul_parse_number(value, &number);
-        (void)br_consul_parse_bool(value, &flag);
+        (void)br_number_parse(value, &number);
+        (void)br_switch_parse(value, &flag);
         if (br_consul_parse_wait(value, &wait))
             BR_ASSERT(wait > 0 && wait <= 600 * BRUIT_SECOND);
     }

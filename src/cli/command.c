@@ -234,12 +234,6 @@ static void warn_of_absent_members(struct br_cli *cli)
             failed);
 }
 
-static const char *getenv_or(const char *name, const char *fallback)
-{
-    const char *value = getenv(name);
-    return value != NULL && value[0] != 0 ? value : fallback;
-}
-
 /*
  * A socket or pipe must not get the number of a closed stdin, stdout or stderr. The placeholder is open in the wrong
  * direction and is not inherited, so the descriptor still acts as a closed one.
@@ -269,7 +263,7 @@ int br_command_run(const struct br_command *command, int argc, char **argv)
     *cli = (struct br_cli){
         .command = command,
         .format = "text",
-        .rpc_addr = getenv_or("SERF_RPC_ADDR", getenv_or("BRUIT_RPC_ADDR", "127.0.0.1:7373")),
+        .rpc_addr = br_getenv_or("SERF_RPC_ADDR", br_getenv_or("BRUIT_RPC_ADDR", "127.0.0.1:7373")),
         .options = cli + 1,
         .words = argv,
         .word_count = argc,
@@ -326,14 +320,6 @@ bool br_cli_call(struct br_cli *cli, const char *command, struct br_reply *reply
         return true;
     (void)br_cli_session_error(cli);
     return false;
-}
-
-bool br_cli_parse_cursor(const char *text, uint64_t *out)
-{
-    char *end;
-    errno = 0;
-    *out = strtoull(text, &end, 10);
-    return text[0] >= '0' && text[0] <= '9' && *end == 0 && errno == 0;
 }
 
 bool br_cli_begin_stream(struct br_cli *cli)

@@ -112,9 +112,6 @@ bool br_cli_connect(struct br_cli *cli);
  */
 bool br_cli_call(struct br_cli *cli, const char *command, struct br_reply *reply);
 
-/* Reads the place in a stream from which to go on. It is a text flag, because no numeric kind holds 64 bits. */
-bool br_cli_parse_cursor(const char *text, uint64_t *out);
-
 /* Connects for a command that prints results until Ctrl-C, or until nobody reads them. JSON has one a line. */
 bool br_cli_begin_stream(struct br_cli *cli);
 

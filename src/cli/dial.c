@@ -2,6 +2,7 @@
 #include "cli/dial.h"
 
 #include "agent/check/lookup.h"
+#include "agent/common/text.h"
 #include "agent/rpc/child.h"
 #include "base/check.h"
 #include "cli/clock.h"
@@ -169,11 +170,9 @@ static int dial_name(const char *host, const char *port, bruit_time deadline, ch
     if (error != 0)
         return error;
     for (unsigned i = 0; i < found.count && fd < 0; i++) {
-        char ip[BRUIT_ADDR_TEXT_MAX];
         /* An address that is silent leaves time for the others. */
         bruit_time now = br_clock_now(), share = br_time_since(now, deadline) / (found.count - i);
-        (void)br_addr_format_ip(&found.addrs[i], ip);
-        fd = dial_literal(ip, port, now + share, why);
+        fd = dial_literal(BR_IP_TEXT(found.addrs[i]), port, now + share, why);
     }
     return fd;
 }

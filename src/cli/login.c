@@ -1,6 +1,7 @@
 /* The token of a command; see login.h. */
 #include "cli/login.h"
 
+#include "agent/common/host.h"
 #include "agent/config/network.h"
 #include "driver/uv/sock.h"
 #include "text/pack.h"
@@ -13,19 +14,15 @@
 #define FILE_FLAG "-token-file"
 #define DEFAULT_RPC_PORT 7373
 
-static const char *unless_empty(const char *text)
-{
-    return text != NULL && text[0] != 0 ? text : NULL;
-}
-
 int br_login_prepare(struct br_login *login, char why[BR_WHY_MAX])
 {
     const char *source = FILE_FLAG;
-    login->path = unless_empty(login->path);
+    if (login->path != NULL && login->path[0] == 0)
+        login->path = NULL;
     if (login->path == NULL && login->token == NULL) { /* an empty -rpc-auth asks for no token at all */
         source = "$" BR_TOKEN_FILE_VARIABLE;
-        login->path = unless_empty(getenv(BR_TOKEN_FILE_VARIABLE));
-        login->token = unless_empty(getenv("SERF_RPC_AUTH"));
+        login->path = br_getenv_or(BR_TOKEN_FILE_VARIABLE, NULL);
+        login->token = br_getenv_or("SERF_RPC_AUTH", NULL);
     }
     if (login->path == NULL)
         return 0;

@@ -22,10 +22,8 @@ struct br_member br_member_decode(struct br_reply item)
     struct bruit_addr addr;
     item.decoder->is_invalid |=
         br_mp_decode(item.encoded, fields, sizeof fields / sizeof fields[0], &member) != 0;
-    if (br_addr_make(&addr, member.ip, member.port) == 0) {
-        addr = br_addr_unmapped(&addr);
+    if (br_addr_make(&addr, member.ip, member.port) == 0)
         br_addr_format(&addr, member.address);
-    }
     return member;
 }
 

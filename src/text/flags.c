@@ -99,7 +99,7 @@ static bool parse_numbers(const char *text, const struct scale *scale, struct br
     return true;
 }
 
-static bool parse_switch(const char *text, bool *out)
+bool br_switch_parse(const char *text, bool *out)
 {
     *out = br_word_is_one_of(text, "1|t|T|true|TRUE|True");
     return *out || br_word_is_one_of(text, "0|f|F|false|FALSE|False");
@@ -162,7 +162,7 @@ static bool store_value(const struct br_flag *flag, void *target, const char *te
     void *member = (char *)target + flag->offset;
     switch (flag->kind) {
     case BR_FLAG_TEXT: *(const char **)member = text; return true;
-    case BR_FLAG_SWITCH: return parse_switch(text, member);
+    case BR_FLAG_SWITCH: return br_switch_parse(text, member);
     case BR_FLAG_INT: return parse_int(text, member);
     case BR_FLAG_DURATION: return br_duration_parse(member, text, reason) == 0;
     case BR_FLAG_SIGNED_DURATION: return br_duration_parse_signed(member, text, reason) == 0;

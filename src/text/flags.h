@@ -107,4 +107,7 @@ void br_flags_help(const struct br_flag *flags, size_t count, struct br_blob *ou
 /* Frees the lists that parsing filled. */
 void br_flags_release(const struct br_flag *flags, size_t count, void *target);
 
+/* Parses a truth value as Go does: true, True, TRUE, t or 1, and their opposites. Returns false for other texts. */
+bool br_switch_parse(const char *text, bool *out);
+
 #endif

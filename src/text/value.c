@@ -56,7 +56,7 @@ static int print_decimal(char *out, size_t size, uint64_t whole, uint64_t rest, 
                     (unsigned long long)rest, unit);
 }
 
-void br_duration_format(bruit_time duration, char out[32])
+const char *br_duration_format(bruit_time duration, char out[32])
 {
     uint64_t seconds = duration / BRUIT_SECOND;
     uint64_t rest = duration % BRUIT_SECOND;
@@ -76,6 +76,7 @@ void br_duration_format(bruit_time duration, char out[32])
             used += (size_t)snprintf(out + used, 32 - used, "%llum", (unsigned long long)(seconds / 60 % 60));
         (void)print_decimal(out + used, 32 - used, seconds % 60, rest, 9, "s");
     }
+    return out;
 }
 
 /* ------------------------------------------------------------------ base64 */

@@ -27,8 +27,8 @@ int br_duration_parse(bruit_time *out, const char *text, char why[BR_WHY_MAX]);
 #define BR_DURATION_NEGATIVE ((bruit_time)1)
 int br_duration_parse_signed(bruit_time *out, const char *text, char why[BR_WHY_MAX]);
 
-/* As Go prints it: "30s", "1m30s", "1.5s", "300ms". `out` has room for 32 bytes. */
-void br_duration_format(bruit_time duration, char out[32]);
+/* As Go prints it: "30s", "1m30s", "1.5s", "300ms". Returns `out`, which has room for 32 bytes. */
+const char *br_duration_format(bruit_time duration, char out[32]);
 
 /*
  * Standard base64 with padding; line breaks are skipped. `*size` is the room in `out`, then the bytes

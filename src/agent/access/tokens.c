@@ -1,6 +1,7 @@
 /* Reads the token file; see tokens.h. A mistake refuses the whole file, because a guess could grant too much. */
 #include "agent/access/tokens.h"
 
+#include "agent/common/text.h"
 #include "agent/syntax/json.h"
 #include "base/check.h"
 #include "text/libc.h"
@@ -382,9 +383,7 @@ int br_tokens_read(struct br_tokens *tokens, const char *path, bool is_strict, c
 
 void br_tokens_release(struct br_tokens *tokens)
 {
-    if (tokens->text.data != NULL)
-        explicit_bzero(tokens->text.data, tokens->text.capacity);
-    br_blob_release(&tokens->text);
+    br_secret_release(&tokens->text);
     br_blob_release(&tokens->grants);
     free(tokens->items);
     free(tokens->by_hash);

@@ -8,13 +8,6 @@
 
 #include <stdlib.h>
 
-static const char *format_address(const struct bruit_status_member *member, char text[BRUIT_ADDR_TEXT_MAX])
-{
-    struct bruit_addr addr = br_addr_unmapped(&member->addr);
-    br_addr_format(&addr, text);
-    return text;
-}
-
 static void write_member_services(struct br_json *json, const struct br_catalog *catalog,
                                   struct bruit_bytes name, bool is_external)
 {
@@ -49,9 +42,9 @@ static void write_member_state(struct br_json *json, const struct br_agent *agen
         br_json_string(json, "Cause", bruit_cause_text(entry->cause));
         br_json_string(json, "Evidence", br_evidence_format(entry->cause, entry->evidence, text));
     }
-    br_json_uint(json, "Since", br_recorder_now() - age / BRUIT_MILLISECOND);
+    br_json_uint(json, "Since", br_wall_ms() - age / BRUIT_MILLISECOND);
     br_json_uint(json, "Incarnation", member.incarnation);
-    br_json_string(json, "Addr", format_address(entry, (char[BRUIT_ADDR_TEXT_MAX]){0}));
+    br_json_string(json, "Addr", BR_ADDR_TEXT(entry->addr));
     br_tag_set_read(&tags, entry->meta);
     br_json_object(json, "Tags");
     for (size_t i = 0; i < tags.count; i++) {
@@ -128,7 +121,7 @@ static bool list_peers(struct br_diagnosis *diagnosis, const struct br_agent *ag
         BR_ASSERT(count < capacity);
         peers[count].name = member.name;
         peers[count].status = br_bytes_string(bruit_status_text(member.status));
-        (void)format_address(&member, peers[count].address);
+        br_addr_format(&member.addr, peers[count].address);
     }
     br_diagnosis_set_peers(diagnosis, peers, count);
     diagnosis->self = br_diagnosis_find_peer(diagnosis, br_agent_self(agent).name);

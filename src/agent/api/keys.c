@@ -16,11 +16,6 @@
 /* The web page gives a request up after 15 s, and should hear of a stuck disk before that. */
 #define DISK_TIMEOUT (5 * BRUIT_SECOND)
 
-static bool begins_with(struct bruit_bytes text, const char *start)
-{
-    return text.size >= strlen(start) && memcmp(text.data, start, strlen(start)) == 0;
-}
-
 static const char *param_or_empty(const struct br_http_request *request, const char *name)
 {
     const char *text = br_http_param(request, name);
@@ -117,15 +112,6 @@ static void write_edit_answer(struct br_http_request *request, const char *error
         br_api_write_json(&request->json, NULL, &r);
 }
 
-/* The engine counts the time that a value has left from its last input. An idle agent would prolong the value. */
-static void update_clock(struct br_agent *agent)
-{
-    struct timespec wall;
-    if (clock_gettime(CLOCK_REALTIME, &wall) == 0 && wall.tv_sec > 0)
-        bruit_kv_wall_time(agent->engine, (uint64_t)wall.tv_sec * BRUIT_SECOND + (uint64_t)wall.tv_nsec,
-                           br_agent_now(agent));
-}
-
 /* Adds what the key's winning value has beside its bytes. Without memory, `body` fails. */
 static void pack_kept_fields(struct br_blob *body, struct br_agent *agent, struct bruit_bytes key)
 {
@@ -153,15 +139,12 @@ static void pack_kept_fields(struct br_blob *body, struct br_agent *agent, struc
 /* Reads ?version. Returns false after it has answered with an error. */
 static bool admit_edit(struct br_http_request *request, struct bruit_bytes key, uint64_t *version)
 {
-    const char *digits = param_or_empty(request, "version");
-    char *end, why[BR_WHY_MAX];
-    errno = 0;
-    *version = strtoull(digits, &end, 10);
-    if (digits[0] < '0' || *end != 0 || errno != 0)
+    char why[BR_WHY_MAX];
+    if (!br_number_parse(param_or_empty(request, "version"), version))
         br_http_fail(request, 400, "The parameter 'version' must be the Version that you read, or 0 for a new key");
     else if (key.size == 0 || key.size > BRUIT_KV_KEY_MAX)
         br_http_fail(request, 400, "A key has 1 to %d bytes", BRUIT_KV_KEY_MAX);
-    else if (begins_with(key, BR_RESERVED_KEY_PREFIX))
+    else if (br_has_prefix(key, br_bytes_text(BR_RESERVED_KEY_PREFIX)))
         br_http_fail(request, 400, "Keys that begin with " BR_RESERVED_KEY_PREFIX " are reserved");
     else if (!br_agent_is_synced(request->agent))
         br_http_fail(request, 503, "Nothing was written: %s", br_gate_why_unsynced(request->agent, why));
@@ -183,7 +166,8 @@ void br_api_serve_edit(struct br_http_request *request)
     bool is_put = request->method == BR_HTTP_PUT;
     uint64_t version;
     BR_ASSERT(is_put || request->method == BR_HTTP_DELETE);
-    update_clock(request->agent);
+    /* The engine counts the time that a value has left from its last input. An idle agent would prolong the value. */
+    br_agent_set_wall_time(request->agent, br_agent_now(request->agent));
     if (!admit_edit(request, key, &version))
         return;
     br_rpc_write_bytes(&body, "Key", key);

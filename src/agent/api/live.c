@@ -62,7 +62,7 @@ static void publish_member(struct br_agent *agent, struct live *live, struct bru
 static void publish_message(struct live *live, const char *type, struct bruit_bytes name,
                             struct bruit_bytes payload, uint64_t ltime)
 {
-    struct br_json json = begin_event(br_recorder_now());
+    struct br_json json = begin_event(br_wall_ms());
     br_json_uint(&json, "LTime", ltime);
     br_json_text(&json, "Name", name);
     br_json_bytes(&json, "Payload", payload);
@@ -85,7 +85,7 @@ static void publish_changed_services(struct br_agent *agent)
         publish_member(agent, live, br_bytes_string(name));
     }
     if (catalog->external_index > live->catalog_index) {
-        struct br_json json = begin_event(br_recorder_now());
+        struct br_json json = begin_event(br_wall_ms());
         publish_event(live, "external", &json);
     }
     live->catalog_index = catalog->index;
@@ -118,7 +118,7 @@ static void publish_recorded_lines(uv_prepare_t *handle)
 
 static void publish_changed_keys(struct br_agent *agent, struct live *live)
 {
-    struct br_json json = begin_event(br_recorder_now());
+    struct br_json json = begin_event(br_wall_ms());
     struct bruit_kv_change change = {.cursor = live->kv_cursor};
     size_t count = 0;
     br_json_array(&json, "Keys");

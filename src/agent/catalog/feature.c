@@ -72,11 +72,8 @@ static void report_touched_name(struct br_catalog *model, const char *name)
 static void begin_build(struct br_agent *agent, struct catalog *catalog)
 {
     struct bruit_status_member member;
-    uv_timeval64_t now = {0};
     _Static_assert(BRUIT_NAME_MAX <= UINT8_MAX, "one byte holds the size of a name");
-    (void)uv_gettimeofday(&now);
-    br_catalog_init(&catalog->model, agent->options.datacenter,
-                    br_index_of_time((bruit_time)(now.tv_sec * 1000000 + now.tv_usec) * BRUIT_MICROSECOND));
+    br_catalog_init(&catalog->model, agent->options.datacenter, br_index_of_time(br_wall_time()));
     catalog->model.vanished = &catalog->vanished;
     catalog->model.touched = report_touched_name;
     catalog->model.distances = &catalog->distances;

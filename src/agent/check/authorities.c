@@ -8,6 +8,7 @@
 
 #ifdef BR_HAS_CURL
 
+#include "agent/common/host.h"
 #include "agent/syntax/json.h"
 #include "text/libc.h"
 
@@ -33,12 +34,6 @@ static const char *const system_files[] = {
     "/etc/ssl/cert.pem",
 };
 #define SYSTEM_FOLDERS "/etc/ssl/certs:/etc/pki/tls/certs"
-
-static const char *variable(const char *name)
-{
-    const char *value = getenv(name);
-    return value != NULL && value[0] != 0 ? value : NULL;
-}
 
 /* One damaged certificate makes the TLS library refuse the whole file. So the DER must have its stated length. */
 static bool is_intact(const char *base64, const char *end)
@@ -94,7 +89,7 @@ static void add_folder(struct br_blob *bundle, struct bruit_bytes folder)
 
 static void gather_certificates(struct br_blob *bundle)
 {
-    const char *file = variable("SSL_CERT_FILE"), *folders = variable("SSL_CERT_DIR");
+    const char *file = br_getenv_or("SSL_CERT_FILE", NULL), *folders = br_getenv_or("SSL_CERT_DIR", NULL);
     if (file != NULL)
         (void)add_file(bundle, file); /* the check then reports an unknown authority */
     for (size_t i = 0; file == NULL && i < sizeof system_files / sizeof system_files[0]; i++)
@@ -138,8 +133,8 @@ void br_authorities_apply(struct br_authorities *authorities, CURL *easy, uint64
     /* libcurl keeps what it has parsed. This outdates all that is older than our reading. */
     (void)br_curl.easy_setopt(easy, CACHE_TIMEOUT_OPTION, (long)((now_ms - authorities->read_at_ms) / 1000));
     bool is_gathered = authorities->path[0] != 0;
-    const char *file = is_gathered ? authorities->path : variable("SSL_CERT_FILE");
-    const char *folder = is_gathered ? NULL : variable("SSL_CERT_DIR");
+    const char *file = is_gathered ? authorities->path : br_getenv_or("SSL_CERT_FILE", NULL);
+    const char *folder = is_gathered ? NULL : br_getenv_or("SSL_CERT_DIR", NULL);
     if (file != NULL)
         (void)br_curl.easy_setopt(easy, CURLOPT_CAINFO, file);
     if (folder != NULL || is_gathered)

@@ -8,6 +8,7 @@
  */
 #include "agent/check/kind.h"
 
+#include "agent/common/text.h"
 #include "base/time.h"
 
 #include <stdlib.h>
@@ -57,10 +58,8 @@ static void begin_run(struct br_runner *runner)
 
 static void time_out_run(struct br_runner *runner)
 {
-    char timeout[32];
     BR_ASSERT(runner->attempt != NULL);
-    br_duration_format(runner->config.timeout, timeout);
-    methods_of(&runner->config)->time_out(runner, timeout);
+    methods_of(&runner->config)->time_out(runner, BR_DURATION_TEXT(runner->config.timeout));
     BR_ASSERT(runner->state == BR_RUNNER_FINISHED);
 }
 

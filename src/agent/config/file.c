@@ -1,6 +1,7 @@
 /* Configuration files; see file.h. */
 #include "agent/config/file.h"
 
+#include "agent/common/text.h"
 #include "agent/config/consul_keys.h"
 #include "agent/definition/set.h"
 #include "agent/syntax/hcl.h"
@@ -38,11 +39,6 @@ struct field {
 };
 
 /* ------------------------------------------------------------------ errors */
-
-static int compare_texts(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
 
 __attribute__((format(printf, 2, 3))) static void add_error(struct reader *reader, const char *format, ...)
 {
@@ -109,7 +105,7 @@ static int report_errors(struct reader *reader, char *why)
         return br_why(why, BRUIT_ENOMEM, "out of memory");
     if (reader->error_count == 0)
         return reader->duration_error[0] == 0 ? 0 : br_why(why, BRUIT_EINVAL, "%s", reader->duration_error);
-    qsort(reader->errors, reader->error_count, sizeof reader->errors[0], compare_texts);
+    qsort(reader->errors, reader->error_count, sizeof reader->errors[0], br_compare_strings);
     int error = br_why(why, BRUIT_EINVAL, "%zu error(s) decoding:\n", reader->error_count);
     for (size_t i = 0; i < reader->error_count; i++)
         error = br_why(why, error, "%s\n* %s", why, reader->errors[i]);
@@ -340,7 +336,7 @@ static void report_unknown(struct reader *reader, const json_t *object, struct b
 {
     struct br_blob list = BR_BLOB_EMPTY, advice = BR_BLOB_EMPTY;
     BR_ASSERT(names->count > 0);
-    qsort(names->items, names->count, sizeof names->items[0], compare_texts);
+    qsort(names->items, names->count, sizeof names->items[0], br_compare_strings);
     for (size_t i = 0; i < names->count && i < ERRORS_MAX; i++) {
         const char *name = names->items[i];
         br_blob_printf(&list, "%s%.100s", i == 0 ? "" : ", ", name);

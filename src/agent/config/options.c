@@ -170,12 +170,6 @@ static int merge_file(struct br_options *options, const char *path, char *why)
     return error;
 }
 
-static bool is_directory(const char *path)
-{
-    struct stat status;
-    return stat(path, &status) == 0 && S_ISDIR(status.st_mode);
-}
-
 static bool has_config_suffix(const char *name)
 {
     const char *dot = strrchr(name, '.');
@@ -192,7 +186,7 @@ static int looks_like_config(const struct dirent *entry)
 
 static int merge_entry(struct br_options *options, const char *path, char *why)
 {
-    if (is_directory(path))
+    if (br_is_folder(path))
         return 0;
     if (has_config_suffix(path))
         br_config_note_input(&options->files, path);
@@ -294,7 +288,7 @@ int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
     for (size_t i = 0; i < flags.config_paths.count && error == 0; i++) {
         const char *path = flags.config_paths.items[i];
         br_config_note_input(&options->files, path);
-        error = is_directory(path) ? merge_directory(options, path, why) : merge_file(options, path, why);
+        error = br_is_folder(path) ? merge_directory(options, path, why) : merge_file(options, path, why);
     }
     if (error == 0)
         error = merge_invitation(options, &flags, why);

@@ -8,6 +8,8 @@
 #ifndef BR_AGENT_CONFIG_OPTIONS_H
 #define BR_AGENT_CONFIG_OPTIONS_H
 
+#include "agent/common/host.h"
+#include "agent/common/text.h"
 #include "agent/config/file.h"
 #include "agent/config/script.h"
 #include "agent/config/tags.h"

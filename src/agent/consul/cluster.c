@@ -18,10 +18,9 @@ static void write_member(struct br_http_request *request, const char *key, const
 {
     static const char versions[][12] = {"ProtocolMin", "ProtocolMax", "ProtocolCur",
                                         "DelegateMin", "DelegateMax", "DelegateCur"};
-    char address[BRUIT_ADDR_TEXT_MAX], port[8];
+    char port[8];
     struct br_json *json = &request->json;
     struct br_tag_set tags;
-    br_addr_format_ip(&member->addr, address);
     br_tag_set_read(&tags, member->meta);
     if (request->agent->options.consul != NULL && br_consul_server_port(member) != 0) {
         (void)snprintf(port, sizeof port, "%u", br_consul_server_port(member));
@@ -30,7 +29,7 @@ static void write_member(struct br_http_request *request, const char *key, const
     }
     br_json_object(json, key);
     br_json_text(json, "Name", member->name);
-    br_json_string(json, "Addr", address);
+    br_json_string(json, "Addr", BR_IP_TEXT(member->addr));
     br_json_uint(json, "Port", member->addr.port);
     br_json_object(json, "Tags");
     for (size_t i = 0; i < tags.count; i++) {
@@ -60,19 +59,15 @@ static void write_coordinate(struct br_json *json, const struct bruit_coordinate
 /* Nomad warns at each look unless it learns that the mesh is off. Any token may read this, so it has no secrets. */
 static void write_debug_config(struct br_json *json, const struct br_agent *agent)
 {
-    char address[BRUIT_ADDR_TEXT_MAX], url[BRUIT_ADDR_TEXT_MAX + 8];
     struct bruit_member self = br_agent_self(agent);
     br_json_object(json, "DebugConfig");
-    br_addr_format_ip(&self.addr, address);
-    br_json_string(json, "AdvertiseAddrLAN", address);
+    br_json_string(json, "AdvertiseAddrLAN", BR_IP_TEXT(self.addr));
     br_json_bool(json, "ConnectEnabled", false);
     br_json_string(json, "Datacenter", agent->options.datacenter);
     br_json_printf(json, "GRPCPort", "-1");
     br_json_printf(json, "GRPCTLSPort", "-1");
     br_json_string(json, "NodeName", agent->options.name);
-    br_addr_format(&self.addr, address);
-    (void)snprintf(url, sizeof url, "tcp://%s", address);
-    br_json_string(json, "SerfAdvertiseAddrLAN", url);
+    br_json_printf(json, "SerfAdvertiseAddrLAN", "\"tcp://%s\"", BR_ADDR_TEXT(self.addr));
     br_json_bool(json, "ServerMode", agent->options.is_server);
     br_json_close(json);
 }

@@ -200,7 +200,7 @@ void br_consul_list_events(struct br_http_request *request)
     bruit_time wait;
     if (!br_consul_read_wait(request, &wait))
         return;
-    if (text != NULL && text[0] != 0 && !br_consul_parse_number(text, &index))
+    if (text != NULL && text[0] != 0 && !br_number_parse(text, &index))
         br_http_fail(request, 400, "Invalid index");
     else if (index == list_events(request, NULL))
         br_http_suspend(request, &consul->event_queries, wait, answer_with_events);

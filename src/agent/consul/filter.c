@@ -1,9 +1,11 @@
 /* Parses and evaluates filter expressions; filter.h has the grammar. */
 #include "agent/consul/filter.h"
 
+#include "agent/common/text.h"
 #include "agent/consul/value.h"
 #include "base/check.h"
 #include "base/pattern.h"
+#include "text/flags.h"
 #include "text/why.h"
 
 #include <ctype.h>
@@ -223,9 +225,8 @@ static bool check_comparison(struct parser *parser, struct term *term)
     if (term->operation != EQUALS)
         return reject(parser, "a number or bool takes only == and !=");
     if (field->kind == BR_FIELD_NUMBER)
-        return br_consul_parse_number(term->value, &term->number) ||
-               reject(parser, "expected a whole number");
-    bool is_valid = br_consul_parse_bool(term->value, &truth);
+        return br_number_parse(term->value, &term->number) || reject(parser, "expected a whole number");
+    bool is_valid = br_switch_parse(term->value, &truth);
     term->number = truth;
     return is_valid || reject(parser, "expected true or false");
 }

@@ -7,6 +7,7 @@
 #define BR_AGENT_CONSUL_FLAGS_H
 
 #include "agent/access/tokens.h"
+#include "agent/common/text.h"
 #include "agent/consul/value.h"
 #include "text/blob.h"
 
@@ -74,7 +75,7 @@ static inline bool br_kv_flags_parse(struct bruit_bytes record, uint64_t actor, 
     if (record.size < size || memcmp(record.data, text, size) != 0)
         return false;
     (void)snprintf(text, sizeof text, "%.*s", BR_PRINT_BYTES(record));
-    return br_consul_parse_number(text + size, out);
+    return br_number_parse(text + size, out);
 }
 
 /* Is this the record of flags of any write? RPC and programs can put other values below the prefix too. */

@@ -390,7 +390,7 @@ static bool read_write_params(struct br_http_request *request, uint64_t *flags)
         br_http_fail(request, 400, "Conflicting flags: cas, acquire and release exclude each other");
     else if (conditions > 0)
         br_consul_refuse(request, has_cas ? BR_LACKS_CAS : BR_LACKS_LOCKS);
-    else if (text != NULL && !br_consul_parse_number(text, flags))
+    else if (text != NULL && !br_number_parse(text, flags))
         br_http_fail(request, 400, "Invalid value for ?flags: write a whole number below 2^64");
     else
         return br_consul_check_scope(request);
@@ -399,11 +399,9 @@ static bool read_write_params(struct br_http_request *request, uint64_t *flags)
 
 static void log_recursive_delete(struct br_http_request *request)
 {
-    char peer[BRUIT_ADDR_TEXT_MAX];
-    struct bruit_addr addr = br_http_peer(request);
-    br_addr_format(&addr, peer);
     BR_LOG(request->agent, INFO, "Deleting all keys under '%s', by %s from %s",
-           BR_ESCAPED(br_bytes_string(request->rest)), br_http_token(request)->label, peer);
+           BR_ESCAPED(br_bytes_string(request->rest)), br_http_token(request)->label,
+           BR_ADDR_TEXT(br_http_peer(request)));
 }
 
 /* A delete that finds nothing would be confirmed without a write, although the key may well exist. */

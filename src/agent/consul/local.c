@@ -262,7 +262,7 @@ static int set_maintenance(struct br_http_request *request, char why[BR_WHY_MAX]
         return br_why(why, BRUIT_EINVAL, "Missing service ID");
     if (enable == NULL)
         return br_why(why, BRUIT_EINVAL, "Missing value for enable");
-    if (!br_consul_parse_bool(enable, &is_enabled))
+    if (!br_switch_parse(enable, &is_enabled))
         return br_why(why, BRUIT_EINVAL, "Invalid value for enable: write true or false");
     return br_local_set_maintenance(local_of(request), request->rest, is_enabled,
                                     br_http_param(request, "reason"), why);

@@ -18,9 +18,7 @@ static void call_with_body(struct br_http_request *request, const struct br_api_
         br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
     else
         br_api_call(request, command, br_blob_bytes(body));
-    if (body->data != NULL)
-        explicit_bzero(body->data, body->size);
-    br_blob_release(body);
+    br_secret_release(body);
 }
 
 /* A success has no body. */
@@ -78,7 +76,7 @@ static struct bruit_bytes take_until(struct bruit_bytes *text, const char *stop)
 static void write_json_line(struct br_json *json, struct bruit_bytes line)
 {
     char level[8] = "", time_text[24] = "";
-    uint64_t now_ms = br_recorder_now();
+    uint64_t now_ms = br_wall_ms();
     struct tm parts;
     (void)take_until(&line, "[");
     struct bruit_bytes upper = take_until(&line, "] "), module = take_until(&line, ": ");
@@ -214,8 +212,7 @@ void br_consul_operate_keyring(struct br_http_request *request)
         return;
     if (!br_http_is_trusted(request))
         br_http_fail(request, 403, BR_HTTP_UNTRUSTED, "the keyring");
-    else if (relays != NULL && relays[0] != 0 &&
-             (!br_consul_parse_number(relays, &relay_count) || relay_count > 5))
+    else if (relays != NULL && relays[0] != 0 && (!br_number_parse(relays, &relay_count) || relay_count > 5))
         br_http_fail(request, 400,
                      "Bad request: Invalid relay-factor: Relay factor must be in range: [0, 5]");
     else if (is_local && !is_list)

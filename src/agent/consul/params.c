@@ -39,7 +39,7 @@ bool br_consul_read_flag(struct br_http_request *request, const char *name, bool
 {
     const char *text = br_http_param(request, name);
     *out = text != NULL;
-    if (text == NULL || *text == 0 || br_consul_parse_bool(text, out))
+    if (text == NULL || *text == 0 || br_switch_parse(text, out))
         return true;
     br_http_fail(request, 400, "Invalid value for ?%s", name);
     return false;

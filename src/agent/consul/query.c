@@ -200,9 +200,7 @@ static void answer_from_result(struct br_http_request *request)
 
 uint64_t br_consul_next_index(uint64_t previous)
 {
-    uv_timeval64_t wall = {0};
-    (void)uv_gettimeofday(&wall); /* without a clock, the index only counts */
-    uint64_t index = br_index_of_time((bruit_time)(wall.tv_sec * 1000000 + wall.tv_usec) * BRUIT_MICROSECOND);
+    uint64_t index = br_index_of_time(br_wall_time()); /* without a clock, the index only counts */
     return index > previous ? index : previous + 1;
 }
 
@@ -287,8 +285,7 @@ static void deliver_answer(struct result *result, bool has_changed)
         struct br_http_request *reader = BR_LIST_OF(result->readers.next, struct br_http_request, link);
         const char *text = br_http_param(reader, "index");
         uint64_t index = 0;
-        if (!reader->is_overdue && text != NULL && br_consul_parse_number(text, &index) &&
-            is_current_index(result, index))
+        if (!reader->is_overdue && text != NULL && br_number_parse(text, &index) && is_current_index(result, index))
             br_list_push_back(&result->waiters, br_list_pop_front(&result->readers));
         else
             finish_query(reader);
@@ -411,7 +408,7 @@ static bool read_query_params(struct br_http_request *request, uint64_t *index, 
     const char *rival = br_http_param(request, "stale") != NULL ? "stale" : "cached";
     if (br_http_param(request, "consistent") != NULL && br_http_param(request, rival) != NULL)
         br_http_fail(request, 400, "Cannot specify ?%s with ?consistent, conflicting semantics.", rival);
-    else if (text != NULL && *text != 0 && !br_consul_parse_number(text, index))
+    else if (text != NULL && *text != 0 && !br_number_parse(text, index))
         br_http_fail(request, 400, "Invalid index");
     else
         return br_consul_check_scope(request) && br_consul_read_wait(request, wait);

@@ -56,7 +56,7 @@ void br_rank_for_query(struct br_http_request *request, const struct br_catalog 
     size_t count = rows->size / sizeof *all, kept = 0;
     uint64_t limit = 0;
     BR_ASSERT(json->depth == 0);
-    if (text != NULL && *text != 0 && !br_consul_parse_number(text, &limit)) {
+    if (text != NULL && *text != 0 && !br_number_parse(text, &limit)) {
         br_http_fail(request, 400, "Bad limit: it must be a number of instances, or 0 for all");
         return;
     }

@@ -50,13 +50,10 @@ struct br_consul_refusals {
 
 static void describe_client(const struct br_http_request *request, char out[CLIENT_TEXT_MAX])
 {
-    char address[BRUIT_ADDR_TEXT_MAX];
-    struct bruit_addr peer = br_http_peer(request);
     const char *program = br_http_header(request, "User-Agent");
-    br_addr_format_ip(&peer, address);
     (void)snprintf(out, CLIENT_TEXT_MAX, "%.60s at %.45s",
                    program == NULL || program[0] == 0 ? "a client" : BR_ESCAPED(br_bytes_string(program)),
-                   address);
+                   BR_IP_TEXT(br_http_peer(request)));
 }
 
 static void remember_client(struct br_consul_refusals *refusals, const char client[CLIENT_TEXT_MAX])
@@ -121,12 +118,12 @@ void br_consul_write_refusals(const struct br_consul *consul, bruit_time now, st
     for (size_t lack = 0; lack < BR_LACK_COUNT; lack++) {
         const struct br_consul_refusals *refusals = &consul->refusals[lack];
         struct br_blob text = BR_BLOB_EMPTY;
-        char age[32];
         if (refusals->count == 0)
             continue;
-        br_duration_format(br_time_since(refusals->last_at, now) / BRUIT_SECOND * BRUIT_SECOND, age);
         br_blob_printf(&text, "%" PRIu64 " request%s, the last %s ago, from %s", refusals->count,
-                       refusals->count == 1 ? "" : "s", age, refusals->clients[0]);
+                       refusals->count == 1 ? "" : "s",
+                       BR_DURATION_TEXT(br_time_since(refusals->last_at, now) / BRUIT_SECOND * BRUIT_SECOND),
+                       refusals->clients[0]);
         for (size_t i = 1; i < CLIENTS_MAX && refusals->clients[i][0] != 0; i++)
             br_blob_printf(&text, " and %s", refusals->clients[i]);
         br_pack_text(out, lacks[lack].name, br_blob_bytes(&text));

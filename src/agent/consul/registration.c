@@ -6,6 +6,7 @@
 #include "agent/consul/registration.h"
 
 #include "agent/access/rights.h"
+#include "agent/common/text.h"
 #include "agent/service/local.h"
 #include "base/check.h"
 
@@ -82,11 +83,6 @@ static void plan_record(struct br_registration *plan, const char *service, const
     br_blob_release(&value);
 }
 
-static int compare_first_texts(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* Takes over `definition`. The maps are sorted, or a client that orders them differently would change the node. */
 static void plan_definition(struct br_registration *plan, json_t *definition)
 {
@@ -97,8 +93,8 @@ static void plan_definition(struct br_registration *plan, json_t *definition)
     } else {
         if (record.weight_passing == 0) /* Go's client sends zeros for absent weights */
             record.weight_passing = record.weight_warning = 1;
-        qsort((void *)record.meta, record.meta_count, sizeof *record.meta, compare_first_texts);
-        qsort((void *)record.addresses, record.address_count, sizeof *record.addresses, compare_first_texts);
+        qsort((void *)record.meta, record.meta_count, sizeof *record.meta, br_compare_strings);
+        qsort((void *)record.addresses, record.address_count, sizeof *record.addresses, br_compare_strings);
         plan_record(plan, record.id, "", &record);
     }
     free(lists);

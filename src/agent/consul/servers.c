@@ -32,7 +32,7 @@ uint16_t br_consul_server_port(const struct bruit_status_member *member)
     if (br_serf_tags_find(member->meta, br_bytes_text("port"), &value) ||
         br_serf_tags_find(member->meta, br_bytes_text(BR_SERVER_PORT_TAG), &value))
         (void)snprintf(text, sizeof text, "%.*s", BR_PRINT_BYTES(value));
-    bool is_port = br_consul_parse_number(text, &port) && port > 0 && port <= UINT16_MAX;
+    bool is_port = br_number_parse(text, &port) && port > 0 && port <= UINT16_MAX;
     return is_port ? (uint16_t)port : BR_SERVER_PORT_DEFAULT;
 }
 
@@ -98,12 +98,8 @@ static void write_peers(struct br_http_request *request, size_t count_max)
     struct live_servers servers = list_shown_servers(request->agent);
     for (size_t i = 0; i < servers.count && i < count_max; i++)
         br_json_string(&request->json, NULL, servers.items[i].address);
-    if (servers.count == 0) {
-        char address[BRUIT_ADDR_TEXT_MAX];
-        struct bruit_member self = br_agent_self(request->agent);
-        br_addr_format(&self.addr, address);
-        br_json_string(&request->json, NULL, address);
-    }
+    if (servers.count == 0)
+        br_json_string(&request->json, NULL, BR_ADDR_TEXT(br_agent_self(request->agent).addr));
     br_blob_release(&servers.memory);
 }
 

@@ -369,15 +369,12 @@ bool br_consul_receive_snapshot(struct br_http_request *request, struct bruit_by
 
 void br_consul_serve_snapshot(struct br_http_request *request)
 {
-    char peer[BRUIT_ADDR_TEXT_MAX];
-    struct bruit_addr addr = br_http_peer(request);
     struct snapshot_job *job =
         br_consul_check_scope(request) && br_gate_http(request) ? snapshot_job_of(request) : NULL;
     if (job == NULL)
         return;
-    br_addr_format(&addr, peer);
     if (job->is_restore)
         BR_LOG(request->agent, INFO, "Restoring a snapshot of %" PRIu64 " bytes for %s at %s", job->upload_size,
-               br_http_token(request)->label, peer);
+               br_http_token(request)->label, BR_ADDR_TEXT(br_http_peer(request)));
     start_snapshot_command(job);
 }

@@ -133,6 +133,13 @@ bruit_time br_agent_now(const struct br_agent *agent)
     return bruit_uv_now(agent->uv);
 }
 
+void br_agent_set_wall_time(struct br_agent *agent, bruit_time now)
+{
+    bruit_time wall = br_wall_time();
+    if (wall != 0)
+        bruit_kv_wall_time(agent->engine, wall, now);
+}
+
 void br_agent_kick(struct br_agent *agent)
 {
     if (agent->state != BR_AGENT_STOPPED)

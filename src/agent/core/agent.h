@@ -96,9 +96,6 @@ struct br_agent {
 /* Writes a log line of the component "agent". `level` is DEBUG, INFO, WARN or ERROR. */
 #define BR_LOG(agent, level, ...) br_log(&(agent)->log, BRUIT_TRACE_##level, "agent", __VA_ARGS__)
 
-/* Bytes from a peer or client, cut and escaped for the log. The text lives until the end of the enclosing block. */
-#define BR_ESCAPED(bytes) br_log_shown(bytes, (char[BR_LOG_SHOWN_MAX]){0})
-
 /* Starts an agent whose options, log and loop are set up. `features` ends with NULL. A failure stops the agent. */
 void br_agent_start(struct br_agent *agent, const struct br_feature *const *features);
 
@@ -162,5 +159,8 @@ int br_agent_check_write(const struct br_agent *agent, struct bruit_bytes key, s
 
 /* Prints a warning about the configuration; a br_options_note_fn. */
 void br_agent_print_note(void *agent, const char *note);
+
+/* Tells the store the time of day, by which it stamps writes and ends values that expire. */
+void br_agent_set_wall_time(struct br_agent *agent, bruit_time now);
 
 #endif

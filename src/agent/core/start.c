@@ -171,10 +171,8 @@ static int start_rpc_server(struct br_agent *agent)
 /* Prints a line of the banner with an address, unless the address is empty. */
 static void print_address(struct br_log *log, const char *label, struct bruit_addr addr)
 {
-    char text[BRUIT_ADDR_TEXT_MAX];
-    br_addr_format(&addr, text);
     if (addr.size != 0)
-        br_log_detail(log, "%s: '%s'", label, text);
+        br_log_detail(log, "%s: '%s'", label, BR_ADDR_TEXT(addr));
 }
 
 /* Prints the main settings with Serf's labels and alignment, which scripts parse. */

@@ -81,7 +81,6 @@ static void take_clock(struct reader *r, struct bruit_bytes text, const char *wh
 {
     uint64_t value = 0;
     bool is_number = text.size > 0, is_too_large = false;
-    char shown[BR_LOG_SHOWN_MAX];
     for (size_t i = 0; i < text.size && is_number; i++) {
         uint8_t digit = (uint8_t)(text.data[i] - '0');
         is_number = digit <= 9;
@@ -92,21 +91,20 @@ static void take_clock(struct reader *r, struct bruit_bytes text, const char *wh
     if (is_number && !is_too_large)
         *clock = value;
     else
-        br_log(r->log, BRUIT_TRACE_WARN, "serf",
-               "Failed to convert %s time: strconv.ParseUint: parsing \"%s\": %s", what,
-               br_log_shown(text, shown), is_number ? "value out of range" : "invalid syntax");
+        br_log(r->log, BRUIT_TRACE_WARN, "serf", "Failed to convert %s time: strconv.ParseUint: parsing \"%s\": %s",
+               what, BR_ESCAPED(text), is_number ? "value out of range" : "invalid syntax");
 }
 
 static void take_member(struct reader *r, struct bruit_bytes line, struct bruit_bytes whole,
                         uint64_t failed_at_s)
 {
-    char shown[BR_LOG_SHOWN_MAX], addr[sizeof r->content->known.members[0]->addr];
+    char addr[sizeof r->content->known.members[0]->addr];
     const uint8_t *blank = line.size == 0 ? NULL : memrchr(line.data, ' ', line.size);
     size_t name_size = blank == NULL ? 0 : (size_t)(blank - line.data);
     size_t addr_size = blank == NULL ? 0 : line.size - name_size - 1;
     if (blank == NULL || name_size > BRUIT_NAME_MAX || addr_size >= sizeof addr ||
         memchr(blank, 0, addr_size + 1) != NULL) {
-        br_log(r->log, BRUIT_TRACE_WARN, "serf", "Failed to parse address: %s", br_log_shown(whole, shown));
+        br_log(r->log, BRUIT_TRACE_WARN, "serf", "Failed to parse address: %s", BR_ESCAPED(whole));
         return;
     }
     memcpy(addr, blank + 1, addr_size);
@@ -183,7 +181,6 @@ static void take_fate(struct reader *r, struct bruit_bytes line)
 static void take_line(struct reader *r, struct bruit_bytes line)
 {
     struct bruit_bytes whole = line;
-    char shown[BR_LOG_SHOWN_MAX];
     if (take_prefix(&line, "alive: ")) {
         take_member(r, line, whole, 0);
     } else if (take_prefix(&line, "#failed: ")) {
@@ -212,8 +209,7 @@ static void take_line(struct reader *r, struct bruit_bytes line)
         br_known_forget_all(&r->content->known);
         r->content->clocks = (struct br_snapshot_clocks){0};
     } else if (!take_prefix(&line, "coordinate: ") && !take_prefix(&line, "#")) {
-        br_log(r->log, BRUIT_TRACE_WARN, "serf", "Unrecognized snapshot line: %s",
-               br_log_shown(whole, shown));
+        br_log(r->log, BRUIT_TRACE_WARN, "serf", "Unrecognized snapshot line: %s", BR_ESCAPED(whole));
     }
 }
 

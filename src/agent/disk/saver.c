@@ -1,20 +1,13 @@
 /* Saves small files; see saver.h. */
 #include "agent/disk/saver.h"
 
+#include "agent/common/text.h"
 #include "base/check.h"
 #include "text/libc.h"
 
 #include <stdlib.h>
 
 static void start_next_save(struct br_saver *saver);
-
-/* The content may be a keyring. */
-static void wipe_content(struct br_save *save)
-{
-    if (save->content.data != NULL)
-        explicit_bzero(save->content.data, save->content.size);
-    br_blob_release(&save->content);
-}
 
 static void write_content(void *context)
 {
@@ -24,7 +17,7 @@ static void write_content(void *context)
     saver->error =
         save->content.failed ? BRUIT_ENOMEM : save->write(save->path, br_blob_bytes(&save->content), why);
     saver->failure = saver->error == 0 ? NULL : strdup(why);
-    wipe_content(save);
+    br_secret_release(&save->content);
 }
 
 static void on_content_written(void *context)
@@ -56,7 +49,7 @@ void br_saver_save(struct br_saver *saver, struct br_save save)
 {
     BR_ASSERT(save.disk != NULL);
     BR_ASSERT(save.write != NULL);
-    wipe_content(&saver->next);
+    br_secret_release(&saver->next.content);
     saver->next = save;
     if (saver->job.state == BR_JOB_IDLE)
         start_next_save(saver);

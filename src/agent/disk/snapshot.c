@@ -1,6 +1,7 @@
 /* When and how the snapshot file is written; see snapshot.h. lines.c has the format, and known.c the members. */
 #include "agent/disk/snapshot.h"
 
+#include "agent/common/text.h"
 #include "agent/disk/lines.h"
 #include "base/check.h"
 #include "base/time.h"
@@ -320,14 +321,12 @@ static void append_member(struct br_snapshot *s, struct bruit_bytes name, const 
                           uint64_t failed_at_s, bruit_time now)
 {
     struct br_blob line = BR_BLOB_EMPTY;
-    struct bruit_addr shown = br_addr_unmapped(addr);
-    char text[BRUIT_ADDR_TEXT_MAX];
+    const char *text = BR_ADDR_TEXT(*addr);
     if (s->content.has_left || !is_writable(name))
         return;
     const struct br_known_member *known = br_known_find(&s->content.known, name);
     bool is_new = known == NULL;
     bool is_back = !is_new && failed_at_s == 0 && (known->failed_at_s != 0 || known->fate.is_discounted);
-    br_addr_format(&shown, text);
     br_known_put(&s->content.known, name, text, failed_at_s);
     if (failed_at_s != 0)
         br_lines_add_not_alive(&line, name);

@@ -80,7 +80,6 @@ static bool prepare_catalog(void *agent)
 
 static int listen_for_dns(struct br_agent *agent, struct dns *dns, struct bruit_addr bind)
 {
-    char text[BRUIT_ADDR_TEXT_MAX];
     struct br_dns_server_options options = {
         .loop = &agent->loop,
         .bind = bind,
@@ -90,13 +89,12 @@ static int listen_for_dns(struct br_agent *agent, struct dns *dns, struct bruit_
         .is_ready = prepare_catalog,
         .context = agent,
     };
-    (void)br_addr_format(&bind, text);
     int error = bind.port != 0 ? br_dns_server_open(&dns->servers[dns->server_count], &options) : UV_EINVAL;
     dns->server_count += error == 0;
     if (error == 0)
-        BR_LOG(agent, INFO, "Answering DNS queries on %s", text);
+        BR_LOG(agent, INFO, "Answering DNS queries on %s", BR_ADDR_TEXT(bind));
     else
-        (void)snprintf(agent->why, BR_WHY_MAX, "cannot listen on %s: %s: %s", text, uv_strerror(error),
+        (void)snprintf(agent->why, BR_WHY_MAX, "cannot listen on %s: %s: %s", BR_ADDR_TEXT(bind), uv_strerror(error),
                        error == UV_EACCES ? "a port below 1024 needs CAP_NET_BIND_SERVICE; or use 8600"
                                           : "give -dns-addr an address of this host and a free port above 0");
     return br_uv_error(error);

@@ -1,6 +1,7 @@
 /* See pipeline.h. Each step narrows or sorts a list, and the last may make a text. */
 #include "agent/dropin/pipeline.h"
 
+#include "agent/common/text.h"
 #include "agent/dropin/arithmetic.h"
 #include "agent/syntax/hcl_text.h"
 #include "base/check.h"
@@ -283,16 +284,14 @@ static int write_attributes(struct br_pipeline *pipeline, const struct template_
 {
     static const struct br_interface sample = {.addr.size = 4};
     struct bruit_addr addr;
-    char address[BRUIT_ADDR_TEXT_MAX];
     bool is_name = strcmp(step->words[1], "name") == 0, is_join = strcmp(step->words[0], "join") == 0;
     if (!is_name && !br_interface_attribute(&sample, step->words[1], &addr))
         return br_why(pipeline->why, BRUIT_EINVAL, "%s takes address, name, network, first_usable or last_usable",
                       step->words[0]);
     for (size_t i = 0; i < pipeline->list.count && (is_join || i == 0); i++) {
         (void)br_interface_attribute(&pipeline->list.items[i], step->words[1], &addr); /* false for the name */
-        (void)br_addr_format_ip(&addr, address);
         br_blob_printf(pipeline->out, "%s%s", i == 0 ? "" : step->words[2],
-                       is_name ? pipeline->list.items[i].name : address);
+                       is_name ? pipeline->list.items[i].name : BR_IP_TEXT(addr));
     }
     pipeline->state = BR_PIPELINE_TEXT;
     return 0;

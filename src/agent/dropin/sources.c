@@ -14,12 +14,6 @@
 /* Consul's container writes $CONSUL_LOCAL_CONFIG into this file of $CONSUL_CONFIG_DIR. */
 #define LOCAL_FILE "local.json"
 
-static const char *consul_variable(const char *name)
-{
-    const char *value = getenv(name);
-    return value == NULL ? "" : value;
-}
-
 /* ------------------------------------------------------------------ the command line */
 
 struct consul_flag {
@@ -200,17 +194,11 @@ static int read_consul_file(struct br_settings_reader *reader, const char *path)
     return br_why(reader->why, error, "Error reading the configuration: %s", reader->why);
 }
 
-static bool is_consul_folder(const char *path)
-{
-    struct stat status;
-    return stat(path, &status) == 0 && S_ISDIR(status.st_mode);
-}
-
 static bool has_local_config(const char *folder)
 {
     struct stat given, named;
-    return consul_variable("CONSUL_LOCAL_CONFIG")[0] != 0 && stat(folder, &given) == 0 &&
-           stat(consul_variable("CONSUL_CONFIG_DIR"), &named) == 0 && given.st_dev == named.st_dev &&
+    return br_getenv_or("CONSUL_LOCAL_CONFIG", "")[0] != 0 && stat(folder, &given) == 0 &&
+           stat(br_getenv_or("CONSUL_CONFIG_DIR", ""), &named) == 0 && given.st_dev == named.st_dev &&
            given.st_ino == named.st_ino;
 }
 
@@ -225,7 +213,8 @@ static bool is_local_config(const char *path)
 
 static int read_local_config(struct br_settings_reader *reader)
 {
-    return br_dropin_read_text(reader, "$CONSUL_LOCAL_CONFIG", br_bytes_string(consul_variable("CONSUL_LOCAL_CONFIG")));
+    return br_dropin_read_text(reader, "$CONSUL_LOCAL_CONFIG",
+                               br_bytes_string(br_getenv_or("CONSUL_LOCAL_CONFIG", "")));
 }
 
 static int read_folder_entry(struct br_settings_reader *reader, const char *folder, const char *name)
@@ -235,7 +224,7 @@ static int read_folder_entry(struct br_settings_reader *reader, const char *fold
     const char *path = br_blob_string(&joined);
     bool is_wanted =
         br_setting_text(reader->settings, "-config-format")[0] != 0 || has_json_suffix(path) || br_hcl_has_suffix(path);
-    int error = is_wanted && !is_consul_folder(path) ? br_dropin_read_path(reader, path) : 0;
+    int error = is_wanted && !br_is_folder(path) ? br_dropin_read_path(reader, path) : 0;
     br_blob_release(&joined);
     return error;
 }
@@ -271,7 +260,7 @@ int br_dropin_read_path(struct br_settings_reader *parent, const char *path)
         return read_local_config(&reader);
     br_config_note_input(reader.files, path);
     int error = reader.is_repeat ? 0 : br_settings_add_flag(&reader, "config-dir", path);
-    return error != 0 ? error : (is_consul_folder(path) ? read_consul_folder : read_consul_file)(&reader, path);
+    return error != 0 ? error : (br_is_folder(path) ? read_consul_folder : read_consul_file)(&reader, path);
 }
 
 static int read_consul_paths(struct br_settings_reader *reader)
@@ -291,11 +280,10 @@ static int read_consul_paths(struct br_settings_reader *reader)
 static int add_interface_variable(struct br_settings_reader *reader, const char *variable, const char *flag)
 {
     struct br_blob template = BR_BLOB_EMPTY;
-    if (consul_variable(variable)[0] == 0)
+    if (br_getenv_or(variable, "")[0] == 0)
         return 0;
-    br_blob_printf(&template,
-                   "{{ GetAllInterfaces | include `name` `^%s$` | include `type` `IPv4` | attr `address` }}",
-                   consul_variable(variable));
+    br_blob_printf(&template, "{{ GetAllInterfaces | include `name` `^%s$` | include `type` `IPv4` | attr `address` }}",
+                   br_getenv_or(variable, ""));
     int error = br_settings_add_flag(reader, flag, br_blob_string(&template));
     br_blob_release(&template);
     return error;
@@ -304,7 +292,7 @@ static int add_interface_variable(struct br_settings_reader *reader, const char 
 /* These count as flags that stand before the others. */
 static int add_variables(struct br_settings_reader *reader)
 {
-    const char *data_dir = consul_variable("CONSUL_DATA_DIR");
+    const char *data_dir = br_getenv_or("CONSUL_DATA_DIR", "");
     int error = data_dir[0] == 0 ? 0 : br_settings_add_flag(reader, "data-dir", data_dir);
     if (error == 0)
         error = add_interface_variable(reader, "CONSUL_BIND_INTERFACE", "bind");
@@ -317,9 +305,9 @@ static int add_early_sources(struct br_settings_reader *reader, const struct br_
 {
     static const char *const dev_flags[][2] = {
         {"server", "true"}, {"bind", "127.0.0.1"}, {"log-level", "debug"}};
-    const char *config_dir = consul_variable("CONSUL_CONFIG_DIR");
+    const char *config_dir = br_getenv_or("CONSUL_CONFIG_DIR", "");
     int error = br_settings_add_defaults(reader);
-    if (error == 0 && is_consul_folder(config_dir))
+    if (error == 0 && br_is_folder(config_dir))
         error = br_settings_add_flag(reader, "config-file", config_dir);
     if (error == 0)
         error = add_consul_flags(reader, options, FLAGS_WITHOUT_KEY);
@@ -327,7 +315,7 @@ static int add_early_sources(struct br_settings_reader *reader, const struct br_
         error = br_settings_add_flag(reader, dev_flags[i][0], dev_flags[i][1]);
     if (error == 0)
         error = add_consul_flags(reader, options, FLAG_LISTS);
-    return error != 0 || is_consul_folder(config_dir) ? error : read_local_config(reader);
+    return error != 0 || br_is_folder(config_dir) ? error : read_local_config(reader);
 }
 
 static int add_late_sources(struct br_settings_reader *reader, const struct br_options *options)

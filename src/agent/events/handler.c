@@ -1,6 +1,7 @@
 /* The queues of event handlers; see handler.h. */
 #include "agent/events/handler.h"
 
+#include "agent/common/text.h"
 #include "base/check.h"
 #include "base/list.h"
 #include "text/libc.h"
@@ -261,14 +262,13 @@ static struct bruit_bytes last_line(struct bruit_bytes text)
 /* Counts and logs a run that did not succeed, with the last line of its output, which usually has the cause. */
 static void report_failure(struct br_handlers *handlers, const struct br_process *process)
 {
-    char reason[96], timeout[32], line[BR_LOG_SHOWN_MAX];
+    char reason[96], line[BR_LOG_SHOWN_MAX];
     const char *advice = process->exit_status == 126   ? " (not executable: try chmod +x)"
                          : process->exit_status == 127 ? " (not found: check the path and the #! line)"
                                                        : "";
     (void)br_log_shown(last_line(br_blob_bytes(&process->output)), line);
-    br_duration_format(handlers->timeout, timeout);
     if (process->error == UV_ETIMEDOUT)
-        (void)snprintf(reason, sizeof reason, "it did not end within %s", timeout);
+        (void)snprintf(reason, sizeof reason, "it did not end within %s", BR_DURATION_TEXT(handlers->timeout));
     else if (process->error != 0)
         (void)uv_strerror_r(process->error, reason, sizeof reason);
     else if (process->signal != 0)

@@ -1,6 +1,7 @@
 /* The input of event handlers; see script_input.h. */
 #include "agent/events/script_input.h"
 
+#include "agent/common/text.h"
 #include "agent/config/tags.h"
 #include "base/check.h"
 #include "codec/addr.h"
@@ -47,12 +48,9 @@ static void add_field(struct br_blob *out, struct bruit_bytes text, const char *
 static void add_member_line(struct br_blob *out, const struct bruit_status_member *member)
 {
     struct br_tag_set tags;
-    struct bruit_addr addr = br_addr_unmapped(&member->addr);
-    char ip[BRUIT_ADDR_TEXT_MAX];
     br_tag_set_read(&tags, member->meta);
-    br_addr_format_ip(&addr, ip);
     add_field(out, member->name, "\t");
-    add_field(out, br_bytes_string(ip), "\t");
+    add_field(out, br_bytes_string(BR_IP_TEXT(member->addr)), "\t");
     add_field(out, br_tag_set_get(&tags, br_bytes_text("role")), "\t");
     for (size_t i = 0; i < tags.count; i++) {
         add_field(out, tags.tags[i].key, "=");

@@ -68,14 +68,13 @@ static struct polled_path *find_polled_path(const struct br_agent *agent, const 
 static bool is_new_config_file(const struct polled_path *folder, const char *name)
 {
     char path[PATH_MAX];
-    struct stat status;
     const char *suffix = strrchr(name, '.');
     if (suffix == NULL || (strcasecmp(suffix, ".json") != 0 && strcasecmp(suffix, ".hcl") != 0))
         return false;
     (void)snprintf(path, sizeof path, "%s%s%s", folder->path,
                    folder->path[strlen(folder->path) - 1] == '/' ? "" : "/", name);
     const struct polled_path *file = find_polled_path(folder->agent, path);
-    return (file == NULL || file->is_missing) && (stat(path, &status) != 0 || !S_ISDIR(status.st_mode));
+    return (file == NULL || file->is_missing) && !br_is_folder(path);
 }
 
 /*

@@ -73,15 +73,12 @@ static const char *failure_detail(const struct bruit_uv_join_result *result)
 /* Describes why one address failed, in Go's words, because people search for them. */
 static void describe_failure(struct br_blob *out, const struct bruit_uv_join_result *result)
 {
-    char ip[BRUIT_ADDR_TEXT_MAX], addr[BRUIT_ADDR_TEXT_MAX];
     if (result->addr.size == 0) {
         br_blob_text(out, result->text);
         return;
     }
-    struct bruit_addr unmapped = br_addr_unmapped(&result->addr);
-    br_addr_format_ip(&unmapped, ip);
-    br_addr_format(&unmapped, addr);
-    br_blob_printf(out, "Failed to join %s: ", ip);
+    const char *addr = BR_ADDR_TEXT(result->addr);
+    br_blob_printf(out, "Failed to join %s: ", BR_IP_TEXT(result->addr));
     switch (result->error) {
     case BRUIT_EREFUSED: br_blob_printf(out, "dial tcp %s: connect: connection refused", addr); break;
     case BRUIT_EUNREACHABLE: br_blob_printf(out, "dial tcp %s: connect: no route to host", addr); break;
@@ -287,7 +284,6 @@ static void on_retry_timer(uv_timer_t *timer)
 /* Schedules the next attempt, or stops the agent after -retry-max intervals in which no address answered. */
 static void retry_later(struct br_agent *agent, struct retry *retry, const struct br_join_result *result)
 {
-    char text[32];
     retry->has_reached_itself |= result->error == NULL;
     retry->failures += retry->waited == 0 || retry->waited >= agent->options.retry_interval;
     if (!retry->has_reached_itself && agent->options.retry_max > 0 &&
@@ -297,11 +293,10 @@ static void retry_later(struct br_agent *agent, struct retry *retry, const struc
         return;
     }
     bruit_time delay = br_join_retry_delay(agent, &retry->waited);
-    br_duration_format(delay, text);
     if (result->error != NULL)
-        BR_LOG(agent, WARN, "Join failed: %s, retrying in %s", result->error, text);
+        BR_LOG(agent, WARN, "Join failed: %s, retrying in %s", result->error, BR_DURATION_TEXT(delay));
     else
-        BR_LOG(agent, INFO, "No other member has answered yet, retrying in %s", text);
+        BR_LOG(agent, INFO, "No other member has answered yet, retrying in %s", BR_DURATION_TEXT(delay));
     br_agent_start_timer(agent, &retry->timer, on_retry_timer, delay);
 }
 

@@ -76,17 +76,7 @@ static const char *const limits[] = {"", "memory", "keys", "writers", "siblings"
 static uint64_t read_wall_clock(void *context)
 {
     (void)context;
-    struct timespec wall;
-    if (clock_gettime(CLOCK_REALTIME, &wall) != 0 || wall.tv_sec <= 0)
-        return 0;
-    return (uint64_t)wall.tv_sec * BRUIT_SECOND + (uint64_t)wall.tv_nsec;
-}
-
-void br_agent_set_wall_time(struct br_agent *agent, bruit_time now)
-{
-    uint64_t unix_ns = read_wall_clock(NULL);
-    if (unix_ns != 0)
-        bruit_kv_wall_time(agent->engine, unix_ns, now);
+    return br_wall_time();
 }
 
 /* ------------------------------------------------------------------ reading */

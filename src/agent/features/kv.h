@@ -7,9 +7,6 @@
 /* The values of "Lifetime", in the order of enum bruit_kv_lifetime. NULL ends them. */
 extern const char *const br_kv_lifetime_words[];
 
-/* Gives the module the wall time, with which it stamps writes. */
-void br_agent_set_wall_time(struct br_agent *agent, bruit_time now);
-
 /* The error for a key that this agent lacks: why the key may exist, or BR_RPC_NO_SUCH_KEY. */
 const char *br_agent_explain_missing_key(const struct br_agent *agent);
 

@@ -30,14 +30,11 @@ static void write_owner(struct br_blob *out, struct bruit_engine *engine, bruit_
 {
     struct bruit_member member = {.node = 0};
     struct bruit_owner_info info = {.share = 0};
-    char text[BRUIT_ADDR_TEXT_MAX];
     (void)bruit_member_get(engine, node, &member);
     BR_ASSERT(member.node == node);
     (void)bruit_owner_get(engine, node, &info); /* the caller has just asked the module */
-    struct bruit_addr addr = br_addr_unmapped(&member.addr);
-    br_addr_format(&addr, text);
     br_pack_map(out, NULL, total_weight != NULL ? 5 : 3);
-    br_pack_string(out, "Addr", text);
+    br_pack_string(out, "Addr", BR_ADDR_TEXT(member.addr));
     br_pack_text(out, "Name", member.name);
     if (total_weight != NULL) {
         br_pack_float(out, "Share", *total_weight == 0 ? 0 : info.site.weight / (double)*total_weight);

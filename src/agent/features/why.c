@@ -129,7 +129,7 @@ static const char *execute_why(struct br_request *request)
         br_pack_uint(out, "Time", line->wall_ms);
     }
     br_rpc_end_array(out, list);
-    br_pack_uint(out, "Now", br_recorder_now());
+    br_pack_uint(out, "Now", br_wall_ms());
     write_reach(out, request->agent->engine);
     if (is_revoked(request->agent, args->name))
         br_pack_bool(out, "Revoked", true);

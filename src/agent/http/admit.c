@@ -257,13 +257,10 @@ static bool ends_in_literal_name(const struct br_http_request *request, const st
 /* The web page and "bruit consul" first ask without a token, which is not worth a line. */
 static void log_unknown_token(const struct br_http_connection *connection, const struct br_http_attempt *attempt)
 {
-    char peer[BRUIT_ADDR_TEXT_MAX];
-    struct bruit_addr addr = br_http_peer(&connection->request);
     bool has_token = attempt->token_header != NULL || attempt->token_param != NULL || attempt->authorization != NULL;
-    if (!has_token || br_http_guard_token(&connection->http->guard, attempt) != NULL)
-        return;
-    br_addr_format(&addr, peer);
-    br_access_log_stranger(connection->http->options.access, "HTTP", peer);
+    if (has_token && br_http_guard_token(&connection->http->guard, attempt) == NULL)
+        br_access_log_stranger(connection->http->options.access, "HTTP",
+                               BR_ADDR_TEXT(br_http_peer(&connection->request)));
 }
 
 static bool admit_list(struct br_http_connection *connection, const struct br_http_attempt *attempt)
@@ -362,11 +359,10 @@ const struct br_token *br_http_token(const struct br_http_request *request)
 
 void br_http_deny(struct br_http_request *request, const char *why)
 {
-    char route[80], peer[BRUIT_ADDR_TEXT_MAX];
-    struct bruit_addr addr = br_http_peer(request);
-    br_addr_format(&addr, peer);
+    char route[80];
     (void)snprintf(route, sizeof route, "%s %s", method_names[__builtin_ctz(request->method)], request->route->path);
-    br_access_log_refusal(BR_HTTP_CONNECTION_OF(request)->http->options.access, route, peer, why);
+    br_access_log_refusal(BR_HTTP_CONNECTION_OF(request)->http->options.access, route,
+                          BR_ADDR_TEXT(br_http_peer(request)), why);
     br_http_fail(request, 403, "%s", why);
 }
 

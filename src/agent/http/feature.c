@@ -39,11 +39,8 @@ static int prepare_tls(struct br_agent *agent, struct br_http_options *options)
 static void log_failed_handshake(struct br_agent *agent, const struct bruit_addr *peer, const char *reason,
                                  bool is_repeat)
 {
-    char text[BRUIT_ADDR_TEXT_MAX];
-    struct bruit_addr plain = br_addr_unmapped(peer);
-    br_addr_format(&plain, text);
     br_log(&agent->log, is_repeat ? BRUIT_TRACE_DEBUG : BRUIT_TRACE_WARN, "agent",
-           "The TLS handshake with %s failed: %s", text, reason);
+           "The TLS handshake with %s failed: %s", BR_ADDR_TEXT(*peer), reason);
 }
 
 static int open_http(struct br_agent *agent)
@@ -129,14 +126,11 @@ bool br_agent_warn_of_open_http(struct br_agent *agent)
 
 static void announce_http(struct br_agent *agent)
 {
-    char text[BRUIT_ADDR_TEXT_MAX];
     struct bruit_addr addr;
     const struct br_http *server = br_agent_http(agent);
     bool is_tls;
-    for (size_t i = 0; server != NULL && br_http_bound(server, i, &addr, &is_tls); i++) {
-        br_addr_format(&addr, text);
-        br_log_detail(&agent->log, "%22s addr: '%s'", is_tls ? "HTTPS" : "HTTP", text);
-    }
+    for (size_t i = 0; server != NULL && br_http_bound(server, i, &addr, &is_tls); i++)
+        br_log_detail(&agent->log, "%22s addr: '%s'", is_tls ? "HTTPS" : "HTTP", BR_ADDR_TEXT(addr));
     if (!br_agent_warn_of_open_http(agent) && agent->access.tokens.count == 0 &&
         find_exposed_addr(server, &addr))
         BR_LOG(agent, WARN, BR_CLOSED_HTTP_WARNING);

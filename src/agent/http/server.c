@@ -175,7 +175,6 @@ static bool start_daemon(struct br_http *http, struct br_http_daemon *daemon)
 
 static int start_listeners(struct br_http *http, struct br_http_daemon *daemon, char why[BR_WHY_MAX])
 {
-    char text[BRUIT_ADDR_TEXT_MAX];
     bool is_tls = daemon == &http->secure;
     const struct br_listen_addrs *binds = is_tls ? &http->options.tls_binds : &http->options.binds;
     for (size_t i = 0; i < binds->count; i++, http->listener_count++) {
@@ -184,9 +183,8 @@ static int start_listeners(struct br_http *http, struct br_http_daemon *daemon, 
         int error = fd < 0 ? fd
                            : br_uv_listener_start(listener, http->library_turn.loop, fd,
                                                   is_tls ? on_tls_accepted : on_accepted, http);
-        br_addr_format(&binds->items[i], text);
         if (error != 0)
-            return br_why(why, BRUIT_EIO, "listen tcp %s: %s: give another -http%s-addr", text,
+            return br_why(why, BRUIT_EIO, "listen tcp %s: %s: give another -http%s-addr", BR_ADDR_TEXT(binds->items[i]),
                           uv_strerror(error), is_tls ? "s" : "");
         listener->accepts_max = is_tls ? TLS_ACCEPTS_MAX : (int)http->surplus_max;
     }

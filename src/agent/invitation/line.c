@@ -21,13 +21,6 @@
 
 static const char digits[] = "abcdefghijklmnopqrstuvwxyz234567"; /* RFC 4648, section 6 */
 
-void br_secret_release(struct br_blob *blob)
-{
-    if (blob->data != NULL)
-        explicit_bzero(blob->data, blob->capacity);
-    br_blob_release(blob);
-}
-
 void br_invitation_release(struct br_invitation *invitation)
 {
     br_secret_release(&invitation->decoded);

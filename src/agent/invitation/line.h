@@ -13,6 +13,7 @@
 #ifndef BR_AGENT_INVITATION_LINE_H
 #define BR_AGENT_INVITATION_LINE_H
 
+#include "agent/common/text.h"
 #include "text/blob.h"
 #include "text/why.h"
 
@@ -64,8 +65,5 @@ int br_invitation_read(struct br_invitation *out, int fd, char why[BR_WHY_MAX]);
 int br_invitation_read_file(struct br_invitation *out, const char *path, char why[BR_WHY_MAX]);
 
 void br_invitation_release(struct br_invitation *invitation);
-
-/* Overwrites and releases a blob that has a secret. */
-void br_secret_release(struct br_blob *blob);
 
 #endif

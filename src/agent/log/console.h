@@ -74,6 +74,8 @@ void br_log(struct br_log *log, int level, const char *component, const char *fo
 /* Bytes that somebody else chose, cut and escaped for a line of the log. */
 #define BR_LOG_SHOWN_MAX 320
 const char *br_log_shown(struct bruit_bytes bytes, char out[BR_LOG_SHOWN_MAX]);
+/* The same, with a buffer that lives until the end of the enclosing block. */
+#define BR_ESCAPED(bytes) br_log_shown(bytes, (char[BR_LOG_SHOWN_MAX]){0})
 
 /* In the shape of bruit_env.trace, with the log as context. */
 void br_log_trace(void *log, const struct bruit_trace_record *record);

@@ -1,6 +1,7 @@
 /* The flight recorder; see recorder.h. */
 #include "agent/log/recorder.h"
 
+#include "agent/common/host.h"
 #include "base/trace.h"
 
 #include <stdio.h>
@@ -66,13 +67,6 @@ static const uint8_t refusals[] = {
 #define REFUSAL_EVERY_MS 60000
 #define PORT_CHANGED_EVERY_MS 5000
 
-uint64_t br_recorder_now(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 void br_recorder_fini(struct br_recorder *recorder)
 {
     for (size_t i = 0; i < recorder->count; i++)
@@ -114,7 +108,7 @@ static struct br_recorder_line *new_line(const char *kind, struct bruit_bytes te
     if (line == NULL)
         return NULL;
     *line = (struct br_recorder_line){
-        .wall_ms = br_recorder_now(), .kind = kind, .size = (uint32_t)text.size, .about = (uint16_t)name};
+        .wall_ms = br_wall_ms(), .kind = kind, .size = (uint32_t)text.size, .about = (uint16_t)name};
     memcpy(line->text, text.data, text.size);
     memcpy(line->text + text.size, about, name);
     return line;
@@ -172,7 +166,7 @@ static bool is_news_of_refusal(struct br_recorder *recorder, const struct bruit_
         return false;
     (void)bruit_trace_field_text(record, "reason", reason, sizeof reason);
     for (size_t i = 0; i < sizeof refusals / sizeof refusals[0]; i++) {
-        uint64_t *last = &recorder->refused_ms[refusals[i]], now = br_recorder_now();
+        uint64_t *last = &recorder->refused_ms[refusals[i]], now = br_wall_ms();
         if (strcmp(reason, bruit_drop_text(refusals[i])) != 0)
             continue;
         if (now - *last < REFUSAL_EVERY_MS)
@@ -191,8 +185,8 @@ void br_recorder_hear(struct br_recorder *recorder, const struct bruit_trace_rec
     if (is_news_of_refusal(recorder, record))
         add(recorder, record, NULL, text);
     if ((record->id == br_trace_id_port_changed || record->id == br_trace_id_own_port_changed) &&
-        br_recorder_now() - recorder->port_changed_ms >= PORT_CHANGED_EVERY_MS) {
-        recorder->port_changed_ms = br_recorder_now();
+        br_wall_ms() - recorder->port_changed_ms >= PORT_CHANGED_EVERY_MS) {
+        recorder->port_changed_ms = br_wall_ms();
         add(recorder, record, record->id == br_trace_id_port_changed ? "node" : NULL, text);
     }
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)

@@ -34,9 +34,6 @@ struct br_recorder {
     uint64_t port_changed_ms;              /* likewise for a changed port, which each ping reports */
 };
 
-/* Since 1970, as the lines have it. */
-uint64_t br_recorder_now(void);
-
 void br_recorder_fini(struct br_recorder *recorder);
 
 /* Keeps the record, whose sentence is `text`, if it belongs here. */

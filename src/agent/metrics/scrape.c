@@ -45,7 +45,7 @@ static void measure_kv_latency(struct br_agent *agent, struct prometheus *state)
     struct bruit_kv_change change = {.cursor = state->kv_cursor};
     struct bruit_kv_entry entry;
     struct bruit_kv_stat own;
-    uint64_t now = br_recorder_now() * BRUIT_MILLISECOND, start = state->started_ms * BRUIT_MILLISECOND;
+    uint64_t now = br_wall_ms() * BRUIT_MILLISECOND, start = state->started_ms * BRUIT_MILLISECOND;
     if (bruit_kv_stat(agent->engine, &own) != 0)
         return;
     for (size_t i = 0; bruit_kv_next_change(agent->engine, change.cursor, br_bytes(NULL, 0), &change); i++) {
@@ -265,7 +265,7 @@ static int open_prometheus(struct br_agent *agent)
     BR_ASSERT(state->totals == NULL);
     if (br_agent_http(agent) == NULL)
         return 0;
-    state->started_ms = br_recorder_now();
+    state->started_ms = br_wall_ms();
     state->totals = br_totals_new();
     if (state->totals != NULL)
         br_traffic_open(&state->traffic, agent->engine, state->totals);

@@ -1,6 +1,7 @@
 /* The listener of the RPC server; see server.h. */
 #include "agent/rpc/client.h"
 
+#include "agent/common/text.h"
 #include "agent/files/shares.h"
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
@@ -69,9 +70,7 @@ int br_rpc_new(struct br_rpc **out, uv_loop_t *loop, const struct br_rpc_options
         br_blob_text(&rpc->auth, options->auth);
     int error = rpc == NULL || rpc->auth.failed ? UV_ENOMEM : start_listening(rpc, loop, &options->bind);
     if (error != 0) {
-        char text[BRUIT_ADDR_TEXT_MAX];
-        br_addr_format(&options->bind, text);
-        (void)snprintf(why, BR_WHY_MAX, "listen tcp %s: bind: %s", text, bind_error_text(error));
+        (void)snprintf(why, BR_WHY_MAX, "listen tcp %s: bind: %s", BR_ADDR_TEXT(options->bind), bind_error_text(error));
         if (rpc != NULL)
             br_blob_release(&rpc->auth);
         free(rpc);

@@ -209,10 +209,9 @@ void br_client_execute(struct br_client *client, struct br_request *request)
         br_log(client->rpc->options.log, BRUIT_TRACE_WARN, "agent.ipc",
                "Client sending commands before auth");
     } else if (request->command == NULL) {
-        char name[BR_LOG_SHOWN_MAX];
-        (void)br_log_shown(br_bytes_string(client->decoder.unknown_name), name);
         br_client_refuse(client, request->seq, br_rpc_error_text(BR_RPC_UNSUPPORTED));
-        br_client_log_refusal(client, br_request_error(request, "command '%s' not recognized", name));
+        br_client_log_refusal(client, br_request_error(request, "command '%s' not recognized",
+                                                       BR_ESCAPED(br_bytes_string(client->decoder.unknown_name))));
     } else {
         bool is_left_open = client->caller.token == &br_token_retired && request->command->is_for_wrapper;
         dispatch_request(client, request, !is_handshake && !is_auth && !is_left_open);

@@ -1,6 +1,7 @@
 /* A recursive descent parser for HCL; see hcl.h. */
 #include "agent/syntax/hcl.h"
 
+#include "agent/common/text.h"
 #include "agent/syntax/hcl_text.h"
 #include "base/check.h"
 #include "text/libc.h"
@@ -94,9 +95,7 @@ static json_t *parse_text(struct parser *p)
     struct br_blob text = BR_BLOB_EMPTY;
     size_t size = br_hcl_text_read(p->at, p->sees_braces, &text);
     json_t *value = size == 0 || text.failed ? NULL : json_string(br_blob_string(&text));
-    if (text.data != NULL)
-        explicit_bzero(text.data, text.size); /* it may be a key */
-    br_blob_release(&text);
+    br_secret_release(&text); /* it may be a key */
     if (value == NULL)
         return fail_syntax(p,
                            "close the quote on this line, write a backslash as \\\\, and escape only UTF-8");

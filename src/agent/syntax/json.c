@@ -1,6 +1,7 @@
 /* JSON files; see json.h. */
 #include "agent/syntax/json.h"
 
+#include "agent/common/text.h"
 #include "base/check.h"
 #include "text/json.h"
 #include "text/libc.h"
@@ -49,17 +50,9 @@ int br_json_file_read(struct br_json_file *file, const char *path, char why[BR_W
     return error;
 }
 
-/* The text may contain encryption keys. */
-static void wipe_text(struct br_blob *text)
-{
-    if (text->data != NULL)
-        explicit_bzero(text->data, text->size);
-    br_blob_release(text);
-}
-
 void br_json_file_release(struct br_json_file *file)
 {
-    wipe_text(&file->text);
+    br_secret_release(&file->text);
     json_decref(file->root);
     json_decref(file->lines);
 }
@@ -107,7 +100,7 @@ static void replace_invalid_characters(struct br_json_file *file)
             file->replaced_line = in.line;
         advance(&in, size == 0 ? 1 : size);
     }
-    wipe_text(&file->text);
+    br_secret_release(&file->text);
     file->text = out;
 }
 

@@ -122,11 +122,6 @@ static const struct br_mp_field list_fields[] = {
     BR_RPC_FIELD(list_args, has_feeds, "Feeds", FLAG, 1),
 };
 
-static bool begins_with(struct bruit_bytes name, struct bruit_bytes prefix)
-{
-    return name.size >= prefix.size && br_bytes_equal(br_bytes(name.data, prefix.size), prefix);
-}
-
 static void write_topic(struct br_blob *out, const struct bruit_topic_info *topic)
 {
     br_pack_map(out, NULL, 11);
@@ -170,12 +165,12 @@ static const char *execute_list(struct br_request *request)
     br_pack_map(request->out, NULL, 2);
     size_t start = br_rpc_begin(request->out, "Feeds");
     for (size_t i = 0; args->has_feeds && bruit_topic_feed_get(engine, i, &feed); i++)
-        if (begins_with(feed.topic, args->prefix))
+        if (br_has_prefix(feed.topic, args->prefix))
             write_feed(request->out, engine, &feed);
     br_rpc_end_array(request->out, start);
     start = br_rpc_begin(request->out, "Topics");
     for (size_t i = 0; bruit_topic_get(engine, i, &topic); i++)
-        if (begins_with(topic.name, args->prefix))
+        if (br_has_prefix(topic.name, args->prefix))
             write_topic(request->out, &topic);
     br_rpc_end_array(request->out, start);
     return NULL;

@@ -214,7 +214,6 @@ void br_trust_write_stats(const struct br_agent *agent, struct br_blob *out)
     const struct br_trust_settings *settings = br_trust_settings_of(agent);
     struct bruit_tls_status status;
     struct br_tls_refusal_seen refusal = br_tls_latest_refusal(agent->engine);
-    char addr[BRUIT_ADDR_TEXT_MAX];
     if (settings == NULL)
         return;
     bruit_tls_status_get(agent->engine, &status);
@@ -232,9 +231,8 @@ void br_trust_write_stats(const struct br_agent *agent, struct br_blob *out)
     br_rpc_write_decimal(out, "notes_percent", br_tls_notes_percent(agent->engine));
     br_pack_string(out, "notes_stored", br_options_has_data(&agent->options) ? "true" : "false");
     if (status.refusal != NULL && br_agent_now(agent) < refusal.at + REFUSAL_SHOWN_FOR) {
-        br_addr_format(&refusal.addr, addr);
         br_pack_string(out, "refusal", status.refusal);
-        br_pack_string(out, "refusal_addr", addr);
+        br_pack_string(out, "refusal_addr", BR_ADDR_TEXT(refusal.addr));
     }
     int standing = bruit_tls_standing(agent->engine);
     if (standing != 0)

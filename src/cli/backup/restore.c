@@ -10,6 +10,7 @@
  */
 #include "cli/backup/writer.h"
 
+#include "agent/common/host.h"
 #include "agent/consul/flags.h"
 #include "cli/backup/growth.h"
 #include "cli/backup/revocations.h"
@@ -132,7 +133,7 @@ static int read_ahead(struct restoring *r)
 /* A clock that is behind that of the backup does not lengthen a life. */
 static uint64_t remaining_ms(const struct restoring *r, const struct br_backup_record *record)
 {
-    uint64_t now = br_backup_wall_ms() > r->backup.taken_ms ? br_backup_wall_ms() : r->backup.taken_ms;
+    uint64_t now = br_wall_ms() > r->backup.taken_ms ? br_wall_ms() : r->backup.taken_ms;
     return record->expires_ms > now ? record->expires_ms - now : 0;
 }
 
@@ -145,7 +146,7 @@ static bool lacks_owner(const struct restoring *r, const struct br_backup_record
 static int keep_ahead(struct restoring *r)
 {
     struct br_backup_record record = r->ahead;
-    if (record.key.size < r->prefix.size || !br_bytes_equal(br_bytes(record.key.data, r->prefix.size), r->prefix))
+    if (!br_has_prefix(record.key, r->prefix))
         return 0;
     r->has_met_prefix = true;
     bool is_expired = record.lifetime == BRUIT_KV_EXPIRES && remaining_ms(r, &record) == 0;

@@ -1,6 +1,7 @@
 /* bruit backup: writes all keys of a running agent to a file. A file that exists is replaced only by a whole one. */
 #include "cli/backup/revocations.h"
 
+#include "agent/common/host.h"
 #include "cli/backup/output.h"
 #include "cli/backup/tokens.h"
 #include "text/why.h"
@@ -95,7 +96,7 @@ static int save_keys(struct saving *saving)
     if (error != 0)
         return error;
     saving->backup.file = br_backup_output_open(saving->cli->words[0]);
-    if (saving->backup.file == NULL || !br_backup_write_head(&saving->backup, br_backup_wall_ms()))
+    if (saving->backup.file == NULL || !br_backup_write_head(&saving->backup, br_wall_ms()))
         return explain_file_error(saving);
     bruit_time told_at = br_clock_now();
     error = br_backup_source_first(source, br_bytes_text(""));

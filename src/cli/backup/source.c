@@ -1,16 +1,10 @@
 /* The store of an agent as records; see source.h. */
 #include "cli/backup/source.h"
 
+#include "agent/common/host.h"
 #include "agent/consul/flags.h"
 #include "agent/doctor/diagnosis.h"
 #include "text/why.h"
-
-uint64_t br_backup_wall_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / BRUIT_MILLISECOND;
-}
 
 void br_backup_tell_progress(const struct br_cli *cli, bruit_time *told_at, uint64_t done, uint64_t all)
 {
@@ -61,7 +55,7 @@ static int ask_for_page(struct br_backup_source *source, struct bruit_bytes pref
     int error = ask_agent(source, &source->pages, "kv-list", &body, &reply);
     if (error != 0 && !is_allowed_miss(source, br_session_refusal(&source->pages, error)))
         return error;
-    source->page_ms = br_backup_wall_ms();
+    source->page_ms = br_wall_ms();
     source->page = error == 0 ? br_reply_list(reply, "Entries") : (struct br_replies){.count = 0};
     source->is_last_page = source->page.count == 0 || br_reply_bool(reply, "Last");
     source->next = 0;
@@ -217,7 +211,7 @@ static int take_entry(struct br_backup_source *source)
     error = adopt_error(source, &source->pages, 0);
     if (error != 0 || winner.count == 1)
         return error;
-    source->values_ms = br_backup_wall_ms();
+    source->values_ms = br_wall_ms();
     return ask_for_values(source, &source->siblings, winner.key, &source->values);
 }
 

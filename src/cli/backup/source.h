@@ -40,9 +40,6 @@ struct br_backup_source {
     char why[BR_WHY_MAX];
 };
 
-/* The wall time in milliseconds after 1970. */
-uint64_t br_backup_wall_ms(void);
-
 /* Connects. The caller closes the source after an error too. */
 int br_backup_source_open(struct br_backup_source *source, const struct br_cli *cli);
 void br_backup_source_close(struct br_backup_source *source);

@@ -12,6 +12,7 @@
  */
 #include "cli/command.h"
 
+#include "agent/common/text.h"
 #include "agent/doctor/diagnosis.h"
 #include "cli/member.h"
 #include "cli/query.h"
@@ -369,10 +370,8 @@ static int write_outcome(struct waiter *w, bool is_reached)
 {
     static const char *const statuses[] = {"alive", "failed", "leaving", "left"};
     struct br_cli *cli = w->cli;
-    char timeout[32];
-    br_duration_format(w->options->timeout, timeout);
     if (!is_reached)
-        br_blob_printf(&cli->text, "Not within %s: ", timeout);
+        br_blob_printf(&cli->text, "Not within %s: ", BR_DURATION_TEXT(w->options->timeout));
     const char *clauses = br_blob_string(&w->seen);
     br_blob_printf(&cli->text, "%s.", clauses[0] == 0 ? clauses : clauses + strlen("; "));
     br_json_bool(&cli->json, "reached", is_reached);

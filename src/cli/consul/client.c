@@ -80,13 +80,7 @@ const char *br_invocation_number(const json_t *object, const char *key, char out
 /* The flag, or else the variable, or else NULL. */
 static const char *flag_or_variable(const char *flag, const char *variable)
 {
-    const char *value = flag[0] != 0 ? flag : getenv(variable);
-    return value != NULL && value[0] != 0 ? value : NULL;
-}
-
-static bool is_variable_one_of(const char *variable, const char *words)
-{
-    return getenv(variable) != NULL && br_word_is_one_of(getenv(variable), words);
+    return flag[0] != 0 ? flag : br_getenv_or(variable, NULL);
 }
 
 static size_t take_reply_bytes(char *data, size_t size, size_t count, void *reply)
@@ -134,7 +128,7 @@ static void set_certificates(const struct br_invocation *call)
 {
     const char *ca_file = flag_or_variable(call->ca_file, "CONSUL_CACERT");
     const char *ca_path = flag_or_variable(call->ca_path, "CONSUL_CAPATH");
-    long verifies = !is_variable_one_of("CONSUL_HTTP_SSL_VERIFY", "0|f|F|false|FALSE|False");
+    long verifies = !br_word_is_one_of(br_getenv_or("CONSUL_HTTP_SSL_VERIFY", ""), "0|f|F|false|FALSE|False");
     if (ca_file != NULL || ca_path != NULL) {
         SET_OPTION(CAINFO, ca_file);
         SET_OPTION(CAPATH, ca_path);
@@ -153,7 +147,7 @@ static void write_url(const struct br_invocation *call, struct br_blob *url, str
     address = address == NULL ? "127.0.0.1:8500" : address;
     bool is_unix = strncmp(address, "unix://", 7) == 0;
     bool is_tls = strncmp(address, "https://", 8) == 0 ||
-                  (!is_unix && is_variable_one_of("CONSUL_HTTP_SSL", "1|t|T|true|TRUE|True"));
+                  (!is_unix && br_word_is_one_of(br_getenv_or("CONSUL_HTTP_SSL", ""), "1|t|T|true|TRUE|True"));
     const char *host = is_unix                          ? "localhost"
                        : strstr(address, "://") != NULL ? strstr(address, "://") + 3
                                                         : address;

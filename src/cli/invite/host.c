@@ -110,7 +110,6 @@ int br_host_find_address(const struct br_host *host, char out[BRUIT_ADDR_TEXT_MA
         error = bruit_uv_advertise(&bind, &advertise, &found, why, BR_WHY_MAX);
     if (error != 0)
         return br_why(why, error, "%s. Give the seeds, as in \"bruit init 10.0.0.1 10.0.0.2 10.0.0.3\"", why);
-    found = br_addr_unmapped(&found);
     br_addr_format(&found, out);
     return 0;
 }

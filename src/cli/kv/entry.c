@@ -1,6 +1,8 @@
 /* Entries of replicated state; see entry.h. */
 #include "cli/kv/entry.h"
 
+#include "agent/common/text.h"
+
 /* Bytes of a value that a line of text shows. JSON has all of it. */
 #define SHOWN_MAX 200
 
@@ -63,10 +65,8 @@ void br_kv_entry_write_value(struct br_blob *out, const struct br_kv_entry *entr
 
 void br_kv_entry_write_lifetime(struct br_blob *out, const struct br_kv_entry *entry)
 {
-    char left[32];
     if (has_lifetime(entry, "expires")) {
-        br_duration_format(entry->ttl - entry->ttl % BRUIT_MILLISECOND, left);
-        br_blob_printf(out, "  expires in %s", left);
+        br_blob_printf(out, "  expires in %s", BR_DURATION_TEXT(entry->ttl - entry->ttl % BRUIT_MILLISECOND));
     } else if (has_lifetime(entry, "owned")) {
         br_blob_text(out, "  dies with ");
         br_kv_quote_key(out, entry->owner);

@@ -6,6 +6,8 @@
  */
 #include "cli/kv/entry.h"
 
+#include "agent/common/text.h"
+
 struct options {
     const char *cursor;
 };
@@ -50,7 +52,7 @@ static int watch_keys(struct br_cli *cli)
     const struct options *options = cli->options;
     struct br_reply change;
     uint64_t cursor = 0, seq;
-    if (options->cursor != NULL && !br_cli_parse_cursor(options->cursor, &cursor))
+    if (options->cursor != NULL && !br_number_parse(options->cursor, &cursor))
         return br_cli_error(cli, "Invalid cursor: write a number that a watch has shown");
     br_pack_map(&cli->request, NULL, 3);
     br_pack_uint(&cli->request, "Cursor", cursor);

@@ -1,6 +1,8 @@
 /* bruit topic subscribe: prints messages and gaps as they come. */
 #include "cli/command.h"
 
+#include "agent/common/text.h"
+
 struct options {
     int64_t count;
     const char *cursor;
@@ -105,7 +107,7 @@ static int print_messages(struct br_cli *cli)
     uint64_t cursor = 0, seq;
     if (options->count < 0)
         return br_cli_error(cli, "-count cannot be negative");
-    if (options->cursor != NULL && !br_cli_parse_cursor(options->cursor, &cursor))
+    if (options->cursor != NULL && !br_number_parse(options->cursor, &cursor))
         return br_cli_error(cli, "Invalid cursor: write a number that -format=json has shown");
     if (options->is_raw && cli->is_json)
         return br_cli_error(cli, "-raw and -format=json exclude each other: choose one");
