@@ -46,19 +46,16 @@ static const struct passwd *find_agent_user(const struct br_options *options)
 /* Opening asks the kernel, which also knows the folders above the file, and access control lists. */
 static void inspect_path(const struct inspection *inspection, const char *path)
 {
-    char sentence[BR_WHY_MAX];
     if (path == NULL)
         return;
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd >= 0) {
         (void)close(fd); /* only opened */
     } else if (errno == EACCES) {
-        (void)snprintf(
-            sentence, sizeof sentence,
-            "Warning: the user %.60s cannot read '%.300s', so an agent of that user will not start: "
-            "change the owner or the mode of the file, or of its folder",
-            inspection->user, path);
-        inspection->note(inspection->context, sentence);
+        br_tell(inspection->note, inspection->context,
+                "Warning: the user %.60s cannot read '%.300s', so an agent of that user will not start: "
+                "change the owner or the mode of the file, or of its folder",
+                inspection->user, path);
     }
 }
 

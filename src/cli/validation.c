@@ -21,10 +21,8 @@
 static int check_rpc_options(struct br_options *options, char *why)
 {
     int error = br_options_check_rpc(options, why);
-    if (error == 0 && br_options_is_rpc_open(options)) {
-        (void)br_why(why, BRUIT_EINVAL, "Warning: " BR_OPEN_RPC_WARNING, options->rpc_addr);
-        options->files.warn(options->files.context, why);
-    }
+    if (error == 0 && br_options_is_rpc_open(options))
+        BR_CONFIG_WARN(options->files, "Warning: " BR_OPEN_RPC_WARNING, options->rpc_addr);
     return error;
 }
 
@@ -107,10 +105,8 @@ static int check_https_options(struct br_options *options, char *why)
     error = br_tls_load(&tls, options, &options->files, why);
     if (error == 0)
         error = br_tls_check_dates(tls, why);
-    if (error == 0 && (br_tls_check_crls(tls, why) != 0 || br_tls_try_handshake(tls, why) != 0)) {
-        (void)br_why(why, BRUIT_EINVAL, "Warning: %s", why);
-        options->files.warn(options->files.context, why);
-    }
+    if (error == 0 && (br_tls_check_crls(tls, why) != 0 || br_tls_try_handshake(tls, why) != 0))
+        BR_CONFIG_WARN(options->files, "Warning: %s", why);
     br_tls_release(tls);
     return error == BRUIT_ENOSYS ? 0 : error; /* and so may the library */
 }
@@ -124,10 +120,8 @@ static int check_trust_files(struct br_options *options, char *why)
         return 0;
     br_trust_settings_copy(&files.settings, options);
     int error = br_trust_files_read(&files, options->node != NULL ? options->node : "", &options->files, why);
-    if (error == 0 && options->node == NULL && br_trust_files_try(&files, options->name, why) != 0) {
-        (void)br_why(why, BRUIT_EINVAL, "Warning: without -node, an agent on this host will not start: %s", why);
-        options->files.warn(options->files.context, why);
-    }
+    if (error == 0 && options->node == NULL && br_trust_files_try(&files, options->name, why) != 0)
+        BR_CONFIG_WARN(options->files, "Warning: without -node, an agent on this host will not start: %s", why);
     br_trust_files_release(&files);
     return error == BRUIT_ENOSYS ? 0 : error;
 }
@@ -182,14 +176,12 @@ static int check_late_mistakes(const struct br_options *options, char *why)
 static void note_missing_file(const struct br_options *options, br_options_note_fn note, void *context)
 {
     const char *path = br_validate_unread_file(options);
-    char warning[BR_WHY_MAX];
     if (path == NULL || errno == EACCES)
         return;
-    (void)br_why(warning, BRUIT_EINVAL,
-                 "Warning: '%.300s' does not exist here, so it and the files that go with it are not checked. An agent "
-                 "does not start without it",
-                 path);
-    note(context, warning);
+    br_tell(note, context,
+            "Warning: '%.300s' does not exist here, so it and the files that go with it are not checked. An agent "
+            "does not start without it",
+            path);
 }
 
 int br_validate_options(struct br_options *options, br_options_note_fn note, void *context,

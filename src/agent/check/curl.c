@@ -1,6 +1,8 @@
 /* Loads libcurl; see curl.h. */
 #include "agent/check/curl.h"
 
+#include "text/why.h"
+
 #ifdef BR_HAS_CURL
 
 #include "driver/disk/library.h"
@@ -28,26 +30,22 @@ int br_curl_load(char why[BR_WHY_MAX])
     is_loaded = problem == NULL;
     if (is_loaded)
         return 0;
-    (void)snprintf(
-        why, BR_WHY_MAX,
-        "HTTP and gRPC checks need libcurl.so.4, which %s: install the package libcurl4, or use a TCP, "
-        "script or TTL check",
-        problem);
-    return BRUIT_ENOSYS;
+    return br_why(why, BRUIT_ENOSYS,
+                  "HTTP and gRPC checks need libcurl.so.4, which %s: install the package libcurl4, or use a TCP, "
+                  "script or TTL check",
+                  problem);
 }
 
 #else
 
 static int refuse_without_curl(const struct br_runner_config *config, char why[BR_WHY_MAX])
 {
-    (void)snprintf(
-        why, BR_WHY_MAX,
-        "this bruit was built without libcurl, which %s checks need: use a TCP, script or TTL check, or "
-        "a dynamically linked bruit that was built with libcurl4-openssl-dev",
-        config->kind == BR_RUNNER_HTTP  ? "HTTP"
-        : config->kind == BR_RUNNER_TCP ? "TLS"
-                                        : "gRPC");
-    return BRUIT_ENOSYS;
+    return br_why(why, BRUIT_ENOSYS,
+                  "this bruit was built without libcurl, which %s checks need: use a TCP, script or TTL check, or "
+                  "a dynamically linked bruit that was built with libcurl4-openssl-dev",
+                  config->kind == BR_RUNNER_HTTP  ? "HTTP"
+                  : config->kind == BR_RUNNER_TCP ? "TLS"
+                                                  : "gRPC");
 }
 
 const struct br_runner_methods br_runner_http = {.validate = refuse_without_curl};

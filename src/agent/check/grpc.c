@@ -9,6 +9,8 @@
  */
 #include "agent/check/transfer.h"
 
+#include "text/why.h"
+
 #ifdef BR_HAS_CURL
 
 #define URL_MAX 320
@@ -43,17 +45,14 @@ static int make_grpc_url(const struct br_runner_config *config, char url[URL_MAX
 static int validate_grpc(const struct br_runner_config *config, char why[BR_WHY_MAX])
 {
     char url[URL_MAX];
-    if (service_of(config->target).size > SERVICE_MAX) {
-        (void)snprintf(why, BR_WHY_MAX, "the name of the gRPC service has more than %d bytes", SERVICE_MAX);
-        return BRUIT_EINVAL;
-    }
+    if (service_of(config->target).size > SERVICE_MAX)
+        return br_why(why, BRUIT_EINVAL, "the name of the gRPC service has more than %d bytes", SERVICE_MAX);
     int error = make_grpc_url(config, url, why);
     if (error == 0)
         error = br_transfer_validate(config, url, why);
     if (error != 0 || (br_curl.version_info(CURLVERSION_NOW)->features & CURL_VERSION_HTTP2) != 0)
         return error;
-    (void)snprintf(why, BR_WHY_MAX, "gRPC checks need HTTP/2, which this libcurl lacks: use a TCP check");
-    return BRUIT_ENOSYS;
+    return br_why(why, BRUIT_ENOSYS, "gRPC checks need HTTP/2, which this libcurl lacks: use a TCP check");
 }
 
 static void set_health_request(struct br_transfer *transfer, struct bruit_bytes service)

@@ -3,6 +3,7 @@
 
 #include "agent/http/request.h"
 #include "text/libc.h"
+#include "text/why.h"
 
 #ifdef BR_HAS_CURL
 
@@ -14,18 +15,13 @@ static size_t token_size(const char *text)
 
 static int validate_http(const struct br_runner_config *config, char why[BR_WHY_MAX])
 {
-    if (config->method[token_size(config->method)] != 0) {
-        (void)snprintf(why, BR_WHY_MAX, "the method must be one word, such as GET or POST");
-        return BRUIT_EINVAL;
-    }
+    if (config->method[token_size(config->method)] != 0)
+        return br_why(why, BRUIT_EINVAL, "the method must be one word, such as GET or POST");
     for (const char *const *line = config->headers; *line != NULL; line++) {
         size_t size = token_size(*line);
-        if (size == 0 || (*line)[size] != ':' || strpbrk(*line, "\r\n") != NULL) {
-            (void)snprintf(why, BR_WHY_MAX,
-                           "header '%.*s': the name must be one word, and the value one line",
-                           (int)(size < 100 ? size : 100), *line);
-            return BRUIT_EINVAL;
-        }
+        if (size == 0 || (*line)[size] != ':' || strpbrk(*line, "\r\n") != NULL)
+            return br_why(why, BRUIT_EINVAL, "header '%.*s': the name must be one word, and the value one line",
+                          (int)(size < 100 ? size : 100), *line);
     }
     return br_transfer_validate(config, config->target, why);
 }

@@ -10,6 +10,7 @@
 
 #include "agent/common/text.h"
 #include "base/time.h"
+#include "text/why.h"
 
 #include <stdlib.h>
 
@@ -209,10 +210,8 @@ int br_runner_start(struct br_runner **out, struct br_runners *runners, const st
     if (error != 0)
         return error;
     struct br_runner *runner = allocate_runner(with_defaults(config));
-    if (runner == NULL) {
-        (void)snprintf(why, BR_WHY_MAX, "out of memory");
-        return BRUIT_ENOMEM;
-    }
+    if (runner == NULL)
+        return br_why(why, BRUIT_ENOMEM, "out of memory");
     runner->runners = runners;
     runner->on_result = on_result;
     runner->context = context;
@@ -291,13 +290,10 @@ int br_runner_parse_endpoint(struct bruit_bytes text, char host[256], uint16_t *
     char copy[300];
     *port = 0;
     (void)snprintf(copy, sizeof copy, "%.*s", BR_PRINT_BYTES(text));
-    if (text.size >= sizeof copy || strpbrk(copy, "/@?# ") != NULL ||
-        br_endpoint_parse(copy, host, port, why) != 0 || *port == 0) {
-        (void)snprintf(why, BR_WHY_MAX,
-                       "'%.100s' is not a host with a port: write it like localhost:8080 or [::1]:8080",
-                       copy);
-        return BRUIT_EINVAL;
-    }
+    if (text.size >= sizeof copy || strpbrk(copy, "/@?# ") != NULL || br_endpoint_parse(copy, host, port, why) != 0 ||
+        *port == 0)
+        return br_why(why, BRUIT_EINVAL,
+                      "'%.100s' is not a host with a port: write it like localhost:8080 or [::1]:8080", copy);
     if (host[0] == 0)
         memcpy(host, "localhost", sizeof "localhost");
     return 0;

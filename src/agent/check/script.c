@@ -2,6 +2,7 @@
 #include "agent/check/kind.h"
 
 #include "agent/events/process.h"
+#include "text/why.h"
 
 #include <stdlib.h>
 
@@ -15,9 +16,7 @@ static int validate_script(const struct br_runner_config *config, char why[BR_WH
 {
     if (config->args[0] != NULL && config->args[0][0] != 0)
         return 0;
-    (void)snprintf(why, BR_WHY_MAX,
-                   "args names no program: write it like [\"/usr/local/bin/check\", \"-q\"]");
-    return BRUIT_EINVAL;
+    return br_why(why, BRUIT_EINVAL, "args names no program: write it like [\"/usr/local/bin/check\", \"-q\"]");
 }
 
 /* Appends the end of the script's output, where the error usually is. */

@@ -17,9 +17,7 @@ static void keep_no_effect(struct br_options *options, const char *name, const c
 void br_options_note_no_effect(struct br_options *options, const char *name, const char *place,
                                const char *reason)
 {
-    char sentence[BR_WHY_MAX];
-    (void)br_why(sentence, BRUIT_EINVAL, "Warning: %s has no effect: %s", place, reason);
-    options->files.warn(options->files.context, sentence);
+    BR_CONFIG_WARN(options->files, "Warning: %s has no effect: %s", place, reason);
     keep_no_effect(options, name, reason);
 }
 

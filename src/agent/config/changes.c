@@ -45,7 +45,6 @@ static bool is_same_value(enum br_flag_kind kind, const void *a, const void *b)
 void br_options_note_restarts(const struct br_options *running, const struct br_options *fresh,
                               br_options_note_fn note, void *context)
 {
-    char sentence[BR_WHY_MAX];
     const struct br_option *option;
     for (size_t i = 0; (option = br_option_at(i)) != NULL; i++) {
         size_t offset = option->flag.offset;
@@ -55,7 +54,6 @@ void br_options_note_restarts(const struct br_options *running, const struct br_
             continue;
         if (offset == offsetof(struct br_options, rpc_auth) && br_options_reload_rpc_auth(running, fresh))
             continue;
-        (void)snprintf(sentence, sizeof sentence, "Warning: the new '%s' " BR_NEEDS_RESTART, option->key);
-        note(context, sentence);
+        br_tell(note, context, "Warning: the new '%s' " BR_NEEDS_RESTART, option->key);
     }
 }

@@ -84,14 +84,11 @@ static int check_http_writers(const struct br_options *options, char *why)
 /* Warns about options that have no effect, and raises intervals that would flood the network. */
 static void warn_about_options(struct br_options *options, br_options_note_fn note, void *context)
 {
-    if (options->stray != NULL) {
-        char sentence[BR_WHY_MAX];
-        (void)snprintf(sentence, sizeof sentence,
-                       "Warning: '%.100s' is not a flag; it and everything after it are ignored: "
-                       "repeat a flag for each value, and write switches as -name=true",
-                       options->stray);
-        note(context, sentence);
-    }
+    if (options->stray != NULL)
+        br_tell(note, context,
+                "Warning: '%.100s' is not a flag; it and everything after it are ignored: "
+                "repeat a flag for each value, and write switches as -name=true",
+                options->stray);
     if (options->role != NULL)
         note(context, "Deprecation warning: 'Role' has been replaced with 'Tags'");
     if (options->retry_interval < BRUIT_SECOND) {
@@ -314,7 +311,7 @@ static bool bind_advertised(struct br_options *options)
 
 static int check_bind(struct br_options *options, br_options_note_fn note, void *context, char *why)
 {
-    char host[BRUIT_ADDR_TEXT_MAX], sentence[160];
+    char host[BRUIT_ADDR_TEXT_MAX];
     struct bruit_addr found;
     char first[BR_JOIN_NAME_SIZE_MAX + 1];
     const char *wrong = br_uv_range_split(options->bind, first, &options->bind_port_last);
@@ -335,8 +332,7 @@ static int check_bind(struct br_options *options, br_options_note_fn note, void 
         return REFUSE(options->iface, BRUIT_ENOENT, "Interface '%s' has no addresses", options->iface);
     found.port = options->bind_addr.port;
     options->bind_addr = found;
-    (void)snprintf(sentence, sizeof sentence, "Using interface '%.60s' address '%s'", options->iface, host);
-    note(context, sentence);
+    br_tell(note, context, "Using interface '%.60s' address '%s'", options->iface, host);
     return 0;
 }
 

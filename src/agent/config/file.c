@@ -400,10 +400,8 @@ static int read_root(struct reader *reader, json_t *root, char *why)
 
 static void warn_about_line(const struct reader *reader, int line, const char *problem)
 {
-    char sentence[BR_WHY_MAX];
-    (void)snprintf(sentence, sizeof sentence, "Warning: line %d of '%.300s' %s", line, reader->path, problem);
     if (line != 0)
-        reader->files->warn(reader->files->context, sentence);
+        BR_CONFIG_WARN(*reader->files, "Warning: line %d of '%.300s' %s", line, reader->path, problem);
 }
 
 void br_config_note_input(struct br_config_files *files, const char *path)
@@ -461,4 +459,20 @@ void br_config_release(struct br_config_files *files)
         files->values = value->next;
         explicit_bzero(value->bytes, value->size);
     }
+}
+
+void br_tell(void (*receiver)(void *context, const char *sentence), void *context, const char *format, ...)
+{
+    char sentence[BR_WHY_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(sentence, sizeof sentence, format, arguments);
+    va_end(arguments);
+    receiver(context, sentence);
+}
+
+void br_ignore_warning(void *context, const char *sentence)
+{
+    (void)context;
+    (void)sentence;
 }

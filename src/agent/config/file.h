@@ -52,4 +52,12 @@ const struct br_config_value *br_config_origin(const struct br_config_files *fil
 
 void br_config_release(struct br_config_files *files);
 
+/* Formats a sentence, cut at BR_WHY_MAX, for a receiver of warnings. The macro takes that of a br_config_files. */
+void br_tell(void (*receiver)(void *context, const char *sentence), void *context, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+#define BR_CONFIG_WARN(files, ...) br_tell((files).warn, (files).context, __VA_ARGS__)
+
+/* A receiver for callers that want no warnings. */
+void br_ignore_warning(void *context, const char *sentence);
+
 #endif

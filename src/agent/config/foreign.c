@@ -65,8 +65,7 @@ bool br_hcl_is_foreign(const struct br_options *options, const char *path)
     if (error == 0 && unknown != NULL && br_consul_has_key(unknown))
         (void)br_why(why, BRUIT_EINVAL, "%s; " BR_CONSUL_POINTER, why);
     br_json_file_release(&file);
-    (void)br_why(why, BRUIT_EINVAL, "Warning: '%.300s' is ignored: %s", path, why);
     if (is_foreign)
-        options->files.warn(options->files.context, why);
+        BR_CONFIG_WARN(options->files, "Warning: '%.300s' is ignored: %s", path, why);
     return is_foreign;
 }

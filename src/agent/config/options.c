@@ -194,8 +194,7 @@ static int merge_entry(struct br_options *options, const char *path, char *why)
         return 0;
     if (has_config_suffix(path))
         return merge_file(options, path, why);
-    (void)br_why(why, BRUIT_EINVAL, "Warning: '%.300s' is ignored: only *.json and *.hcl are read", path);
-    options->files.warn(options->files.context, why);
+    BR_CONFIG_WARN(options->files, "Warning: '%.300s' is ignored: only *.json and *.hcl are read", path);
     return 0;
 }
 

@@ -69,7 +69,6 @@ static bool is_on(const struct br_options *options, const struct br_option *opti
 static void note_lost_flag(const struct br_options *options, const struct br_option *option,
                            br_options_note_fn note, void *context)
 {
-    char sentence[BR_WHY_MAX];
     struct given given;
     const char *last = NULL, *name = option->flag.name;
     bool differs = false;
@@ -80,21 +79,15 @@ static void note_lost_flag(const struct br_options *options, const struct br_opt
         last = given.value;
     }
     if (last != NULL && is_on(options, option) && strchr("0fF", last[0]) != NULL)
-        (void)snprintf(sentence, sizeof sentence, "Warning: -%s=false does not turn off what a file turns on",
-                       name);
+        br_tell(note, context, "Warning: -%s=false does not turn off what a file turns on", name);
     else if (differs && option->flag.kind != BR_FLAG_LIST &&
              !br_word_is_one_of(name, "http-addr|https-addr|dns-addr"))
-        (void)snprintf(sentence, sizeof sentence,
-                       "Warning: -%s is given more than once: only the last value counts", name);
-    else
-        return;
-    note(context, sentence);
+        br_tell(note, context, "Warning: -%s is given more than once: only the last value counts", name);
 }
 
 static void note_lost_key(const struct br_options *options, const struct br_option *option,
                           br_options_note_fn note, void *context)
 {
-    char sentence[BR_WHY_MAX];
     const struct br_config_value *last = options->files.values;
     while (last != NULL && last->option != option)
         last = last->next;
@@ -106,10 +99,8 @@ static void note_lost_key(const struct br_options *options, const struct br_opti
         has_flag |= given.option == option;
     if (is_true || has_flag || !is_on(options, option))
         return;
-    (void)snprintf(sentence, sizeof sentence,
-                   "Warning: '%s' in line %d of '%.300s' does not turn off what an earlier file turns on",
-                   option->key, last->line, last->path);
-    note(context, sentence);
+    br_tell(note, context, "Warning: '%s' in line %d of '%.300s' does not turn off what an earlier file turns on",
+            option->key, last->line, last->path);
 }
 
 void br_options_note_lost_values(const struct br_options *options, br_options_note_fn note, void *context)

@@ -2,6 +2,7 @@
 #include "agent/disk/generation.h"
 
 #include "agent/disk/file.h"
+#include "text/why.h"
 
 #include <bruit/error.h>
 
@@ -18,8 +19,7 @@
 
 static int fail(const char *what, const char *path, char *why)
 {
-    (void)snprintf(why, BR_WHY_MAX, "Failed to %s generation file %.600s: %s", what, path, strerror(errno));
-    return BRUIT_EIO;
+    return br_why(why, BRUIT_EIO, "Failed to %s generation file %.600s: %s", what, path, strerror(errno));
 }
 
 static int read_number(const char *path, uint64_t *out, char *why)
@@ -39,12 +39,10 @@ static int read_number(const char *path, uint64_t *out, char *why)
     *out = strtoull(text, &end, 10);
     if (end != text && strspn(end, " \r\n") == strlen(end) && *out < GENERATION_MAX)
         return 0;
-    (void)snprintf(
-        why, BR_WHY_MAX,
-        "Generation file %.600s is not a number below 2^31: write the last one there, or remove the file "
-        "(then the cluster tells us)",
-        path);
-    return BRUIT_EINVAL;
+    return br_why(why, BRUIT_EINVAL,
+                  "Generation file %.600s is not a number below 2^31: write the last one there, or remove the file "
+                  "(then the cluster tells us)",
+                  path);
 }
 
 int br_generation_write(const char *path, uint64_t generation, char why[BR_WHY_MAX])

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "codec/addr.h"
+#include "text/why.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -55,9 +56,8 @@ static void on_batch_written(void *context);
 
 static int refuse(const struct br_snapshot *s, const char *what, const char *reason, char why[BR_WHY_MAX])
 {
-    (void)snprintf(why, BR_WHY_MAX, "Failed to setup snapshot: failed to open snapshot: %s %.400s: %.200s",
-                   what, s->file.path, reason);
-    return BRUIT_EIO;
+    return br_why(why, BRUIT_EIO, "Failed to setup snapshot: failed to open snapshot: %s %.400s: %.200s", what,
+                  s->file.path, reason);
 }
 
 static int open_file(struct br_snapshot *s, char why[BR_WHY_MAX])
@@ -78,10 +78,8 @@ int br_snapshot_open(struct br_snapshot **out, const char *path, bool rejoin, st
                      char why[BR_WHY_MAX])
 {
     struct br_snapshot *s = calloc(1, sizeof *s);
-    if (s == NULL) {
-        (void)snprintf(why, BR_WHY_MAX, "Failed to setup snapshot: out of memory");
-        return BRUIT_ENOMEM;
-    }
+    if (s == NULL)
+        return br_why(why, BRUIT_ENOMEM, "Failed to setup snapshot: out of memory");
     s->file.path = path;
     s->log = log;
     s->job = (struct br_job){.name = path, .work = write_batch, .done = on_batch_written, .context = s};

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "codec/addr.h"
+#include "text/why.h"
 
 #include <ctype.h>
 #include <strings.h>
@@ -38,13 +39,10 @@ static int add_domain(struct br_dns_zone *zone, const char *flag, const char *te
 {
     struct br_dns_name domain;
     BR_ASSERT(zone->domains[1].size == 0);
-    if (!br_dns_host_parse(&domain, text) || domain.size > DOMAIN_MAX) {
-        (void)snprintf(
-            why, BR_WHY_MAX,
-            "%s: '%.140s' is not a domain of at most %d characters: write it like consul or example.internal",
-            flag, text, DOMAIN_MAX - 2);
-        return BRUIT_EINVAL;
-    }
+    if (!br_dns_host_parse(&domain, text) || domain.size > DOMAIN_MAX)
+        return br_why(why, BRUIT_EINVAL,
+                      "%s: '%.140s' is not a domain of at most %d characters: write it like consul or example.internal",
+                      flag, text, DOMAIN_MAX - 2);
     zone->domains[zone->domains[0].size == 0 ? 0 : 1] = domain;
     return 0;
 }
@@ -52,13 +50,10 @@ static int add_domain(struct br_dns_zone *zone, const char *flag, const char *te
 static int set_datacenter(struct br_dns_zone *zone, const char *text, char why[BR_WHY_MAX])
 {
     struct br_dns_name name;
-    if (!br_dns_host_parse(&name, text) || strchr(text, '.') != NULL) {
-        (void)snprintf(
-            why, BR_WHY_MAX,
-            "-datacenter: '%.100s' cannot be a part of DNS names: use 1 to 63 letters, digits, '-' and '_'",
-            text);
-        return BRUIT_EINVAL;
-    }
+    if (!br_dns_host_parse(&name, text) || strchr(text, '.') != NULL)
+        return br_why(why, BRUIT_EINVAL,
+                      "-datacenter: '%.100s' cannot be a part of DNS names: use 1 to 63 letters, digits, '-' and '_'",
+                      text);
     memcpy(zone->datacenter, text, strlen(text) + 1);
     return 0;
 }
@@ -66,17 +61,12 @@ static int set_datacenter(struct br_dns_zone *zone, const char *text, char why[B
 static int add_recursor(struct br_dns_zone *zone, const char *text, char why[BR_WHY_MAX])
 {
     struct bruit_addr addr;
-    if (br_addr_parse(&addr, text, 53) != 0 || br_addr_is_unspecified(&addr) || addr.port == 0) {
-        (void)snprintf(
-            why, BR_WHY_MAX,
-            "-recursor: '%.100s' is not the IP address of a server: write it like 10.0.0.2 or 10.0.0.2:53",
-            text);
-        return BRUIT_EINVAL;
-    }
-    if (zone->recursor_count == BR_DNS_RECURSORS_MAX) {
-        (void)snprintf(why, BR_WHY_MAX, "-recursor: name at most %d servers", BR_DNS_RECURSORS_MAX);
-        return BRUIT_EINVAL;
-    }
+    if (br_addr_parse(&addr, text, 53) != 0 || br_addr_is_unspecified(&addr) || addr.port == 0)
+        return br_why(why, BRUIT_EINVAL,
+                      "-recursor: '%.100s' is not the IP address of a server: write it like 10.0.0.2 or 10.0.0.2:53",
+                      text);
+    if (zone->recursor_count == BR_DNS_RECURSORS_MAX)
+        return br_why(why, BRUIT_EINVAL, "-recursor: name at most %d servers", BR_DNS_RECURSORS_MAX);
     zone->recursors[zone->recursor_count++] = br_addr_unmapped(&addr);
     return 0;
 }
@@ -87,21 +77,18 @@ static int add_ttl_rule(struct br_dns_zone *zone, const char *text, char why[BR_
     struct bruit_bytes name, value;
     bruit_time ttl;
     if (!br_pair_split(text, &name, &value) || name.size > BR_DNS_LABEL_MAX ||
-        br_duration_parse(&ttl, (const char *)value.data, why) != 0) {
-        (void)snprintf(
-            why, BR_WHY_MAX,
+        br_duration_parse(&ttl, (const char *)value.data, why) != 0)
+        return br_why(
+            why, BRUIT_EINVAL,
             "dns_config.service_ttl: '%.100s' is not a service with a duration: write it like {\"web\": \"10s\"}",
             text);
-        return BRUIT_EINVAL;
-    }
     memcpy(rule.name, name.data, name.size);
     rule.compared_size = rule.name[name.size - 1] == '*' ? name.size - 1 : name.size + 1;
     rule.ttl_s = clamped((int64_t)(ttl / BRUIT_SECOND));
     br_blob_add(&zone->service_ttls, br_bytes(&rule, sizeof rule));
     if (!zone->service_ttls.failed)
         return 0;
-    (void)snprintf(why, BR_WHY_MAX, "out of memory");
-    return BRUIT_ENOMEM;
+    return br_why(why, BRUIT_ENOMEM, "out of memory");
 }
 
 int br_dns_zone_init(struct br_dns_zone *zone, const struct br_options *options, char why[BR_WHY_MAX])

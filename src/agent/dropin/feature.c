@@ -44,8 +44,7 @@ static void set_duration(const struct br_options *options, const char *name, bru
         return;
     (void)br_setting_fail(options->consul, name, sentence,
                           " is below 10ms, which floods the network or fails healthy nodes: check its unit");
-    (void)br_why(sentence, BRUIT_EINVAL, "Warning: %s", sentence);
-    options->files.warn(options->files.context, sentence);
+    BR_CONFIG_WARN(options->files, "Warning: %s", sentence);
 }
 
 static void set_count(const json_t *settings, const char *name, uint32_t *out)
@@ -80,7 +79,6 @@ static int prepare_gossip(struct br_agent *agent, struct br_engine_setup *setup)
 
 static void warn_of_gossip(const struct br_options *options)
 {
-    char sentence[BR_WHY_MAX];
     struct bruit_config config;
     bruit_config_lan(&config);
     config.name = br_bytes_text("any"); /* these two are known only at a start */
@@ -89,8 +87,7 @@ static void warn_of_gossip(const struct br_options *options)
     const char *mistake = bruit_config_check(&config);
     if (mistake == NULL)
         return;
-    (void)snprintf(sentence, sizeof sentence, "Warning: the agent will not start with this 'gossip_lan': %s", mistake);
-    options->files.warn(options->files.context, sentence);
+    BR_CONFIG_WARN(options->files, "Warning: the agent will not start with this 'gossip_lan': %s", mistake);
 }
 
 static bool is_key_in_use(struct bruit_bytes in_use, const char *text)
@@ -175,9 +172,7 @@ static const json_t *effective_value(const json_t *settings, const char *name)
 
 static void note_restart(struct br_options *fresh, const char *name)
 {
-    char sentence[BR_WHY_MAX];
-    (void)snprintf(sentence, sizeof sentence, "Warning: the new '%s' " BR_NEEDS_RESTART, name);
-    fresh->files.warn(fresh->files.context, sentence);
+    BR_CONFIG_WARN(fresh->files, "Warning: the new '%s' " BR_NEEDS_RESTART, name);
 }
 
 /* A row that no list names needs a restart, so a new one cannot be ignored in silence. */

@@ -127,9 +127,7 @@ struct registration_reader {
 
 static void skip_registration(const struct registration_reader *reader, const char *path, const char *reason)
 {
-    char sentence[BR_WHY_MAX];
-    (void)br_why(sentence, BRUIT_EINVAL, "Consul's %.400s is not taken over: %s", path, reason);
-    reader->warn(reader->context, sentence);
+    br_tell(reader->warn, reader->context, "Consul's %.400s is not taken over: %s", path, reason);
 }
 
 static void read_registration_file(struct registration_reader *reader, enum br_registration_kind kind,

@@ -90,15 +90,13 @@ void br_setting_warn_no_effect(struct br_options *options, const char *name, con
 void br_settings_refuse(const struct br_settings_reader *reader, const char *sentence)
 {
     struct br_refusals *refusals = reader->refusals;
-    char line[BR_WHY_MAX];
     size_t size = strlen(refusals->text);
     if (refusals->count++ == 0 || size + strlen(sentence) + 6 < BR_WHY_MAX) {
         (void)snprintf(refusals->text + size, BR_WHY_MAX - size, "%s%s", size > 0 ? "\n    " : "", sentence);
     } else if (refusals->count <= REFUSALS_SHOWN_MAX) {
-        (void)br_why(line, BRUIT_EINVAL,
-                     refusals->count < REFUSALS_SHOWN_MAX ? "Error: %s" : "Error: %s (and more may follow)",
-                     sentence);
-        reader->files->warn(reader->files->context, line);
+        BR_CONFIG_WARN(*reader->files,
+                       refusals->count < REFUSALS_SHOWN_MAX ? "Error: %s" : "Error: %s (and more may follow)",
+                       sentence);
     }
 }
 
@@ -271,10 +269,8 @@ int br_settings_add_flag(struct br_settings_reader *reader, const char *flag, co
 
 void br_settings_warn(const struct br_settings_reader *reader, int line, const char *problem)
 {
-    char sentence[BR_WHY_MAX];
-    (void)snprintf(sentence, sizeof sentence, "Warning: line %d of '%.300s' %s", line, reader->path, problem);
     if (line != 0 && !reader->is_repeat)
-        reader->files->warn(reader->files->context, sentence);
+        BR_CONFIG_WARN(*reader->files, "Warning: line %d of '%.300s' %s", line, reader->path, problem);
 }
 
 static int refuse_unknown_key(struct br_settings_reader *reader, const char *key, int line)

@@ -173,11 +173,10 @@ static void warn_of_suffix(const struct br_settings_reader *reader, const char *
     const char *dot = strrchr(path, '.');
     if (reader->is_repeat || (dot != NULL && br_word_is_one_of(dot, ".json|.hcl")))
         return;
-    (void)br_why(reader->why, BRUIT_EINVAL,
-                 "Warning: bruit reads '%.300s', which Consul ignores: remove it, or let its name end with .json "
-                 "or .hcl in lower case",
-                 path);
-    reader->files->warn(reader->files->context, reader->why);
+    BR_CONFIG_WARN(*reader->files,
+                   "Warning: bruit reads '%.300s', which Consul ignores: remove it, or let its name end with .json "
+                   "or .hcl in lower case",
+                   path);
 }
 
 static int read_consul_file(struct br_settings_reader *reader, const char *path)

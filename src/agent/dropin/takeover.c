@@ -123,10 +123,7 @@ static bool register_taken(const struct tally *tally, json_t *file, char *why)
 
 static void warn_of_refusal(const struct tally *tally, const char *kind, const char *id, const char *why)
 {
-    char sentence[BR_WHY_MAX];
-    (void)br_why(sentence, BRUIT_EINVAL, "Consul's %s \"%.100s\" is not taken over: %s", kind, SHOWN(id),
-                 why);
-    tally->warn(tally->context, sentence);
+    br_tell(tally->warn, tally->context, "Consul's %s \"%.100s\" is not taken over: %s", kind, SHOWN(id), why);
 }
 
 /* A service comes with all its checks or not at all, or it could pass unchecked. As in Consul, files come first. */
@@ -193,12 +190,10 @@ static void take_other_check(struct tally *tally, const char *service, json_t *c
 
 static void note_rival(const struct tally *tally, const char *kind, const char *id)
 {
-    char sentence[BR_WHY_MAX];
-    (void)br_why(sentence, BRUIT_EINVAL,
-                 "A client has registered the %s \"%.100s\" with Consul, but the definition of a file or of an "
-                 "earlier start counts",
-                 kind, SHOWN(id));
-    tally->note(tally->context, sentence);
+    br_tell(tally->note, tally->context,
+            "A client has registered the %s \"%.100s\" with Consul, but the definition of a file or of an "
+            "earlier start counts",
+            kind, SHOWN(id));
 }
 
 /* Call it before anything is registered. */
@@ -224,10 +219,8 @@ static void note_rivals(const struct tally *tally, const struct br_registrations
 /* Consul drops such a check at its next start too, so it does not block the move. */
 static void note_orphan(const struct tally *tally, const char *service, const json_t *check)
 {
-    char sentence[BR_WHY_MAX];
-    (void)br_why(sentence, BRUIT_EINVAL, "Consul's check \"%.100s\" is left out: there is no service \"%.100s\"",
-                 SHOWN(br_schema_text(check, "CheckID")), SHOWN(service));
-    tally->note(tally->context, sentence);
+    br_tell(tally->note, tally->context, "Consul's check \"%.100s\" is left out: there is no service \"%.100s\"",
+            SHOWN(br_schema_text(check, "CheckID")), SHOWN(service));
 }
 
 /* These are the checks of the node, and of services from files. */
@@ -294,7 +287,6 @@ static void take_reports(const struct tally *tally, const struct br_registration
 /* Consul may still show the status with which such a check was registered. */
 static void note_unreported(const struct tally *tally, const struct br_registrations *found)
 {
-    char sentence[BR_WHY_MAX];
     const char *service;
     json_t *checks;
     json_object_foreach(found->checks, service, checks)
@@ -304,10 +296,9 @@ static void note_unreported(const struct tally *tally, const struct br_registrat
             const char *id = br_schema_text(check, "CheckID");
             if (json_number_value(json_object_get(check, "TTL")) == 0 || br_schema_has(found->reports, id))
                 continue;
-            (void)br_why(sentence, BRUIT_EINVAL,
-                         "The TTL check \"%.100s\" has no report, so it is critical after the move until it gets one",
-                         SHOWN(id));
-            tally->note(tally->context, sentence);
+            br_tell(tally->note, tally->context,
+                    "The TTL check \"%.100s\" has no report, so it is critical after the move until it gets one",
+                    SHOWN(id));
         }
     }
 }

@@ -155,8 +155,7 @@ static const char *expand_address(struct translation *t, const char *name, const
     if (plain_count > 0 && plain_count <= count_max) {
         (void)br_setting_fail(t->settings, name, warning,
                               " gives %.200s only in bruit: Consul would not start with it", plain_result);
-        (void)br_why(warning, BRUIT_EINVAL, "Warning: the template of %s", warning);
-        t->options->files.warn(t->options->files.context, warning);
+        BR_CONFIG_WARN(t->options->files, "Warning: the template of %s", warning);
         return plain_result;
     }
     if (count < 0)

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "driver/uv/sock.h"
+#include "text/why.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -59,9 +60,7 @@ int br_syslog_facility(const char *name, char why[BR_WHY_MAX])
     for (size_t i = 0; i < sizeof facilities / sizeof facilities[0]; i++)
         if (strcasecmp(name, facilities[i]) == 0)
             return (int)i;
-    (void)snprintf(why, BR_WHY_MAX, "invalid syslog facility: %.60s: write DAEMON, USER, or LOCAL0 to LOCAL7",
-                   name);
-    return BRUIT_EINVAL;
+    return br_why(why, BRUIT_EINVAL, "invalid syslog facility: %.60s: write DAEMON, USER, or LOCAL0 to LOCAL7", name);
 }
 
 int br_syslog_open(struct br_syslog *out, const char *facility, const char *path, char why[BR_WHY_MAX])
@@ -76,9 +75,7 @@ int br_syslog_open(struct br_syslog *out, const char *facility, const char *path
     }
     if (out->fd >= 0)
         return 0;
-    (void)snprintf(why, BR_WHY_MAX,
-                   "Unix syslog delivery error: start a syslog daemon, or do without -syslog");
-    return BRUIT_EIO;
+    return br_why(why, BRUIT_EIO, "Unix syslog delivery error: start a syslog daemon, or do without -syslog");
 }
 
 void br_syslog_close(struct br_syslog *syslog)

@@ -2,6 +2,7 @@
 #include "agent/mdns/message.h"
 
 #include "codec/addr.h"
+#include "text/why.h"
 
 #include <bruit/error.h>
 
@@ -166,20 +167,14 @@ int br_mdns_service_init(struct br_mdns_service *service, const char *cluster, c
     int size = snprintf(service->text, sizeof service->text, "Serf '%s' cluster", cluster);
     int error = size < 0 || (size_t)size >= sizeof service->text ? BRUIT_EINVAL : 0;
     (void)snprintf(text, sizeof text, "_serf_%.255s._tcp.local.", cluster);
-    if (error != 0 || cluster[0] == 0 || br_dns_name_parse(&service->service, text) != 0) {
-        (void)snprintf(why, BR_WHY_MAX,
-                       "'%.60s' cannot be the name of a service: give -discover a word of at most 57 bytes",
-                       cluster);
-        return BRUIT_EINVAL;
-    }
+    if (error != 0 || cluster[0] == 0 || br_dns_name_parse(&service->service, text) != 0)
+        return br_why(why, BRUIT_EINVAL,
+                      "'%.60s' cannot be the name of a service: give -discover a word of at most 57 bytes", cluster);
     (void)snprintf(text, sizeof text, "%.255s._serf_%.255s._tcp.local.", node, cluster);
-    if (node[0] == 0 || br_dns_name_parse(&service->instance, text) != 0) {
-        (void)snprintf(
-            why, BR_WHY_MAX,
-            "'%.60s' cannot be announced: give -node a name whose parts between dots have 1 to 63 bytes",
-            node);
-        return BRUIT_EINVAL;
-    }
+    if (node[0] == 0 || br_dns_name_parse(&service->instance, text) != 0)
+        return br_why(why, BRUIT_EINVAL,
+                      "'%.60s' cannot be announced: give -node a name whose parts between dots have 1 to 63 bytes",
+                      node);
     if (host[0] == 0 || br_dns_name_parse(&service->host, host) != 0)
         service->host = service->instance;
     return br_dns_name_parse(&service->enumeration, "_services._dns-sd._udp.local.");

@@ -4,6 +4,7 @@
 #include "agent/mdns/find.h"
 #include "base/check.h"
 #include "codec/addr.h"
+#include "text/why.h"
 
 #include <bruit/error.h>
 
@@ -163,10 +164,8 @@ int br_mdns_new(struct br_mdns **out, const struct br_mdns_options *options, cha
     BR_ASSERT(options->found != NULL);
     int errors[SOCKETS];
     struct br_mdns *mdns = calloc(1, sizeof *mdns);
-    if (mdns == NULL) {
-        (void)snprintf(why, BR_WHY_MAX, "out of memory");
-        return BRUIT_ENOMEM;
-    }
+    if (mdns == NULL)
+        return br_why(why, BRUIT_ENOMEM, "out of memory");
     mdns->options = *options;
     init_timer(mdns, &mdns->ask_timer);
     init_timer(mdns, &mdns->quiet_timer);

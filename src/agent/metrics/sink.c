@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "driver/uv/sock.h"
 #include "text/blob.h"
+#include "text/why.h"
 
 #include <bruit/error.h>
 
@@ -51,10 +52,8 @@ int br_sink_new(struct br_sink **out, enum br_sink_kind kind, const char *addr, 
 {
     uint16_t port = 0;
     struct br_sink *sink = calloc(1, sizeof *sink);
-    if (sink == NULL) {
-        (void)snprintf(why, BR_WHY_MAX, "out of memory");
-        return BRUIT_ENOMEM;
-    }
+    if (sink == NULL)
+        return br_why(why, BRUIT_ENOMEM, "out of memory");
     sink->kind = kind;
     sink->log = log;
     sink->loop = loop;

@@ -86,9 +86,8 @@ static int validate_changed_check(const struct br_local *local, const struct br_
         br_schema_has(check, "args"))
         return error;
     if (local->agent == NULL) { /* `consul validate`; an agent logs the mistake at the start of the check */
-        (void)br_why(why, error, "Warning: the check in %s will stay critical: %s",
-                     br_schema_text(change->places, br_schema_text(check, "id")), why);
-        options->files.warn(options->files.context, why);
+        BR_CONFIG_WARN(options->files, "Warning: the check in %s will stay critical: %s",
+                       br_schema_text(change->places, br_schema_text(check, "id")), why);
     }
     return 0;
 }

@@ -25,12 +25,6 @@ static const struct br_flag flags[] = {
      " and the agent's working directory."},
 };
 
-static void ignore_warning(void *context, const char *sentence)
-{
-    (void)context;
-    (void)sentence;
-}
-
 /* Reads the flags of a running agent. `options` borrows from `file` and `words`. */
 static int read_flags_of(pid_t pid, struct br_json_file *file, struct br_values *words,
                          struct br_options *options, char why[BR_WHY_MAX])
@@ -126,7 +120,7 @@ static int reload_process(struct br_cli *cli, pid_t pid)
     int code;
     if (read_flags_of(pid, &file, &words, &agent, why) != 0) {
         code = br_cli_error(cli, "%s: %s", cli->failure, why);
-    } else if (br_options_read(&agent, ignore_warning, NULL, why) != 0) {
+    } else if (br_options_read(&agent, br_ignore_warning, NULL, why) != 0) {
         (void)kill(pid, SIGHUP); /* the agent logs the same mistake, and reopens its log file */
         code = br_cli_error(cli, "%s: %s", cli->failure, why);
     } else {

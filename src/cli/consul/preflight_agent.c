@@ -173,11 +173,6 @@ static void keep_start_warning(void *preflight, const char *sentence)
         br_preflight_note(preflight, "%s", sentence + 9);
 }
 
-static void ignore_start_note(void *context, const char *sentence)
-{
-    (void)context, (void)sentence;
-}
-
 static void keep_checks(struct br_preflight *preflight, const json_t *definitions)
 {
     if (preflight->checks == NULL)
@@ -229,7 +224,7 @@ static void try_values_of_files(struct br_preflight *preflight, const json_t *se
 {
     json_t *settings = NULL;
     struct br_blob hcl = BR_BLOB_EMPTY;
-    struct br_trial_start start = {.paths = paths, .note = ignore_start_note, .settings = &settings};
+    struct br_trial_start start = {.paths = paths, .note = br_ignore_warning, .settings = &settings};
     (void)br_invocation_validate(preflight->call, start); /* only to learn what they set */
     print_running_settings(&hcl, self, true, settings);
     start = (struct br_trial_start){
@@ -368,8 +363,7 @@ static void try_takeover(struct rehearsal *rehearsal, const json_t *self, struct
     struct br_invocation *call = rehearsal->preflight->call;
     struct br_blob hcl = BR_BLOB_EMPTY;
     print_running_settings(&hcl, self, true, NULL);
-    struct br_trial_start start = {paths, br_blob_string(&hcl), ignore_start_note, rehearse_takeover,
-                                   rehearsal, NULL};
+    struct br_trial_start start = {paths, br_blob_string(&hcl), br_ignore_warning, rehearse_takeover, rehearsal, NULL};
     bool is_done = br_invocation_validate(call, start);
     start.paths.count = 0;
     if (!is_done && !br_invocation_validate(call, start))
@@ -438,8 +432,12 @@ void br_preflight_read_limits(struct br_preflight *preflight, const json_t *self
     bruit_kv_options_default(&defaults);
     preflight->kv_memory = defaults.bytes_max;
     print_running_settings(&hcl, self, true, NULL);
-    struct br_trial_start start = {find_config_paths(preflight->call, &folder), br_blob_string(&hcl),
-                                   ignore_start_note, keep_limits, preflight, NULL};
+    struct br_trial_start start = {find_config_paths(preflight->call, &folder),
+                                   br_blob_string(&hcl),
+                                   br_ignore_warning,
+                                   keep_limits,
+                                   preflight,
+                                   NULL};
     (void)br_invocation_validate(preflight->call, start); /* check_files() reports a refusal */
     br_blob_release(&hcl);
 }

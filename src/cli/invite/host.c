@@ -17,12 +17,6 @@
 #define PACKAGE_DATA_DIR "/var/lib/bruit"
 #define HTTP_ADDR "127.0.0.1:8500"
 
-static void ignore_warning(void *context, const char *sentence)
-{
-    (void)context;
-    (void)sentence;
-}
-
 static bool is_package_folder(const struct br_host *host)
 {
     return br_word_is_one_of(host->folder, BR_HOST_FOLDER "|" BR_HOST_FOLDER "/");
@@ -77,7 +71,7 @@ static int choose_data_dir(struct br_host *host, char *why)
 
 int br_host_open(struct br_host *host, const char *folder, const char *node, char why[BR_WHY_MAX])
 {
-    *host = (struct br_host){.folder = folder, .options.files.warn = ignore_warning};
+    *host = (struct br_host){.folder = folder, .options.files.warn = br_ignore_warning};
     if (folder[0] == 0)
         return br_why(why, BRUIT_EINVAL, "-config-dir is empty: name a directory, or leave the flag out");
     bool is_new = br_file_is_absent(folder);
