@@ -57,8 +57,9 @@ static bool knows(const struct br_snapshot *s, struct bruit_bytes name, const ch
 {
     for (size_t i = 0; i < br_snapshot_count(s); i++)
         if (br_bytes_equal(br_snapshot_name(s, i), name))
-            return strcmp(br_snapshot_addr(s, i), addr) == 0 && br_snapshot_fate(s, i).cause == fate.cause &&
-                   br_snapshot_fate(s, i).evidence == fate.evidence;
+            return strcmp(br_snapshot_member(s, i)->addr, addr) == 0 &&
+                   br_snapshot_member(s, i)->fate.cause == fate.cause &&
+                   br_snapshot_member(s, i)->fate.evidence == fate.evidence;
     return false;
 }
 
@@ -69,8 +70,8 @@ static void compare(const struct br_snapshot *before, const struct br_snapshot *
         br_snapshot_count(before) != br_snapshot_count(after))
         abort();
     for (size_t i = 0; i < br_snapshot_count(before); i++)
-        if (!knows(after, br_snapshot_name(before, i), br_snapshot_addr(before, i),
-                   br_snapshot_fate(before, i)))
+        if (!knows(after, br_snapshot_name(before, i), br_snapshot_member(before, i)->addr,
+                   br_snapshot_member(before, i)->fate))
             abort();
 }
 

@@ -1,6 +1,7 @@
 /* The members that a snapshot knows; see known.h. */
 #include "agent/disk/known.h"
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/siphash.h"
 
@@ -26,7 +27,7 @@ void br_known_init(struct br_known *known)
 void br_known_fini(struct br_known *known)
 {
     br_known_forget_all(known);
-    free(known->members);
+    br_alloc_free(&known->alloc, known->members, known->capacity * sizeof(void *));
     br_table_fini(&known->table);
 }
 
@@ -50,14 +51,10 @@ struct br_known_member *br_known_find(const struct br_known *known, struct bruit
 
 static bool reserve_place(struct br_known *known)
 {
-    if (known->count == known->capacity) {
-        uint32_t capacity = known->capacity == 0 ? 8 : known->capacity * 2;
-        struct br_known_member **members = realloc(known->members, capacity * sizeof *members);
-        if (members == NULL)
-            return false;
-        known->members = members;
-        known->capacity = capacity;
-    }
+    void *members = br_array_reserve(&known->alloc, known->members, &known->capacity, known->count + 1, sizeof(void *));
+    if (members == NULL)
+        return false;
+    known->members = members;
     return br_table_reserve(&known->table, 1) == 0;
 }
 

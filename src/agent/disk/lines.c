@@ -122,39 +122,6 @@ static bool take_time(struct bruit_bytes *line, uint64_t *out)
     return size > 0 && take_prefix(line, " ");
 }
 
-/* Without a time, the line is somebody's comment. */
-static void take_failed(struct reader *r, struct bruit_bytes line, struct bruit_bytes whole)
-{
-    uint64_t seconds;
-    if (take_time(&line, &seconds) && seconds != 0)
-        take_member(r, line, whole, seconds);
-}
-
-/* Anything else than a time and the name of a known member is somebody's comment. */
-static void take_status_time(struct reader *r, struct bruit_bytes line)
-{
-    uint64_t time;
-    struct br_known_member *member = take_time(&line, &time) ? br_known_find(&r->content->known, line) : NULL;
-    if (member != NULL)
-        member->status_time = time;
-}
-
-static void take_loss(struct reader *r, struct bruit_bytes line)
-{
-    uint64_t seconds;
-    struct br_known_member *member = take_time(&line, &seconds) ? br_known_find(&r->content->known, line) : NULL;
-    if (member != NULL)
-        member->lost_at_s = seconds;
-}
-
-static void take_timeout(struct reader *r, struct bruit_bytes line)
-{
-    uint64_t seconds;
-    struct br_known_member *member = take_time(&line, &seconds) ? br_known_find(&r->content->known, line) : NULL;
-    if (member != NULL && seconds <= UINT32_MAX)
-        member->timeout_s = (uint32_t)seconds;
-}
-
 /* A decimal up to 255, and the space after it. */
 static bool take_byte(struct bruit_bytes *line, uint8_t *out)
 {
@@ -165,6 +132,12 @@ static bool take_byte(struct bruit_bytes *line, uint8_t *out)
     *line = br_bytes(line->data + size, line->size - size);
     *out = (uint8_t)value;
     return size > 0 && value <= UINT8_MAX && take_prefix(line, " ");
+}
+
+/* Reads "NUMBER NAME". Returns NULL for an unknown member, and for another form, which is somebody's comment. */
+static struct br_known_member *take_detail(struct reader *r, struct bruit_bytes line, uint64_t *number)
+{
+    return take_time(&line, number) ? br_known_find(&r->content->known, line) : NULL;
 }
 
 /* Anything else than three numbers and the name of a known member is somebody's comment. */
@@ -181,18 +154,25 @@ static void take_fate(struct reader *r, struct bruit_bytes line)
 static void take_line(struct reader *r, struct bruit_bytes line)
 {
     struct bruit_bytes whole = line;
+    struct br_known_member *member;
+    uint64_t number;
     if (take_prefix(&line, "alive: ")) {
         take_member(r, line, whole, 0);
     } else if (take_prefix(&line, "#failed: ")) {
-        take_failed(r, line, whole);
+        /* Without a time, the line is somebody's comment. */
+        if (take_time(&line, &number) && number != 0)
+            take_member(r, line, whole, number);
     } else if (take_prefix(&line, "#fate: ")) {
         take_fate(r, line);
     } else if (take_prefix(&line, "#joined: ")) {
-        take_status_time(r, line);
+        if ((member = take_detail(r, line, &number)) != NULL)
+            member->status_time = number;
     } else if (take_prefix(&line, "#lost: ")) {
-        take_loss(r, line);
+        if ((member = take_detail(r, line, &number)) != NULL)
+            member->lost_at_s = number;
     } else if (take_prefix(&line, "#timeout: ")) {
-        take_timeout(r, line);
+        if ((member = take_detail(r, line, &number)) != NULL && number <= UINT32_MAX)
+            member->timeout_s = (uint32_t)number;
     } else if (take_prefix(&line, "not-alive: ")) {
         br_known_forget(&r->content->known, line);
     } else if (take_prefix(&line, "clock: ")) {
@@ -240,23 +220,9 @@ void br_lines_add_fate(struct br_blob *out, const struct br_known_member *member
     br_blob_text(out, "\n");
 }
 
-void br_lines_add_status_time(struct br_blob *out, const struct br_known_member *member)
+void br_lines_add_detail(struct br_blob *out, const struct br_known_member *member, const char *word, uint64_t number)
 {
-    br_blob_printf(out, "#joined: %llu ", (unsigned long long)member->status_time);
-    br_blob_add(out, br_known_name(member));
-    br_blob_text(out, "\n");
-}
-
-void br_lines_add_loss(struct br_blob *out, const struct br_known_member *member)
-{
-    br_blob_printf(out, "#lost: %llu ", (unsigned long long)member->lost_at_s);
-    br_blob_add(out, br_known_name(member));
-    br_blob_text(out, "\n");
-}
-
-void br_lines_add_timeout(struct br_blob *out, const struct br_known_member *member)
-{
-    br_blob_printf(out, "#timeout: %u ", (unsigned)member->timeout_s);
+    br_blob_printf(out, "#%s: %llu ", word, (unsigned long long)number);
     br_blob_add(out, br_known_name(member));
     br_blob_text(out, "\n");
 }
@@ -269,11 +235,11 @@ void br_lines_add_everything(struct br_blob *out, const struct br_snapshot_conte
         if (!br_fate_equal(member->fate, (struct br_fate){0}))
             br_lines_add_fate(out, member);
         if (member->status_time != 0)
-            br_lines_add_status_time(out, member);
+            br_lines_add_detail(out, member, "joined", member->status_time);
         if (member->lost_at_s != 0)
-            br_lines_add_loss(out, member);
+            br_lines_add_detail(out, member, "lost", member->lost_at_s);
         if (member->timeout_s != 0)
-            br_lines_add_timeout(out, member);
+            br_lines_add_detail(out, member, "timeout", member->timeout_s);
     }
     if (content->has_left)
         br_blob_text(out, "leave\n"); /* Serf forgets it here, and would come back as if it had not left */

@@ -23,9 +23,8 @@ void br_lines_add_member(struct br_blob *out, struct bruit_bytes name, const cha
                          uint64_t failed_at_s);
 void br_lines_add_not_alive(struct br_blob *out, struct bruit_bytes name);
 void br_lines_add_fate(struct br_blob *out, const struct br_known_member *member);
-void br_lines_add_status_time(struct br_blob *out, const struct br_known_member *member);
-void br_lines_add_loss(struct br_blob *out, const struct br_known_member *member);
-void br_lines_add_timeout(struct br_blob *out, const struct br_known_member *member);
+/* The line "#WORD: NUMBER NAME". */
+void br_lines_add_detail(struct br_blob *out, const struct br_known_member *member, const char *word, uint64_t number);
 void br_lines_add_everything(struct br_blob *out, const struct br_snapshot_content *content);
 
 static inline bool br_fate_equal(struct br_fate a, struct br_fate b)

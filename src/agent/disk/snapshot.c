@@ -129,7 +129,7 @@ size_t br_snapshot_count(const struct br_snapshot *s)
     return s->content.known.count;
 }
 
-static const struct br_known_member *member_at(const struct br_snapshot *s, size_t index)
+const struct br_known_member *br_snapshot_member(const struct br_snapshot *s, size_t index)
 {
     BR_ASSERT(index < s->content.known.count);
     return s->content.known.members[index];
@@ -137,7 +137,7 @@ static const struct br_known_member *member_at(const struct br_snapshot *s, size
 
 struct bruit_bytes br_snapshot_name(const struct br_snapshot *s, size_t index)
 {
-    return br_known_name(member_at(s, index));
+    return br_known_name(br_snapshot_member(s, index));
 }
 
 bruit_time br_snapshot_take_compaction_time(struct br_snapshot *s)
@@ -145,36 +145,6 @@ bruit_time br_snapshot_take_compaction_time(struct br_snapshot *s)
     bruit_time duration = s->compaction_time;
     s->compaction_time = 0;
     return duration;
-}
-
-const char *br_snapshot_addr(const struct br_snapshot *s, size_t index)
-{
-    return member_at(s, index)->addr;
-}
-
-uint64_t br_snapshot_failed_at(const struct br_snapshot *s, size_t index)
-{
-    return member_at(s, index)->failed_at_s;
-}
-
-uint64_t br_snapshot_lost_at(const struct br_snapshot *s, size_t index)
-{
-    return member_at(s, index)->lost_at_s;
-}
-
-struct br_fate br_snapshot_fate(const struct br_snapshot *s, size_t index)
-{
-    return member_at(s, index)->fate;
-}
-
-uint64_t br_snapshot_status_time(const struct br_snapshot *s, size_t index)
-{
-    return member_at(s, index)->status_time;
-}
-
-uint32_t br_snapshot_timeout(const struct br_snapshot *s, size_t index)
-{
-    return member_at(s, index)->timeout_s;
 }
 
 /* Never 0, which would mean alive. */
@@ -198,8 +168,9 @@ bruit_time br_snapshot_age(uint64_t failed_at_s)
 void br_snapshot_reap(struct br_snapshot *s, bruit_time timeout)
 {
     for (uint32_t i = s->content.known.count; i-- > 0;)
-        if (member_at(s, i)->failed_at_s != 0 && br_snapshot_age(member_at(s, i)->failed_at_s) > timeout &&
-            !br_fate_counts(member_at(s, i)->fate))
+        if (br_snapshot_member(s, i)->failed_at_s != 0 &&
+            br_snapshot_age(br_snapshot_member(s, i)->failed_at_s) > timeout &&
+            !br_fate_counts(br_snapshot_member(s, i)->fate))
             br_known_forget(&s->content.known, br_snapshot_name(s, i));
 }
 
@@ -374,7 +345,7 @@ void br_snapshot_set_status_time(struct br_snapshot *s, struct bruit_bytes name,
     if (member == NULL || member->status_time == time)
         return;
     member->status_time = time;
-    br_lines_add_status_time(&line, member);
+    br_lines_add_detail(&line, member, "joined", member->status_time);
     append(s, &line, now);
 }
 
@@ -385,7 +356,7 @@ void br_snapshot_set_timeout(struct br_snapshot *s, struct bruit_bytes name, uin
     if (member == NULL || member->timeout_s == seconds)
         return;
     member->timeout_s = seconds;
-    br_lines_add_timeout(&line, member);
+    br_lines_add_detail(&line, member, "timeout", member->timeout_s);
     append(s, &line, now);
 }
 
@@ -398,7 +369,7 @@ void br_snapshot_set_loss(struct br_snapshot *s, struct bruit_bytes name, bruit_
     if (member == NULL || (lost_at_s <= member->lost_at_s + 1 && member->lost_at_s <= lost_at_s + 1))
         return;
     member->lost_at_s = lost_at_s;
-    br_lines_add_loss(&line, member);
+    br_lines_add_detail(&line, member, "lost", member->lost_at_s);
     append(s, &line, now);
 }
 

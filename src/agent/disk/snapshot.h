@@ -59,13 +59,8 @@ void br_snapshot_close(struct br_snapshot *snapshot);
 /* What was restored and has been added since. A node's index is below the count; both live until the next call. */
 struct br_snapshot_clocks br_snapshot_clocks(const struct br_snapshot *snapshot);
 size_t br_snapshot_count(const struct br_snapshot *snapshot);
+const struct br_known_member *br_snapshot_member(const struct br_snapshot *snapshot, size_t index);
 struct bruit_bytes br_snapshot_name(const struct br_snapshot *snapshot, size_t index);
-const char *br_snapshot_addr(const struct br_snapshot *snapshot, size_t index);
-uint64_t br_snapshot_failed_at(const struct br_snapshot *snapshot, size_t index); /* 0: it is alive */
-uint64_t br_snapshot_lost_at(const struct br_snapshot *snapshot, size_t index);   /* 0: it has no such time */
-struct br_fate br_snapshot_fate(const struct br_snapshot *snapshot, size_t index); /* zero if it has none */
-uint64_t br_snapshot_status_time(const struct br_snapshot *snapshot, size_t index); /* likewise */
-uint32_t br_snapshot_timeout(const struct br_snapshot *snapshot, size_t index);     /* likewise; seconds */
 
 /* The time since such a failure, by the wall clock. */
 bruit_time br_snapshot_age(uint64_t failed_at_s);

@@ -13,6 +13,7 @@
  */
 #include "agent/events/coalesce.h"
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/siphash.h"
@@ -62,7 +63,7 @@ void br_coalescer_fini(struct br_coalescer *c)
         free(c->entries[i]->pending);
         free(c->entries[i]);
     }
-    free(c->entries);
+    br_alloc_free(&c->alloc, c->entries, c->capacity * sizeof(void *));
     br_table_fini(&c->table);
 }
 
@@ -86,13 +87,10 @@ static struct br_coalesce_entry *find_or_add_entry(struct br_coalescer *c, struc
     uint32_t index = br_table_find(&c->table, hash, entry_has_name, &(struct lookup){c, name});
     if (index != BR_TABLE_NONE)
         return c->entries[index];
-    if (c->count == c->capacity) {
-        void *entries = realloc(c->entries, (2 * c->capacity + 8) * sizeof(struct br_coalesce_entry *));
-        if (entries == NULL)
-            return NULL;
-        c->entries = entries;
-        c->capacity = 2 * c->capacity + 8;
-    }
+    void *entries = br_array_reserve(&c->alloc, c->entries, &c->capacity, c->count + 1, sizeof(void *));
+    if (entries == NULL)
+        return NULL;
+    c->entries = entries;
     bool has_room = name.size <= BRUIT_NAME_MAX && br_table_reserve(&c->table, 1) == 0;
     struct br_coalesce_entry *entry = has_room ? calloc(1, sizeof *entry + name.size) : NULL;
     if (entry == NULL)

@@ -37,19 +37,19 @@ static void join_host(struct br_agent *agent, struct bruit_bytes name, const cha
 
 static int add_previous_member(struct br_agent *agent, const struct br_snapshot *file, size_t index)
 {
-    uint64_t failed_at_s = br_snapshot_failed_at(file, index), lost_at_s = br_snapshot_lost_at(file, index);
+    const struct br_known_member *known = br_snapshot_member(file, index);
     struct br_remembered member = {.name = br_snapshot_name(file, index),
-                                   .has_failed = failed_at_s != 0,
-                                   .age = failed_at_s == 0 ? 0 : br_snapshot_age(failed_at_s),
-                                   .loss_age = lost_at_s == 0 ? 0 : br_snapshot_age(lost_at_s),
-                                   .fate = br_snapshot_fate(file, index),
-                                   .timeout_s = br_snapshot_timeout(file, index),
-                                   .status_time = br_snapshot_status_time(file, index)};
+                                   .has_failed = known->failed_at_s != 0,
+                                   .age = known->failed_at_s == 0 ? 0 : br_snapshot_age(known->failed_at_s),
+                                   .loss_age = known->lost_at_s == 0 ? 0 : br_snapshot_age(known->lost_at_s),
+                                   .fate = known->fate,
+                                   .timeout_s = known->timeout_s,
+                                   .status_time = known->status_time};
     if (member.name.size == 0)
         return 0;
-    if (br_addr_parse(&member.addr, br_snapshot_addr(file, index), bruit_uv_bound(agent->uv).port) == 0)
+    if (br_addr_parse(&member.addr, known->addr, bruit_uv_bound(agent->uv).port) == 0)
         return br_remembered_add(agent->engine, &member);
-    join_host(agent, member.name, br_snapshot_addr(file, index));
+    join_host(agent, member.name, known->addr);
     return 0;
 }
 

@@ -110,7 +110,7 @@ static void save_listing(struct br_agent *agent, struct br_snapshot *file)
             continue;
         if (!br_remembered_find(agent->engine, name, &member))
             br_snapshot_forget(file, name, br_agent_now(agent));
-        else if (member.has_failed && br_snapshot_failed_at(file, i) == 0)
+        else if (member.has_failed && br_snapshot_member(file, i)->failed_at_s == 0)
             br_snapshot_failed(file, name, &member.addr, br_agent_now(agent));
     }
     for (size_t position = 0; br_remembered_next(agent->engine, &position, &member);)
@@ -124,7 +124,7 @@ static void save_listing(struct br_agent *agent, struct br_snapshot *file)
 static bool awaits_return(const struct br_snapshot *file)
 {
     for (size_t i = 0; i < br_snapshot_count(file); i++)
-        if (br_snapshot_failed_at(file, i) == 0 && br_snapshot_fate(file, i).is_discounted)
+        if (br_snapshot_member(file, i)->failed_at_s == 0 && br_snapshot_member(file, i)->fate.is_discounted)
             return true;
     return false;
 }

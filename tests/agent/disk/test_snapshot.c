@@ -306,7 +306,7 @@ static void test_a_name_cannot_write_lines(void **state)
     s = open_it(false);
     assert_int_equal(br_snapshot_count(s), 1);
     assert_true(knows(s, "name with blanks "));
-    assert_string_equal(br_snapshot_addr(s, 0), "10.0.0.2:7946");
+    assert_string_equal(br_snapshot_member(s, 0)->addr, "10.0.0.2:7946");
     br_snapshot_close(s);
 }
 
@@ -569,9 +569,9 @@ static void test_failed_members_stay_until_they_are_reaped(void **state)
     s = open_it(false);
     assert_int_equal(br_snapshot_count(s), 3);
     assert_true(knows(s, "old one"));
-    assert_int_equal(br_snapshot_failed_at(s, 0), 1000);
-    assert_int_not_equal(br_snapshot_failed_at(s, 1), 0);
-    assert_int_equal(br_snapshot_failed_at(s, 2), 0);
+    assert_int_equal(br_snapshot_member(s, 0)->failed_at_s, 1000);
+    assert_int_not_equal(br_snapshot_member(s, 1)->failed_at_s, 0);
+    assert_int_equal(br_snapshot_member(s, 2)->failed_at_s, 0);
     br_snapshot_reap(s, 3600 * BRUIT_SECOND);
     assert_int_equal(br_snapshot_count(s), 2);
     assert_false(knows(s, "old one"));
@@ -587,8 +587,8 @@ static void test_an_announced_restart_is_kept_until_the_member_is_back(void **st
         br_snapshot_set_fate(s, br_bytes_text("away"), (struct br_fate){.is_discounted = is_away}, BRUIT_SECOND);
         br_snapshot_close(s);
         s = open_it(false);
-        assert_int_equal(br_snapshot_failed_at(s, 0), 0);
-        assert_int_equal(br_snapshot_fate(s, 0).is_discounted, is_away);
+        assert_int_equal(br_snapshot_member(s, 0)->failed_at_s, 0);
+        assert_int_equal(br_snapshot_member(s, 0)->fate.is_discounted, is_away);
     }
     br_snapshot_close(s);
 }
@@ -603,7 +603,7 @@ static void test_the_time_of_a_join_is_kept_in_a_comment(void **state)
     br_snapshot_close(s);
     assert_file_ends_with("#joined: 17 a peer\n");
     s = open_it(false);
-    assert_int_equal(br_snapshot_status_time(s, 0), 17);
+    assert_int_equal(br_snapshot_member(s, 0)->status_time, 17);
     br_snapshot_close(s);
 }
 
@@ -615,13 +615,13 @@ static void test_the_time_of_a_loss_is_kept_in_a_comment_until_the_member_is_bac
     br_snapshot_set_loss(s, br_bytes_text("a peer"), 600 * BRUIT_SECOND, BRUIT_SECOND);
     br_snapshot_close(s);
     s = open_it(false);
-    assert_int_equal(br_snapshot_failed_at(s, 0), 0);
-    assert_in_range(br_snapshot_age(br_snapshot_lost_at(s, 0)) / BRUIT_SECOND, 600, 660);
+    assert_int_equal(br_snapshot_member(s, 0)->failed_at_s, 0);
+    assert_in_range(br_snapshot_age(br_snapshot_member(s, 0)->lost_at_s) / BRUIT_SECOND, 600, 660);
     br_snapshot_set_loss(s, br_bytes_text("a peer"), 0, BRUIT_SECOND);
     br_snapshot_close(s);
     assert_file_ends_with("#lost: 0 a peer\n");
     s = open_it(false);
-    assert_int_equal(br_snapshot_lost_at(s, 0), 0);
+    assert_int_equal(br_snapshot_member(s, 0)->lost_at_s, 0);
     br_snapshot_close(s);
 }
 
@@ -634,7 +634,7 @@ static void test_the_timeout_of_a_member_is_kept_in_a_comment(void **state)
     br_snapshot_close(s);
     assert_file_ends_with("#timeout: 90 a peer\n");
     s = open_it(false);
-    assert_int_equal(br_snapshot_timeout(s, 0), 90);
+    assert_int_equal(br_snapshot_member(s, 0)->timeout_s, 90);
     br_snapshot_close(s);
 }
 
