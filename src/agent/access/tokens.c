@@ -129,9 +129,9 @@ static bool is_valid_secret(struct bruit_bytes secret)
     return secret.size > 0 && secret.size <= BR_TOKEN_SIZE_MAX;
 }
 
-static int compare_hashes(const struct br_sha256 *a, const struct br_sha256 *b)
+static int compare_hashes(const void *a, const void *b)
 {
-    return memcmp(a->bytes, b->bytes, sizeof a->bytes);
+    return memcmp(a, b, sizeof(struct br_sha256));
 }
 
 bool br_token_parse_hash(struct br_sha256 *hash, struct bruit_bytes hex)
@@ -293,17 +293,6 @@ static int gather_token(struct br_token *token, const struct br_grant *grants, s
     return 0;
 }
 
-/* The grants are sorted by hash, so the first grant of each token has its place in that order. */
-static void index_tokens(struct br_tokens *tokens, const struct br_grant *grants)
-{
-    for (size_t i = 0; i < tokens->count; i++)
-        tokens->by_hash[tokens->items[i].grants - grants] = i;
-    for (size_t i = 0, at = 0; i < tokens->count; i++) {
-        tokens->by_hash[i] = tokens->by_hash[at];
-        at += tokens->items[tokens->by_hash[i]].grant_count;
-    }
-}
-
 static int gather_tokens(struct br_tokens *tokens, bool is_strict, char *why)
 {
     struct br_grant *grants = (struct br_grant *)(void *)tokens->grants.data;
@@ -327,8 +316,7 @@ static int gather_tokens(struct br_tokens *tokens, bool is_strict, char *why)
     if (count == 0)
         return br_why(why, BRUIT_EINVAL, "it has no token: add a line 'write TOKEN'; `bruit keygen` makes a good one");
     tokens->items = calloc(count, sizeof *tokens->items);
-    tokens->by_hash = calloc(count, sizeof *tokens->by_hash);
-    if (tokens->items == NULL || tokens->by_hash == NULL)
+    if (tokens->items == NULL)
         return br_why(why, BRUIT_ENOMEM, "out of memory");
     qsort(grants, count, sizeof *grants, compare_grants);
     for (size_t i = 0; i < count; i += tokens->items[tokens->count++].grant_count) {
@@ -337,7 +325,9 @@ static int gather_tokens(struct br_tokens *tokens, bool is_strict, char *why)
             return error;
     }
     qsort(tokens->items, tokens->count, sizeof *tokens->items, compare_first_lines);
-    index_tokens(tokens, grants);
+    for (const struct br_token *token = tokens->items; token < tokens->items + tokens->count; token++)
+        for (size_t i = 0; i < token->grant_count; i++)
+            grants[(size_t)(token->grants - grants) + i].token = token;
     return 0;
 }
 
@@ -386,7 +376,6 @@ void br_tokens_release(struct br_tokens *tokens)
     br_secret_release(&tokens->text);
     br_blob_release(&tokens->grants);
     free(tokens->items);
-    free(tokens->by_hash);
     *tokens = (struct br_tokens){.count = 0};
 }
 
@@ -425,16 +414,10 @@ bool br_secret_is_placeholder(struct bruit_bytes secret)
 
 const struct br_token *br_tokens_find_hash(const struct br_tokens *tokens, const struct br_sha256 *hash)
 {
-    for (size_t low = 0, high = tokens->count; low < high;) {
-        size_t middle = low + (high - low) / 2;
-        const struct br_token *token = &tokens->items[tokens->by_hash[middle]];
-        int order = compare_hashes(hash, &token->hash);
-        if (order == 0)
-            return token;
-        if (order < 0)
-            high = middle;
-        else
-            low = middle + 1;
-    }
-    return NULL;
+    _Static_assert(offsetof(struct br_grant, hash) == 0, "compare_hashes() takes a grant for its hash");
+    if (tokens->count == 0)
+        return NULL;
+    const struct br_grant *grant =
+        bsearch(hash, tokens->grants.data, tokens->grants.size / sizeof *grant, sizeof *grant, compare_hashes);
+    return grant != NULL ? grant->token : NULL;
 }

@@ -32,6 +32,7 @@ struct br_grant {
     struct br_sha256 hash;
     struct bruit_bytes secret, name; /* the secret is empty if the line has a hash */
     struct bruit_bytes scope; /* a prefix, or the name of a service, which may end in '*'; empty for "*" */
+    const struct br_token *token; /* that has this grant */
     enum br_scope_kind kind;
     uint32_t line;
     bool may_write;
@@ -51,10 +52,9 @@ struct br_token {
 /* All zero: there is no token file. Pointers to the items stay valid when this struct is moved. */
 struct br_tokens {
     struct br_token *items; /* in the order of their first lines */
-    size_t *by_hash;        /* their indexes, in the order of their hashes */
     size_t count;
     bool has_scopes;
-    struct br_blob text, grants;
+    struct br_blob text, grants; /* the grants are sorted by hash */
 };
 
 /*
