@@ -486,8 +486,7 @@ static bool is_about_one_name(unsigned view, const char *name)
 
 static void update_view_mark(const struct br_http_request *request, struct br_source_mark *mark)
 {
-    const struct br_consul *consul = request->state;
-    const struct br_catalog *catalog = consul->get_catalog(request->agent);
+    const struct br_catalog *catalog = br_agent_catalog(request->agent);
     /* Gateways such as APISIX read all instances again when the index of the plain list of services moves. */
     mark->is_signal = request->route->variant == BR_VIEW_SERVICES &&
                       br_http_param(request, "filter") == NULL && br_http_param(request, "node-meta") == NULL;
@@ -502,8 +501,7 @@ static void update_view_mark(const struct br_http_request *request, struct br_so
 /* Returns NULL without memory. The request may have an error afterwards. */
 static struct view *open_view(struct br_http_request *request)
 {
-    const struct br_consul *consul = request->state;
-    const struct br_catalog *catalog = consul->get_catalog(request->agent);
+    const struct br_catalog *catalog = br_agent_catalog(request->agent);
     struct view *view = malloc(sizeof *view);
     if (view == NULL)
         return NULL;

@@ -87,7 +87,7 @@ void br_consul_get_self(struct br_http_request *request)
     if (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request))
         return;
     const struct br_consul *consul = request->state;
-    const struct br_catalog *catalog = consul->get_catalog(request->agent);
+    const struct br_catalog *catalog = br_agent_catalog(request->agent);
     const struct bruit_service *node = br_local_service_at(consul->get_local(request->agent), 0);
     const struct br_agent *agent = request->agent;
     struct br_json *json = &request->json;

@@ -29,7 +29,6 @@ enum br_consul_lack {
 
 /* The `state` of all requests in this room. */
 struct br_consul {
-    const struct br_catalog *(*get_catalog)(struct br_agent *agent);
     struct br_local *(*get_local)(struct br_agent *agent);
     void (*sweep_at)(struct br_agent *agent, bruit_time time); /* requests a sweep at `time` or earlier */
     void (*sweep_soon)(struct br_agent *agent);

@@ -28,7 +28,6 @@ static void carry_out_plan(struct br_http_request *request, const struct br_regi
 
 void br_consul_change_external(struct br_http_request *request)
 {
-    const struct br_consul *consul = request->state;
     bool is_removal = request->route->variant == BR_DEREGISTER_SERVICE;
     struct br_registration plan;
     char why[BR_WHY_MAX];
@@ -36,11 +35,11 @@ void br_consul_change_external(struct br_http_request *request)
         (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request)))
         return;
     int error = br_registration_plan(&plan, request->agent->engine, request->body, is_removal, why);
-    const struct br_catalog_node *node = br_catalog_find_node(consul->get_catalog(request->agent), plan.node);
+    const struct br_catalog_node *node = br_catalog_find_node(br_agent_catalog(request->agent), plan.node);
     const struct br_catalog_node *holder =
-        plan.node_id[0] == 0 ? NULL : br_catalog_find_node_by_id(consul->get_catalog(request->agent), plan.node_id);
+        plan.node_id[0] == 0 ? NULL : br_catalog_find_node_by_id(br_agent_catalog(request->agent), plan.node_id);
     if (!is_removal && (holder == NULL || holder == node) && strlen(plan.node) == 36) /* readers take it for an ID */
-        holder = br_catalog_find_node_by_id(consul->get_catalog(request->agent), plan.node);
+        holder = br_catalog_find_node_by_id(br_agent_catalog(request->agent), plan.node);
     /* Records that a member hides can be removed, or they would return when it leaves. */
     if (node != NULL && !node->is_external && (!is_removal || json_object_size(plan.changes) == 0))
         br_http_fail(request, 400, "The node \"%s\" is a member, and owns its services. Use %s",

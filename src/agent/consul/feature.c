@@ -120,7 +120,6 @@ static int open_consul(struct br_agent *agent)
 {
     struct consul_feature *feature = br_feature_state(agent, &br_feature_consul);
     BR_ASSERT(agent->options.datacenter != NULL);
-    feature->consul.get_catalog = br_agent_catalog;
     feature->consul.get_local = br_agent_local;
     feature->consul.sweep_at = schedule_expiry;
     feature->consul.sweep_soon = sweep_after_slice;

@@ -2,6 +2,7 @@
 #include "agent/consul/consul.h"
 
 #include "agent/catalog/external.h"
+#include "agent/catalog/feature.h"
 #include "agent/service/scopes.h"
 #include "base/siphash.h"
 #include "text/why.h"
@@ -136,7 +137,7 @@ void br_consul_get_local_service(struct br_http_request *request)
     if (!br_consul_check_scope(request) || !br_consul_read_wait(request, &wait) ||
         answer_with_service(request, br_http_param(request, "hash")))
         return;
-    (void)consul->get_catalog(request->agent); /* it reports changes only once it is built */
+    (void)br_agent_catalog(request->agent); /* it reports changes only once it is built */
     if (follow_local_service(request))
         br_http_suspend(request, &consul->hash_queries, wait, on_hash_timeout);
     else

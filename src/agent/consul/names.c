@@ -4,6 +4,8 @@
  */
 #include "agent/consul/consul.h"
 
+#include "agent/catalog/feature.h"
+
 #include <strings.h>
 
 static bool has_check(const struct bruit_service *service, const char *id)
@@ -34,8 +36,7 @@ bool br_consul_names_member(const struct br_http_request *request)
 
 bool br_consul_names_catalogued(const struct br_http_request *request)
 {
-    const struct br_consul *consul = request->state;
-    const struct br_catalog *catalog = consul->get_catalog(request->agent);
+    const struct br_catalog *catalog = br_agent_catalog(request->agent);
     return catalog->is_unsynced || br_catalog_find_service(catalog, request->rest) != NULL ||
            br_catalog_find_node(catalog, request->rest) != NULL;
 }

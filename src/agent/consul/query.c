@@ -67,7 +67,7 @@ struct result {
 struct br_results {
     uint8_t hash_key[16];
     struct br_list idle; /* the least recently used first */
-    size_t watched_count, idle_count, idle_size;
+    size_t idle_count, idle_size;
     struct br_list queue;
     size_t queued_count, turn_count;
     struct result *buckets[BUCKET_COUNT];
@@ -134,8 +134,8 @@ static struct result *acquire_result(struct br_results *results, const struct br
         unlink_idle_result(results, result);
     }
     br_blob_release(&key);
-    if (result != NULL && result->user_count++ == 0)
-        results->watched_count++;
+    if (result != NULL)
+        result->user_count++;
     return result;
 }
 
@@ -170,7 +170,6 @@ static void release_result(struct br_http_request *request)
     br_interest_remove(&result->interest);
     br_blob_release(&result->subject);
     br_list_push_back(&results->idle, &result->link);
-    results->watched_count--;
     results->idle_count++;
     results->idle_size += result->key.size + result->body_size;
     while (results->idle_count > IDLE_COUNT_MAX ||
@@ -180,9 +179,10 @@ static void release_result(struct br_http_request *request)
 
 void br_consul_free_results(struct br_consul *consul)
 {
-    BR_ASSERT(consul->results == NULL || consul->results->watched_count == 0);
     while (consul->results != NULL && consul->results->idle_count > 0)
         drop_oldest_result(consul->results);
+    for (size_t i = 0; consul->results != NULL && i < BUCKET_COUNT; i++)
+        BR_ASSERT(consul->results->buckets[i] == NULL); /* no request still uses a result */
     free(consul->results);
     consul->results = NULL;
 }
