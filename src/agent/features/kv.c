@@ -319,6 +319,36 @@ static void write_faults(struct br_blob *out, struct br_agent *agent, const stru
     }
 }
 
+/* What the store holds, and how much it may hold. */
+static void write_usage(struct br_blob *out, struct bruit_engine *engine, const struct bruit_kv_stat *stat)
+{
+    br_pack_uint(out, "keys", stat->keys);
+    br_pack_uint(out, "values", stat->values);
+    uint64_t reserved = br_kv_count_reserved(engine);
+    if (reserved > 0)
+        br_pack_uint(out, "service_keys", reserved);
+    uint64_t hidden = br_kv_count_hidden(engine);
+    if (hidden > 0)
+        br_pack_uint(out, "hidden", hidden);
+    struct br_kv_abandoned abandoned = br_kv_count_abandoned(engine);
+    if (abandoned.count > 0) {
+        br_pack_uint(out, "failed_keys", abandoned.count);
+        br_pack_uint(out, "failed_bytes", abandoned.bytes);
+        br_pack_string(out, "failed_owner", BR_ESCAPED(abandoned.owner));
+    }
+    br_pack_uint(out, "tombstones", stat->tombstones);
+    br_pack_uint(out, "bytes", stat->bytes);
+    br_pack_uint(out, "bytes_max", stat->bytes_max);
+    br_pack_uint(out, "keys_max", stat->keys_max);
+    uint64_t extra_keys, extra_bytes;
+    br_kv_count_extra(engine, &extra_keys, &extra_bytes);
+    if (extra_bytes > 0) {
+        br_pack_uint(out, "extra_bytes", extra_bytes);
+        br_pack_uint(out, "extra_keys", extra_keys);
+    }
+    br_pack_uint(out, "percent_used", stat->percent);
+}
+
 /* `kv-stat`: answers with the state and counters of the store. Numbers too large for most JSON readers are texts. */
 static const char *execute_kv_stat(struct br_request *request)
 {
@@ -347,31 +377,7 @@ static const char *execute_kv_stat(struct br_request *request)
     if (stat.has_given_up)
         br_pack_string(out, "seeds", "silent");
     br_rpc_write_hex(out, "root", stat.root);
-    br_pack_uint(out, "keys", stat.keys);
-    br_pack_uint(out, "values", stat.values);
-    uint64_t reserved = br_kv_count_reserved(request->agent->engine);
-    if (reserved > 0)
-        br_pack_uint(out, "service_keys", reserved);
-    uint64_t hidden = br_kv_count_hidden(request->agent->engine);
-    if (hidden > 0)
-        br_pack_uint(out, "hidden", hidden);
-    struct br_kv_abandoned abandoned = br_kv_count_abandoned(request->agent->engine);
-    if (abandoned.count > 0) {
-        br_pack_uint(out, "failed_keys", abandoned.count);
-        br_pack_uint(out, "failed_bytes", abandoned.bytes);
-        br_pack_string(out, "failed_owner", BR_ESCAPED(abandoned.owner));
-    }
-    br_pack_uint(out, "tombstones", stat.tombstones);
-    br_pack_uint(out, "bytes", stat.bytes);
-    br_pack_uint(out, "bytes_max", stat.bytes_max);
-    br_pack_uint(out, "keys_max", stat.keys_max);
-    uint64_t extra_keys, extra_bytes;
-    br_kv_count_extra(request->agent->engine, &extra_keys, &extra_bytes);
-    if (extra_bytes > 0) {
-        br_pack_uint(out, "extra_bytes", extra_bytes);
-        br_pack_uint(out, "extra_keys", extra_keys);
-    }
-    br_pack_uint(out, "percent_used", stat.percent);
+    write_usage(out, request->agent->engine, &stat);
     br_pack_uint(out, "actors", stat.actors);
     br_rpc_write_hex(out, "actor", stat.actor);
     br_pack_uint(out, "counter", stat.counter);
