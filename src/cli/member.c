@@ -35,17 +35,11 @@ struct br_replies br_member_tags(struct br_reply item)
 void br_member_write_json(struct br_json *json, struct br_reply item, struct bruit_bytes release)
 {
     struct br_member member = br_member_decode(item);
-    struct br_replies tags = br_member_tags(item);
     br_json_object(json, NULL);
     br_json_text(json, "name", member.name);
     br_json_string(json, "addr", member.address);
     br_json_uint(json, "port", member.port);
-    br_json_object(json, "tags");
-    for (size_t i = 0; i < tags.count; i++) {
-        br_json_key(json, tags.items[i].key);
-        br_json_text(json, NULL, br_reply_text(tags.items[i], NULL));
-    }
-    br_json_close(json);
+    br_pairs_write_json(json, "tags", br_member_tags(item));
     br_json_text(json, "status", member.status);
     br_json_object(json, "protocol");
     br_json_uint(json, "max", member.protocol_max);
@@ -117,4 +111,14 @@ size_t br_members_count(const struct br_members *members, const char *status)
     for (size_t i = 0; i < members->count; i++)
         count += br_member_is(&members->items[i], status);
     return count;
+}
+
+void br_pairs_write_json(struct br_json *json, const char *key, struct br_replies pairs)
+{
+    br_json_object(json, key);
+    for (size_t i = 0; i < pairs.count; i++) {
+        br_json_key(json, pairs.items[i].key);
+        br_json_text(json, NULL, br_reply_text(pairs.items[i], NULL));
+    }
+    br_json_close(json);
 }

@@ -43,4 +43,7 @@ struct br_member *br_members_find(const struct br_members *members, struct bruit
                                   const char *status);
 size_t br_members_count(const struct br_members *members, const char *status);
 
+/* Writes pairs whose values are texts, such as tags, as the object `key`. */
+void br_pairs_write_json(struct br_json *json, const char *key, struct br_replies pairs);
+
 #endif

@@ -97,3 +97,11 @@ void br_reports_release(struct br_reports *reports)
     free(reports->items);
     reports->items = NULL;
 }
+
+bool br_report_trusts(const struct br_tls_report *report, const uint8_t *authority)
+{
+    for (size_t at = 0; at < report->authorities.size; at += BR_REPORT_AUTHORITY_SIZE)
+        if (memcmp(report->authorities.data + at, authority, BR_REPORT_AUTHORITY_SIZE) == 0)
+            return true;
+    return false;
+}

@@ -38,4 +38,7 @@ const struct br_tls_report *br_reports_find(const struct br_reports *reports, st
 /* The same by its place in `members`. */
 const struct br_tls_report *br_reports_at(const struct br_reports *reports, size_t index);
 
+/* Whether the member that has sent `report` trusts the CA with this mark. */
+bool br_report_trusts(const struct br_tls_report *report, const uint8_t *authority);
+
 #endif

@@ -46,12 +46,7 @@ static void write_member_state(struct br_json *json, const struct br_agent *agen
     br_json_uint(json, "Incarnation", member.incarnation);
     br_json_string(json, "Addr", BR_ADDR_TEXT(entry->addr));
     br_tag_set_read(&tags, entry->meta);
-    br_json_object(json, "Tags");
-    for (size_t i = 0; i < tags.count; i++) {
-        br_json_key(json, tags.tags[i].key);
-        br_json_text(json, NULL, tags.tags[i].value);
-    }
-    br_json_close(json);
+    br_tag_set_write_json(json, "Tags", &tags);
 }
 
 void br_api_write_member(struct br_json *json, const struct br_agent *agent, const struct br_catalog *catalog,

@@ -78,3 +78,13 @@ int br_tag_set_encode(const struct br_tag_set *set, unsigned protocol, uint8_t o
     *size = error == 0 ? br_writer_size(&w) : 0;
     return error;
 }
+
+void br_tag_set_write_json(struct br_json *json, const char *key, const struct br_tag_set *set)
+{
+    br_json_object(json, key);
+    for (size_t i = 0; i < set->count; i++) {
+        br_json_key(json, set->tags[i].key);
+        br_json_text(json, NULL, set->tags[i].value);
+    }
+    br_json_close(json);
+}

@@ -8,6 +8,7 @@
 #define BR_AGENT_CONFIG_TAGS_H
 
 #include "codec/serf.h"
+#include "text/json.h"
 
 /* Metadata of 512 bytes has room for 254 tags of an empty key and an empty value at most. */
 #define BR_TAGS_MAX 256
@@ -37,5 +38,8 @@ void br_tag_set_read(struct br_tag_set *set, struct bruit_bytes meta);
  */
 int br_tag_set_encode(const struct br_tag_set *set, unsigned protocol, uint8_t out[BRUIT_META_MAX],
                       size_t *size);
+
+/* Writes the tags as an object, which is the member `key` of the open one unless that is NULL. */
+void br_tag_set_write_json(struct br_json *json, const char *key, const struct br_tag_set *set);
 
 #endif

@@ -31,12 +31,7 @@ static void write_member(struct br_http_request *request, const char *key, const
     br_json_text(json, "Name", member->name);
     br_json_string(json, "Addr", BR_IP_TEXT(member->addr));
     br_json_uint(json, "Port", member->addr.port);
-    br_json_object(json, "Tags");
-    for (size_t i = 0; i < tags.count; i++) {
-        br_json_key(json, tags.tags[i].key);
-        br_json_text(json, NULL, tags.tags[i].value);
-    }
-    br_json_close(json);
+    br_tag_set_write_json(json, "Tags", &tags);
     br_json_uint(json, "Status", member->status);
     for (size_t i = 0; i < sizeof versions / sizeof versions[0]; i++)
         br_json_uint(json, versions[i], member->versions[i]);

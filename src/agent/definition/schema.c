@@ -150,7 +150,7 @@ static bool expect_value(struct br_schema_reader *reader, bool is_right, const c
 
 /* ------------------------------------------------------------------ values */
 
-static bool is_plain_text(const json_t *value)
+bool br_schema_is_text(const json_t *value)
 {
     return json_is_string(value) && strlen(json_string_value(value)) == json_string_length(value);
 }
@@ -158,7 +158,7 @@ static bool is_plain_text(const json_t *value)
 static bool is_text_list(const json_t *value)
 {
     size_t i = 0;
-    while (is_plain_text(json_array_get(value, i)))
+    while (br_schema_is_text(json_array_get(value, i)))
         i++;
     return json_is_array(value) && i == json_array_size(value) && i <= BRUIT_SERVICE_ITEMS_MAX;
 }
@@ -218,7 +218,7 @@ static json_t *read_duration_value(struct br_schema_reader *reader, const char *
     double number = json_number_value(value);
     if (reader->path == NULL && number > 0)
         duration = number < (double)DURATION_MAX ? (bruit_time)number : DURATION_MAX;
-    else if (expect_value(reader, is_plain_text(value), key, advice) &&
+    else if (expect_value(reader, br_schema_is_text(value), key, advice) &&
              br_duration_parse(&duration, json_string_value(value), text) != 0)
         br_schema_fail(reader, "%s%s: for '%.60s', write %s", decode_prefix(reader), text, key, advice);
     br_duration_format(duration < DURATION_MAX ? duration : DURATION_MAX, text);
@@ -258,7 +258,7 @@ static json_t *read_value(struct br_schema_reader *reader, enum value_type type,
     double number = json_is_number(value) ? json_number_value(value) : -1;
     switch (type) {
     case HEALTH:
-        if (is_plain_text(value) && !br_word_is_one_of(json_string_value(value), "passing|warning|critical"))
+        if (br_schema_is_text(value) && !br_word_is_one_of(json_string_value(value), "passing|warning|critical"))
             br_schema_fail(reader, "Invalid check status: '%.60s': write passing, warning or critical",
                            json_string_value(value));
         return read_value(reader, TEXT, key, value);
@@ -266,8 +266,7 @@ static json_t *read_value(struct br_schema_reader *reader, enum value_type type,
         (void)expect_value(reader, json_string_length(value) > 0, key, "a path such as \"/run/web.pid\"");
         return read_value(reader, TEXT, key, value);
     case TEXT:
-        (void)expect_value(reader, is_plain_text(value), key,
-                           "one text in double quotes, without zero bytes");
+        (void)expect_value(reader, br_schema_is_text(value), key, "one text in double quotes, without zero bytes");
         break;
     case TEXTS:
         (void)expect_value(reader, is_text_list(value), key,

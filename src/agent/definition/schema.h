@@ -45,4 +45,7 @@ uint16_t br_schema_number(const json_t *object, const char *key);
 bruit_time br_schema_duration(const json_t *object, const char *key);
 bool br_schema_has(const json_t *object, const char *key);
 
+/* Whether the value is a string without a zero byte, which would cut it short in C. */
+bool br_schema_is_text(const json_t *value);
+
 #endif

@@ -110,12 +110,7 @@ int br_tags_file_read(const char *path, unsigned protocol, uint8_t meta[BRUIT_ME
 struct br_blob br_tags_file_text(const struct br_tag_set *set)
 {
     struct br_json json = {.depth = 0};
-    br_json_object(&json, NULL);
-    for (size_t i = 0; i < set->count; i++) {
-        br_json_key(&json, set->tags[i].key);
-        br_json_text(&json, NULL, set->tags[i].value);
-    }
-    br_json_close(&json);
+    br_tag_set_write_json(&json, NULL, set);
     return json.out;
 }
 

@@ -14,6 +14,7 @@
 
 #include "agent/dns/server.h"
 
+#include "agent/config/network.h"
 #include "agent/dns/exchange.h"
 #include "agent/dns/stream.h"
 #include "agent/files/shares.h"
@@ -303,8 +304,7 @@ static bool is_public(const union br_sockaddr *source)
     struct bruit_addr addr;
     if (!br_sockaddr_read(&addr, source))
         return true;
-    bool is_loopback = addr.size == 4 ? addr.ip[0] == 127 : IN6_IS_ADDR_LOOPBACK(&source->v6.sin6_addr);
-    return !is_loopback && !br_address_is_private(&addr);
+    return !br_network_is_loopback(&addr) && !br_address_is_private(&addr);
 }
 
 static void on_udp_readable(uv_poll_t *poll, int status, int events)

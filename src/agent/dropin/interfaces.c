@@ -78,11 +78,6 @@ int br_interfaces_read(struct br_interfaces *out, bool is_plain, char why[BR_WHY
     return out->items == NULL ? br_why(why, BRUIT_ENOMEM, "out of memory") : 0;
 }
 
-int br_interface_is_in(const struct br_interface *interface, const char *network)
-{
-    return br_network_has(br_bytes_string(network), &interface->addr);
-}
-
 static bool is_in_any(const struct br_interface *interface, const char *networks)
 {
     for (const char *at = networks; *at != 0; at += strspn(at, " ")) {

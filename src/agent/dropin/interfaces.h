@@ -28,9 +28,6 @@ struct br_interfaces {
  */
 int br_interfaces_read(struct br_interfaces *out, bool is_plain, char why[BR_WHY_MAX]);
 
-/* Returns 1 if the address is in the network, such as "10.0.0.0/8", and else 0; BRUIT_EINVAL for no network. */
-int br_interface_is_in(const struct br_interface *interface, const char *network);
-
 /* Returns 1 or 0 for a flag such as "up" or "forwardable"; BRUIT_EINVAL for an unknown one. */
 int br_interface_has_flag(const struct br_interface *interface, const char *flag);
 

@@ -2,6 +2,7 @@
 #include "agent/dropin/pipeline.h"
 
 #include "agent/common/text.h"
+#include "agent/config/network.h"
 #include "agent/dropin/arithmetic.h"
 #include "agent/syntax/hcl_text.h"
 #include "base/check.h"
@@ -40,7 +41,7 @@ static int matches_network(const struct br_pipeline *pipeline, const struct br_i
                            const char *network)
 {
     const char *slash = strchr(network, '/');
-    int result = br_interface_is_in(interface, network);
+    int result = br_network_has(br_bytes_string(network), &interface->addr);
     unsigned long bits = slash == NULL ? 8ul * interface->addr.size : strtoul(slash + 1, NULL, 10);
     return result == 1 && !pipeline->is_plain ? interface->prefix >= bits : result;
 }

@@ -102,11 +102,6 @@ void br_settings_refuse(const struct br_settings_reader *reader, const char *sen
 
 /* ------------------------------------------------------------------ values */
 
-static bool is_setting_text(const json_t *value)
-{
-    return json_is_string(value) && strlen(json_string_value(value)) == json_string_length(value);
-}
-
 /* Templating tools quote numbers and switches, and flags are texts, so these may come as texts. */
 static json_t *convert_number(const json_t *value)
 {
@@ -121,7 +116,7 @@ static json_t *convert_number(const json_t *value)
 
 json_t *br_setting_convert_switch(json_t *value)
 {
-    if (!is_setting_text(value))
+    if (!br_schema_is_text(value))
         return json_is_boolean(value) ? value : NULL;
     if (br_word_is_one_of(json_string_value(value), "1|t|T|true|TRUE|True"))
         return json_true();
@@ -132,16 +127,15 @@ static json_t *convert_duration(json_t *value)
 {
     char why[BR_WHY_MAX];
     bruit_time duration;
-    bool is_valid =
-        is_setting_text(value) &&
-        (json_string_length(value) == 0 || br_duration_parse(&duration, json_string_value(value), why) == 0);
+    bool is_valid = br_schema_is_text(value) && (json_string_length(value) == 0 ||
+                                                 br_duration_parse(&duration, json_string_value(value), why) == 0);
     return is_valid ? json_incref(value) : NULL;
 }
 
 /* Adds a text or a list of texts to `list`. Empty texts come from unset variables, and name nothing. */
 static bool extend_list(json_t *list, json_t *value)
 {
-    if (is_setting_text(value))
+    if (br_schema_is_text(value))
         return json_string_length(value) == 0 || json_array_append(list, value) == 0;
     for (size_t i = 0; i < json_array_size(value); i++)
         if (!json_is_string(json_array_get(value, i)) || !extend_list(list, json_array_get(value, i)))
@@ -159,7 +153,7 @@ static bool extend_map(json_t *map, json_t *value)
             return false;
     json_object_foreach(value, name, item)
     {
-        if (!is_setting_text(item) || name[0] == 0 || strchr(name, '=') != NULL ||
+        if (!br_schema_is_text(item) || name[0] == 0 || strchr(name, '=') != NULL ||
             json_object_set(map, name, item) != 0)
             return false;
     }
@@ -179,7 +173,7 @@ static json_t *join_with_old(json_t *old, json_t *value, bool is_map)
 static json_t *convert_value(enum br_consul_type type, json_t *old, json_t *value)
 {
     switch (type) {
-    case BR_CONSUL_TEXT: return is_setting_text(value) ? json_incref(value) : NULL;
+    case BR_CONSUL_TEXT: return br_schema_is_text(value) ? json_incref(value) : NULL;
     case BR_CONSUL_NUMBER: return convert_number(value);
     case BR_CONSUL_SWITCH: return br_setting_convert_switch(value);
     case BR_CONSUL_DURATION: return convert_duration(value);

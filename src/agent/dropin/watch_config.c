@@ -31,7 +31,7 @@ void br_url_add_escaped(struct br_blob *out, const char *text)
 /* Returns "" for an absent key, and after an error. */
 static const char *watch_text(struct br_schema_reader *reader, const json_t *value, const char *key)
 {
-    if (json_is_string(value) && strlen(json_string_value(value)) == json_string_length(value))
+    if (br_schema_is_text(value))
         return json_string_value(value);
     if (value != NULL && !json_is_null(value))
         br_schema_fail(reader, "for '%s' of a watch, write a text in double quotes", key);

@@ -108,15 +108,11 @@ static void list_members(struct br_request *request, struct filter *filter, bool
         br_caller_reject(request->client, BR_REJECT_TOO_BIG, "a filter whose patterns take too long");
 }
 
-/* `members`: lists all members. */
+/*
+ * `members-filtered`: lists the members that match. As in Serf, an invalid pattern closes the connection.
+ * `members` has no body, so its arguments are empty and select all members.
+ */
 static const char *execute_members(struct br_request *request)
-{
-    list_members(request, &(struct filter){.cost = 0}, false);
-    return NULL;
-}
-
-/* `members-filtered`: lists the members that match. As in Serf, an invalid pattern closes the connection. */
-static const char *execute_members_filtered(struct br_request *request)
 {
     struct filter_args *args = request->args;
     struct filter filter = {.cost = 0};
@@ -151,7 +147,7 @@ static int configure_status(struct br_agent *agent)
 
 static const struct br_rpc_command commands[] = {
     {"members", execute_members, BR_RPC_NO_BODY, .rule = {.right = BR_ANY_TOKEN}},
-    {"members-filtered", execute_members_filtered, BR_RPC_BODY(filter_fields), .rule = {.right = BR_ANY_TOKEN}},
+    {"members-filtered", execute_members, BR_RPC_BODY(filter_fields), .rule = {.right = BR_ANY_TOKEN}},
     {0},
 };
 

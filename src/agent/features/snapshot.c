@@ -185,9 +185,8 @@ static void save_event(struct br_agent *agent, const struct bruit_event *event)
 /* Records our graceful leave, so that the next start does not rejoin. */
 static void save_leave(struct br_agent *agent)
 {
-    struct snapshot *snapshot = br_feature_state(agent, &br_feature_snapshot);
-    if (snapshot->file != NULL)
-        br_snapshot_leave(snapshot->file, br_agent_now(agent));
+    if (br_agent_snapshot(agent) != NULL)
+        br_snapshot_leave(br_agent_snapshot(agent), br_agent_now(agent));
 }
 
 static void start_snapshot(struct br_agent *agent)

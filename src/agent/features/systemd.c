@@ -128,8 +128,8 @@ static void start_watchdog(struct br_agent *agent, struct manager *manager)
 static int open_manager(struct br_agent *agent)
 {
     struct systemd *systemd = br_feature_state(agent, &br_feature_systemd);
-    const char *path = getenv("NOTIFY_SOCKET");
-    if (path == NULL || path[0] == 0)
+    const char *path = br_getenv_or("NOTIFY_SOCKET", NULL);
+    if (path == NULL)
         return 0;
     size_t size = strlen(path);
     if ((path[0] != '/' && path[0] != '@') || size >= sizeof systemd->manager->address.sun_path) {

@@ -56,7 +56,8 @@ void br_prom_value(struct br_prom *prom, double value)
 
 void br_prom_sample(struct br_prom *prom, const char *label, const char *text, uint64_t value)
 {
-    br_prom_label(prom, label, br_bytes_string(text));
+    if (label != NULL)
+        br_prom_label(prom, label, br_bytes_string(text));
     br_prom_value(prom, (double)value);
 }
 

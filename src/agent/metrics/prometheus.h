@@ -33,7 +33,7 @@ static inline bool br_prom_is_histogram(const char *name)
 void br_prom_label(struct br_prom *prom, const char *label, struct bruit_bytes text);
 void br_prom_value(struct br_prom *prom, double value);
 
-/* Ends a sample with one more label. */
+/* Ends a sample with one more label. `label` may be NULL. */
 void br_prom_sample(struct br_prom *prom, const char *label, const char *text, uint64_t value);
 
 /* A family with one sample and no label. */

@@ -199,13 +199,6 @@ TOPIC_SAMPLES(write_topic_messages, messages)
 TOPIC_SAMPLES(write_topic_losses, lost)
 TOPIC_SAMPLES(write_topic_lags, behind)
 
-static void write_value(struct br_prom *prom, const char *label, const char *text, uint64_t value)
-{
-    if (label != NULL)
-        br_prom_label(prom, label, br_bytes_string(text));
-    br_prom_value(prom, (double)value);
-}
-
 static void begin_family(struct br_prom *prom, const char *name, const char *help)
 {
     (br_prom_is_histogram(name) ? br_prom_histogram : br_prom_family)(prom, name, help);
@@ -218,7 +211,7 @@ static void write_table(struct br_prom *wanted, const struct br_readings *r, con
     struct br_prom skipped = {.out = &unused}, *prom = wanted;
 #define WHEN(condition) prom = (condition) ? wanted : &skipped;
 #define FAMILY(name, help) begin_family(prom, name, help);
-#define VALUE(label, text, value) write_value(prom, label, text, value);
+#define VALUE(label, text, value) br_prom_sample(prom, label, text, value);
 #define COUNTED(id, label, text, key) br_totals_write(totals, BR_COUNTED_##id, label, text, prom);
 #define LIST(function) function(prom, r);
 #include "agent/metrics/table.def"

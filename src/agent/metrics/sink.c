@@ -193,26 +193,20 @@ static void on_connected(uv_connect_t *connection, int error)
         ready(sink);
 }
 
-static int open_statsd(struct br_sink *sink, const struct sockaddr *addr)
+static int open_socket(struct br_sink *sink, const struct sockaddr *addr)
 {
-    int error = uv_udp_init(sink->loop, &sink->socket.udp);
+    bool is_udp = sink->kind == BR_SINK_STATSD;
+    int error = is_udp ? uv_udp_init(sink->loop, &sink->socket.udp) : uv_tcp_init(sink->loop, &sink->socket.tcp);
     if (error != 0)
         return error;
     sink->has_socket = true;
     sink->socket.any.data = sink;
-    error = uv_udp_connect(&sink->socket.udp, addr);
-    if (error == 0)
-        ready(sink);
-    return error;
-}
-
-static int open_statsite(struct br_sink *sink, const struct sockaddr *addr)
-{
-    int error = uv_tcp_init(sink->loop, &sink->socket.tcp);
-    if (error != 0)
+    if (is_udp) {
+        error = uv_udp_connect(&sink->socket.udp, addr);
+        if (error == 0)
+            ready(sink);
         return error;
-    sink->has_socket = true;
-    sink->socket.any.data = sink;
+    }
     sink->connection.data = sink;
     error = uv_tcp_connect(&sink->connection, &sink->socket.tcp, addr, on_connected);
     uv_os_fd_t fd;
@@ -228,7 +222,7 @@ static void try_next_address(struct br_sink *sink)
     BR_ASSERT(sink->untried != NULL);
     const struct sockaddr *addr = sink->untried->ai_addr;
     sink->untried = sink->untried->ai_next;
-    int error = sink->kind == BR_SINK_STATSD ? open_statsd(sink, addr) : open_statsite(sink, addr);
+    int error = open_socket(sink, addr);
     if (error != 0)
         address_failed(sink, error);
 }

@@ -92,14 +92,12 @@ const struct br_rpc_command br_rpc_session_commands[] = {
 
 static bool is_only_wrapper(const struct br_client *client)
 {
-    bool has_call = false;
     BR_LIST_EACH(link, &client->caller.calls)
     {
         if (!BR_LIST_OF(link, struct br_call, client_link)->command->is_for_wrapper)
             return false;
-        has_call = true;
     }
-    return has_call;
+    return !br_list_is_empty(&client->caller.calls);
 }
 
 /* A wrapper has the token of rpc_auth from a flag or a variable, so it could never come back with the new one. */

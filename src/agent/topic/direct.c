@@ -36,12 +36,6 @@ static const char *explain_failure(int error)
     }
 }
 
-static void write_payload_answer(struct br_blob *out, struct bruit_bytes payload)
-{
-    br_pack_map(out, NULL, 1);
-    br_rpc_write_bytes(out, "Payload", payload);
-}
-
 static void write_empty_answer(struct br_blob *out)
 {
     br_pack_map(out, NULL, 0);
@@ -92,7 +86,8 @@ static void finish_send(struct direct *direct, const struct bruit_event *event)
         br_blob_text(&error, "That member answers with an error: ");
         br_quote(&error, br_bytes(event->data.data, event->data.size < 1024 ? event->data.size : 1024));
     }
-    write_payload_answer(&body, event->data);
+    br_pack_map(&body, NULL, 1);
+    br_rpc_write_bytes(&body, "Payload", event->data);
     br_call_finish(br_calls_find(&direct->senders, NULL, event->request),
                    event->error == BRUIT_EREMOTE && !error.failed ? br_blob_string(&error)
                                                                   : explain_failure(event->error),
@@ -114,8 +109,7 @@ static void linger(struct br_agent *agent, struct br_call *call)
 {
     struct direct *direct = br_feature_state(agent, &br_feature_direct);
     (void)call;
-    if (agent->state != BR_AGENT_STOPPED)
-        br_agent_start_timer(agent, &direct->close_timer, close_inbox, INBOX_LINGER);
+    br_agent_start_timer(agent, &direct->close_timer, close_inbox, INBOX_LINGER);
 }
 
 static void serve_receivers(struct br_agent *agent, struct direct *direct)

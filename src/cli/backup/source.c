@@ -152,21 +152,15 @@ int br_backup_source_check(struct br_backup_source *source, const struct br_cli 
     source->caveat = caveat > source->caveat ? caveat : source->caveat;
     source->key_count = br_reply_uint(stat, "keys");
     source->byte_count = br_reply_uint(stat, "bytes");
-    if (br_reply_type(stat, "bytes_max") != BR_MP_INVALID) {
-        source->bytes_max = br_reply_uint(stat, "bytes_max");
-        source->keys_max = br_reply_uint(stat, "keys_max");
-    }
-    if (br_reply_type(stat, "extra_bytes") != BR_MP_INVALID) {
-        source->bytes_max += br_reply_uint(stat, "extra_bytes");
-        source->keys_max += br_reply_uint(stat, "extra_keys");
-    }
-    if (br_reply_type(stat, "service_keys") != BR_MP_INVALID)
-        source->service_count = br_reply_uint(stat, "service_keys");
+    /* A field that an older agent lacks reads as 0. */
+    source->bytes_max = br_reply_uint(stat, "bytes_max") + br_reply_uint(stat, "extra_bytes");
+    source->keys_max = br_reply_uint(stat, "keys_max") + br_reply_uint(stat, "extra_keys");
+    source->service_count = br_reply_uint(stat, "service_keys");
     source->merged_count = br_reply_uint(stat, "merged");
-    uint64_t hidden = br_reply_type(stat, "hidden") == BR_MP_INVALID ? 0 : br_reply_uint(stat, "hidden");
+    uint64_t hidden = br_reply_uint(stat, "hidden");
     source->hidden_count = hidden > source->hidden_count ? hidden : source->hidden_count;
     source->store_count = 1 + br_reply_uint(stat, "peers");
-    source->zone_count = br_reply_type(stat, "zones") == BR_MP_INVALID ? 0 : br_reply_uint(stat, "zones");
+    source->zone_count = br_reply_uint(stat, "zones");
     return 0;
 }
 
@@ -180,7 +174,7 @@ int br_backup_source_count_returning(struct br_backup_source *source, struct bru
     br_pack_bin(&body, "Prefix", prefix);
     br_pack_bool(&body, "Returning", true);
     int error = ask_agent(source, &source->flags, "kv-list", &body, &reply);
-    if (error == 0 && br_reply_type(reply, "Returning") != BR_MP_INVALID)
+    if (error == 0)
         *out = br_reply_uint(reply, "Returning");
     return is_allowed_miss(source, br_session_refusal(&source->flags, error)) ? 0 : error;
 }

@@ -1,22 +1,21 @@
 /* bruit info: what an agent says about itself, as text or as JSON (docs/spec/wire/serf-agent.md section 7.1). */
 #include "cli/command.h"
 
+#include "cli/member.h"
+
 /* Writes one map of the agent's statistics, such as "runtime", sorted by key. */
 static void write_section(struct br_cli *cli, struct br_reply section)
 {
     struct br_replies pairs = br_replies_sort(br_reply_pairs(section, NULL), NULL, NULL);
     br_cli_line(cli, "%.*s:", BR_PRINT_BYTES(section.key));
     br_json_key(&cli->json, section.key);
-    br_json_object(&cli->json, NULL);
+    br_pairs_write_json(&cli->json, NULL, pairs);
     for (size_t i = 0; i < pairs.count; i++) {
         struct bruit_bytes key = pairs.items[i].key, value = br_reply_text(pairs.items[i], NULL);
         br_blob_printf(&cli->text, "\t%.*s = ", BR_PRINT_BYTES(key));
         br_blob_add(&cli->text, value);
         br_blob_text(&cli->text, "\n");
-        br_json_key(&cli->json, key);
-        br_json_text(&cli->json, NULL, value);
     }
-    br_json_close(&cli->json);
 }
 
 static int show_agent_info(struct br_cli *cli)

@@ -1,6 +1,8 @@
 /* bruit keys: manages the encryption keys of the whole cluster (docs/spec/wire/serf-agent.md section 7.3). */
 #include "cli/command.h"
 
+#include "cli/member.h"
+
 struct options {
     const char *install, *use, *removed;
     bool list;
@@ -42,12 +44,7 @@ static void write_reply_json(struct br_json *json, struct br_reply reply, bool h
         }
         br_json_close(json);
     }
-    br_json_object(json, "messages");
-    for (size_t i = 0; i < messages.count; i++) {
-        br_json_key(json, messages.items[i].key);
-        br_json_text(json, NULL, br_reply_text(messages.items[i], NULL));
-    }
-    br_json_close(json);
+    br_pairs_write_json(json, "messages", messages);
     br_json_uint(json, "members", br_reply_uint(reply, "NumNodes"));
     br_json_uint(json, "answers", br_reply_uint(reply, "NumResp"));
     br_json_uint(json, "failures", br_reply_uint(reply, "NumErr"));

@@ -2,6 +2,7 @@
  * bruit query: sends a query to the cluster and prints the answers as they arrive (docs/spec/wire/serf-agent.md
  * section 7.4).
  */
+#include "cli/member.h"
 #include "cli/query.h"
 #include "cli/tags.h"
 
@@ -60,11 +61,7 @@ static void write_responses_json(struct br_cli *cli, const struct br_blob *pairs
     br_blob_add(&map, br_blob_bytes(pairs));
     struct br_reply all = {.decoder = &cli->session.decoder, .encoded = br_blob_bytes(&map)};
     struct br_replies responses = br_replies_sort(br_reply_pairs(all, NULL), NULL, NULL);
-    br_json_object(&cli->json, "Responses");
-    for (size_t i = 0; i < responses.count; i++) {
-        br_json_key(&cli->json, responses.items[i].key);
-        br_json_text(&cli->json, NULL, br_reply_text(responses.items[i], NULL));
-    }
+    br_pairs_write_json(&cli->json, "Responses", responses);
     br_blob_release(&map);
 }
 

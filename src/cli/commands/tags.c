@@ -26,12 +26,7 @@ static int change_tags(struct br_cli *cli)
     if (!br_cli_call(cli, "tags", NULL))
         return 1;
     br_cli_line(cli, "Successfully updated agent tags");
-    br_json_object(&cli->json, "set");
-    for (size_t i = 0; i < tags.count; i++) {
-        br_json_key(&cli->json, tags.tags[i].key);
-        br_json_text(&cli->json, NULL, tags.tags[i].value);
-    }
-    br_json_close(&cli->json);
+    br_tag_set_write_json(&cli->json, "set", &tags);
     br_json_array(&cli->json, "deleted");
     for (size_t i = 0; i < options->removed.count; i++)
         br_json_string(&cli->json, NULL, options->removed.items[i]);

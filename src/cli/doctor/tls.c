@@ -259,18 +259,10 @@ static void report_steps(struct br_doctor *doctor, const struct tally *tally, co
 
 /* ---- whom the members admit ---- */
 
-static bool trusts(const struct br_tls_report *report, const uint8_t *authority)
-{
-    for (size_t at = 0; at < report->authorities.size; at += BR_REPORT_AUTHORITY_SIZE)
-        if (memcmp(report->authorities.data + at, authority, BR_REPORT_AUTHORITY_SIZE) == 0)
-            return true;
-    return false;
-}
-
 static bool trusts_all_of(const struct br_tls_report *report, const struct br_tls_report *other)
 {
     for (size_t at = 0; at < other->authorities.size; at += BR_REPORT_AUTHORITY_SIZE)
-        if (!trusts(report, other->authorities.data + at))
+        if (!br_report_trusts(report, other->authorities.data + at))
             return false;
     return true;
 }

@@ -16,16 +16,11 @@ void br_cli_ack_pack(struct br_blob *out, struct br_cli_ack ack)
     br_pack_uint(out, "AckZones", (uint64_t)ack.zones);
 }
 
-uint64_t br_cli_ack_zones_held(struct br_reply reply)
-{
-    return br_reply_type(reply, "Zones") == BR_MP_INVALID ? 0 : br_reply_uint(reply, "Zones");
-}
-
 /* An older agent ignores the field "AckZones" and reports success, so an empty "Error" proves nothing. */
 struct bruit_bytes br_cli_ack_shortfall(struct br_reply reply, struct br_cli_ack ack)
 {
     struct bruit_bytes error = br_reply_text(reply, "Error");
-    if (error.size > 0 || br_cli_ack_zones_held(reply) >= (uint64_t)ack.zones)
+    if (error.size > 0 || br_reply_uint(reply, "Zones") >= (uint64_t)ack.zones)
         return error;
     return br_bytes_string("the agent has made the write, but has not confirmed the zones: -ack-zones needs an agent "
                            "of release 0.6 or later");

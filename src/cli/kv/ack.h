@@ -23,9 +23,6 @@ int br_cli_ack_check_zones(struct br_cli *cli, struct br_cli_ack ack);
 #define BR_CLI_ACK_FIELDS 2u
 void br_cli_ack_pack(struct br_blob *out, struct br_cli_ack ack);
 
-/* The number of zones that the answer to a write confirms. */
-uint64_t br_cli_ack_zones_held(struct br_reply reply);
-
 /* Why the answer to a write does not confirm `ack`; empty if it does. The text lives as long as the reply. */
 struct bruit_bytes br_cli_ack_shortfall(struct br_reply reply, struct br_cli_ack ack);
 

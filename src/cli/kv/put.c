@@ -149,7 +149,7 @@ static int write_confirmation(struct br_cli *cli, struct bruit_bytes key, struct
     if (wanted > 1)
         br_blob_printf(&cli->text, ", held by %" PRIu64 " members", held);
     if (options->ack.zones > 0) {
-        uint64_t zones = br_cli_ack_zones_held(reply);
+        uint64_t zones = br_reply_uint(reply, "Zones");
         br_blob_printf(&cli->text, "%s in %" PRIu64 " zone%s", wanted > 1 ? "" : ", held", zones,
                        zones == 1 ? "" : "s");
         br_json_uint(&cli->json, "zones", zones);

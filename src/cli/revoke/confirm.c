@@ -48,14 +48,6 @@ static bool is_staying(const struct outcome *outcome, const struct br_member *me
     return br_member_is(member, status) && !is_subject(job, member) && !had_key_among(job, member, &job->keys);
 }
 
-static bool trusts_signer(const struct outcome *outcome, const struct br_tls_report *report)
-{
-    for (size_t at = 0; at < report->authorities.size; at += BR_REPORT_AUTHORITY_SIZE)
-        if (memcmp(report->authorities.data + at, outcome->job->authority, BR_REPORT_AUTHORITY_SIZE) == 0)
-            return true;
-    return false;
-}
-
 /* Returns BR_REPORT_HAS_NOTE, BR_REPORT_NOTE_VOID or 0. Tokens are void at a member that takes none. */
 static int answer_of(const struct outcome *outcome, const struct br_member *member)
 {
@@ -64,8 +56,9 @@ static int answer_of(const struct outcome *outcome, const struct br_member *memb
         return 0;
     if (!outcome->is_for_tokens)
         return report->flags & (BR_REPORT_HAS_NOTE | BR_REPORT_NOTE_VOID);
+    bool trusts_signer = br_report_trusts(report, outcome->job->authority);
     if (report->token_sum == 0)
-        return report->mode == BRUIT_TLS_OFF || trusts_signer(outcome, report) ? BR_REPORT_NOTE_VOID : 0;
+        return report->mode == BRUIT_TLS_OFF || trusts_signer ? BR_REPORT_NOTE_VOID : 0;
     const struct br_tls_report *own = br_reports_find(&outcome->after, br_reply_text(outcome->job->state, "Name"));
     return own != NULL && own->token_sum == report->token_sum ? BR_REPORT_HAS_NOTE : 0;
 }
@@ -91,7 +84,7 @@ static bool distrusts_signer(const struct outcome *outcome, const struct br_memb
     const struct br_tls_report *report = br_reports_find(&outcome->after, member->name);
     if (report == NULL || report->mode == BRUIT_TLS_OFF || !is_unconfirmed(outcome, member))
         return false;
-    return !trusts_signer(outcome, report);
+    return !br_report_trusts(report, outcome->job->authority);
 }
 
 static bool is_down(const struct outcome *outcome, const struct br_member *member)

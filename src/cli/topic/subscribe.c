@@ -26,11 +26,6 @@ static const struct br_flag flags[] = {
      "Begin with the oldest message that the agent keeps, instead of with the next one."},
 };
 
-static double age_of(struct br_reply record)
-{
-    return (double)br_reply_uint(record, "Age") / BRUIT_SECOND;
-}
-
 static void write_json(struct br_json *json, struct br_reply record, bool is_gap)
 {
     br_json_uint(json, "cursor", br_reply_uint(record, "Cursor"));
@@ -42,7 +37,7 @@ static void write_json(struct br_json *json, struct br_reply record, bool is_gap
         br_json_text(json, "gap", br_reply_text(record, "Gap"));
         br_json_uint(json, "lost", br_reply_uint(record, "Lost"));
     } else {
-        br_json_printf(json, "age", "%.3f", age_of(record));
+        br_json_printf(json, "age", "%.3f", br_clock_seconds(br_reply_uint(record, "Age")));
         br_json_bytes(json, "payload", br_reply_text(record, "Payload"));
     }
 }
@@ -94,7 +89,7 @@ static void write_record(struct br_cli *cli, struct br_reply record, bool is_gap
     } else {
         write_origin(&cli->text, record);
         if (options->has_age)
-            br_blob_printf(&cli->text, "%.3fs  ", age_of(record));
+            br_blob_printf(&cli->text, "%.3fs  ", br_clock_seconds(br_reply_uint(record, "Age")));
         br_quote(&cli->text, br_reply_text(record, "Payload"));
         br_blob_text(&cli->text, "\n");
     }
