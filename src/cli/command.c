@@ -3,7 +3,6 @@
 
 #include "agent/config/options.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>

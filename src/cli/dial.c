@@ -6,7 +6,6 @@
 #include "agent/rpc/child.h"
 #include "base/check.h"
 #include "cli/clock.h"
-#include "codec/addr.h"
 #include "driver/uv/sock.h"
 #include "text/why.h"
 

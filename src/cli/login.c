@@ -8,7 +8,6 @@
 #include "text/why.h"
 
 #include <errno.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #define FILE_FLAG "-token-file"

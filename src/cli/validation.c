@@ -6,7 +6,6 @@
 #include "agent/config/network.h"
 #include "agent/disk/saved.h"
 #include "agent/dns/zone.h"
-#include "agent/http/feature.h"
 #include "agent/http/tls.h"
 #include "agent/service/state.h"
 #include "agent/trust/files.h"

@@ -6,10 +6,6 @@
 #include "module/kv_version.h"
 #include "text/reply.h"
 
-#include <errno.h>
-#include <stdlib.h>
-#include <time.h>
-
 #define FOLDER_ROWS 100
 #define PREVIEW_SIZE 120 /* about one line of a table */
 

@@ -2,7 +2,6 @@
 #include "agent/config/cautions.h"
 
 #include "agent/config/network.h"
-#include "text/why.h"
 
 #include <jansson.h>
 

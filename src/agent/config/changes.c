@@ -1,7 +1,6 @@
 /* Settings that need a restart; see changes.h. */
 #include "agent/config/changes.h"
 
-#include <stdio.h>
 #include <string.h>
 
 bool br_option_is_reloaded(const char *key)

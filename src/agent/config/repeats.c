@@ -7,8 +7,6 @@
 
 #include "text/blob.h"
 
-#include <stdio.h>
-
 /* A flag of the command line, with its value. */
 struct given {
     const struct br_option *option; /* NULL at the end */

@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "text/why.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 static const char *const kinds[] = {

@@ -4,9 +4,7 @@
 #include "agent/catalog/feature.h"
 #include "agent/config/tags.h"
 #include "agent/consul/servers.h"
-#include "agent/core/gate.h"
 #include "agent/http/feature.h"
-#include "codec/addr.h"
 
 #include <ctype.h>
 #include <time.h>

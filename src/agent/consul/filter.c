@@ -2,7 +2,6 @@
 #include "agent/consul/filter.h"
 
 #include "agent/common/text.h"
-#include "agent/consul/value.h"
 #include "base/check.h"
 #include "base/pattern.h"
 #include "text/flags.h"

@@ -11,7 +11,6 @@
 #include "agent/core/gate.h"
 #include "agent/http/feature.h"
 #include "agent/http/target.h"
-#include "codec/addr.h"
 #include "module/kv_hidden.h"
 
 #include <inttypes.h>

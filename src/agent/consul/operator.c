@@ -2,7 +2,6 @@
 #include "agent/consul/consul.h"
 
 #include "agent/api/command.h"
-#include "agent/log/recorder.h"
 #include "agent/syntax/json.h"
 #include "text/libc.h"
 #include "text/reply.h"

@@ -7,7 +7,6 @@
 
 #include "agent/http/target.h"
 #include "base/time.h"
-#include "codec/addr.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

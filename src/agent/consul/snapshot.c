@@ -9,7 +9,6 @@
 #include "agent/core/caveat.h"
 #include "agent/http/feature.h"
 #include "agent/rpc/child.h"
-#include "codec/addr.h"
 #include "module/kv_hidden.h"
 
 #include <bruit/tls.h>

@@ -1,9 +1,6 @@
 /* The duration of a blocking query; see value.h. */
 #include "agent/consul/value.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
 #define WAIT_DEFAULT (300 * BRUIT_SECOND)
 #define WAIT_MAX (600 * BRUIT_SECOND)
 

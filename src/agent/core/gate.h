@@ -9,8 +9,6 @@
 
 #include "agent/core/agent.h"
 
-#include <bruit/tls.h>
-
 /* Enough for a slow seed, and below the 5 s after which many clients give up. */
 #define BR_GATE_PATIENCE (3 * BRUIT_SECOND)
 

@@ -10,9 +10,6 @@
 
 #include "agent/config/options.h"
 
-#include <bruit/config.h>
-#include <bruit/engine.h>
-
 /*
  * The tags in a file, as metadata for a protocol, and their number. A file that is not there has none, and
  * *is_there tells. Returns 0, or an error with Serf's sentence in `why`.

@@ -5,12 +5,10 @@
 #include "agent/disk/lines.h"
 #include "base/check.h"
 #include "base/time.h"
-#include "codec/addr.h"
 #include "text/why.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>

@@ -10,7 +10,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #define CONFLICT_MS 60000
 #define STRANGER_MS 130000

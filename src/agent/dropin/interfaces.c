@@ -2,7 +2,6 @@
 #include "agent/dropin/interfaces.h"
 
 #include "agent/config/network.h"
-#include "base/check.h"
 #include "driver/uv/sock.h"
 
 #include <ifaddrs.h>

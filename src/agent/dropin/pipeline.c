@@ -5,12 +5,10 @@
 #include "agent/config/network.h"
 #include "agent/dropin/arithmetic.h"
 #include "agent/syntax/hcl_text.h"
-#include "base/check.h"
 #include "base/pattern.h"
 
 #include <ctype.h>
 #include <stdlib.h>
-#include <strings.h>
 
 #define STEP_WORDS_MAX 4
 #define STEP_WORD_MAX 256

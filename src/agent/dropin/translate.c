@@ -12,7 +12,6 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <strings.h>
-#include <unistd.h>
 
 #define ADDRESS_BLANKS " \t\r\n"
 

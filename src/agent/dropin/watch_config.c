@@ -1,8 +1,6 @@
 /* Checks the definitions of watches; see watch_config.h. */
 #include "agent/dropin/watch_config.h"
 
-#include "base/check.h"
-
 #include <ctype.h>
 
 #define WATCH_KEYS "type|token|datacenter|stale|handler|args|handler_type|http_handler_config"

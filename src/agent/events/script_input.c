@@ -4,8 +4,6 @@
 #include "agent/common/text.h"
 #include "agent/config/tags.h"
 #include "base/check.h"
-#include "codec/addr.h"
-#include "text/value.h"
 
 #include <ctype.h>
 #include <inttypes.h>

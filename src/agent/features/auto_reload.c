@@ -6,7 +6,6 @@
 
 #include "agent/dropin/settings.h"
 #include "agent/features/reload.h"
-#include "agent/http/feature.h"
 
 #include <dirent.h>
 #include <limits.h>

@@ -1,7 +1,6 @@
 /* Opens the store (<bruit/kv.h>), and lets RPC clients read and watch it. docs/reference/rpc.md has the commands. */
 #include "agent/features/kv.h"
 
-#include "agent/consul/flag_records.h"
 #include "agent/catalog/external.h"
 #include "agent/consul/flags.h"
 #include "agent/core/gate.h"
@@ -10,7 +9,6 @@
 #include "agent/service/local.h"
 #include "agent/rpc/caller.h"
 #include "module/kv_hidden.h"
-#include "module/kv_version.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,7 +3,6 @@
 
 #include "agent/core/gate.h"
 
-#include "codec/addr.h"
 #include "module/owner_filter.h"
 
 /* Maximum number of keys in a request. At 10,000 members they take about 10 ms of the loop

@@ -15,7 +15,6 @@
 
 #include "agent/log/file.h"
 #include "agent/log/recorder.h"
-#include "base/bytes.h"
 
 #include <bruit/trace.h>
 

@@ -6,7 +6,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 /* A name of 255 bytes, each escaped. */
 #define ABOUT_MAX 1024

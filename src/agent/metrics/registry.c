@@ -6,7 +6,6 @@
 #include "agent/metrics/sink.h"
 #include "base/num.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 

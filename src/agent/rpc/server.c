@@ -3,7 +3,6 @@
 
 #include "agent/common/text.h"
 #include "agent/files/shares.h"
-#include "codec/addr.h"
 #include "driver/uv/sock.h"
 
 #include <inttypes.h>

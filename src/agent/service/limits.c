@@ -3,7 +3,6 @@
 
 #include "agent/core/gate.h"
 #include "codec/kv.h"
-#include "text/json.h"
 
 #include <stdlib.h>
 

@@ -1,8 +1,6 @@
 /* Registrations in the local registry, its start and its reloads; see local.h and state.h. */
 #include "agent/service/change.h"
 
-#include "text/json.h"
-
 #include <stdlib.h>
 
 #define FALSE_WRAPPER "Invalid check: only \"bruit service run\" registers a wrapper"

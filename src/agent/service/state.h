@@ -24,7 +24,6 @@
 #include "agent/definition/set.h"
 #include "agent/disk/patch.h"
 #include "agent/service/local.h"
-#include "base/time.h"
 
 /* Bytes of a check's output that other members get. A service with three checks then still fits into a datagram. */
 #define BR_LOCAL_GOSSIPED_OUTPUT_MAX 256

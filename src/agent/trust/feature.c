@@ -4,7 +4,6 @@
 #include "agent/core/expiry.h"
 #include "agent/disk/file.h"
 #include "cipher/expiry.h"
-#include "codec/addr.h"
 #include "engine/tls/tokens.h"
 #include "engine/tls/view.h"
 

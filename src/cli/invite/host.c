@@ -10,7 +10,6 @@
 
 #include <errno.h>
 #include <pwd.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #define PACKAGE_USER "bruit"

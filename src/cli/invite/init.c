@@ -1,7 +1,6 @@
 /* bruit init: a new CA, and the files of its first member. */
 #include "cli/invite/job.h"
 
-#include "agent/disk/file.h"
 #include "agent/invitation/issue.h"
 
 #include <errno.h>

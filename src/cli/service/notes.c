@@ -1,7 +1,6 @@
 /* Writes the wrapper's messages without waiting for their reader; see notes.h. */
 #include "cli/service/notes.h"
 
-#include "cli/command.h"
 #include "text/quote.h"
 
 #include <errno.h>

@@ -4,7 +4,6 @@
 #include "agent/check/pid.h"
 #include "text/why.h"
 
-#include <string.h>
 #include <strings.h>
 
 void br_signals_passed_on(sigset_t *set)
