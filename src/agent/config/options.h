@@ -2,7 +2,7 @@
  * The options of `bruit agent` from the command line and from configuration files.
  *
  * Flags and keys have Serf's names, meanings and rules for merging (docs/spec/wire/serf-agent.md sections 2 and
- * 3). Only the table in options.c knows them. The checks and their order are those of section 3.4. Error messages begin
+ * 3). Only table.c knows them. The checks and their order are those of section 3.4. Error messages begin
  * with Serf's words and add what to do.
  */
 #ifndef BR_AGENT_CONFIG_OPTIONS_H
