@@ -34,7 +34,7 @@ VICTIM = 4  # has the far host to itself; the others share the near one
 NEAR_IP, FAR_IP = "10.0.0.1", "10.0.0.2"
 PORT, PROXY_PORT = 7000, 8000  # of member 0
 CALM_SECONDS = 6       # before the first fault: each member has probed each other one
-STAGGER_SECONDS = 0.1  # between the faults of two clusters, so that their reactions do not compete for the CPU
+STAGGER_SECONDS = 0.2  # between the faults of two clusters, so that their reactions do not compete for the CPU
 AFTER_SECONDS = 8      # after an outage: twice a confirmed suspicion
 DATAGRAMS = 3000
 
@@ -187,6 +187,11 @@ ROWS = {
 }
 
 
+def require_before(moment: float) -> None:
+    if time.time() > moment:
+        sys.exit("The machine is too busy to keep the times of the faults. Stop other work, or use --jobs=5.")
+
+
 def disturb(clusters: list[Cluster], row: Row, start: float) -> None:
     """The order is random, so that the faults fall on all phases of the members' timers."""
     plan, moment = sched.scheduler(time.time), start
@@ -199,22 +204,25 @@ def disturb(clusters: list[Cluster], row: Row, start: float) -> None:
         if row.killed == "proxy":
             plan.enterabs(cluster.fault_time, 0, cluster.proxy.kill)
             plan.enterabs(cluster.fault_time + row.seconds, 1, cluster.start_proxy)
-    assert time.time() < int(start), "the machine is too busy to plan the faults in time"
+        end = moment if row.unit else cluster.fault_time + row.seconds
+        plan.enterabs(end, 2, require_before, (end + 0.5,))
+    require_before(int(start))
     plan.enterabs(moment + (1 if row.unit else row.seconds + AFTER_SECONDS), 0, lambda: None)
     plan.run()
 
 
-def measure(name: str, columns: list[Column], rounds: int) -> list[list[float]]:
-    """Rounds with a fault mostly wait, so all of them run at once. The others take turns."""
+def measure(name: str, columns: list[Column], rounds: int, jobs: int) -> list[list[float]]:
+    """Rounds with a fault mostly wait, so several run at once. The others take turns."""
     row, trials = ROWS[name], list(itertools.product(range(rounds), columns))
     results: dict[Column, list[float]] = {column: [] for column in columns}
     has_fault = row.lost or row.killed
-    for batch in [trials] if has_fault else [[trial] for trial in trials]:
+    batch_size = jobs * len(columns) if has_fault else 1
+    for first in range(0, len(trials), batch_size):
         begun = time.time()
         with contextlib.ExitStack() as stack:
             clusters = [stack.enter_context(Cluster(column, f"{name}-column{COLUMNS.index(column)}-round{number}",
                                                     row.flags, has_proxy=row.killed == "proxy"))
-                        for number, column in batch]
+                        for number, column in trials[first:first + batch_size]]
             if has_fault:
                 # A machine that was slow to start the clusters is also slow to plan their faults.
                 disturb(clusters, row, time.time() + max(CALM_SECONDS, time.time() - begun))
@@ -244,6 +252,8 @@ def main() -> None:
     parser.add_argument("--verdicts", action="store_true", help="add a column with bruit's own failure detection")
     parser.add_argument("--original", action="store_true", help="only the column of real memberlist")
     parser.add_argument("--rounds", type=int, help="for each cell, in place of 3 to 20")
+    # A cluster at rest takes 1 % of a core, and members that starve fail each other.
+    parser.add_argument("--jobs", type=int, default=10, help="how many rounds of each column run at once")
     options = parser.parse_args()
     columns = COLUMNS[:1 if options.original else 3 if options.verdicts else 2]
     builds.require_tools()
@@ -254,7 +264,7 @@ def main() -> None:
     print("| five members |", " | ".join(column.title for column in columns), "|\n|---|" + "---|" * len(columns))
     for name in options.only or ROWS:
         row = ROWS[name]
-        cells = [cell(values, row.unit) for values in measure(name, columns, options.rounds or row.rounds)]
+        cells = [cell(values, row.unit) for values in measure(name, columns, options.rounds or row.rounds, options.jobs)]
         print("|", " | ".join([row.title, *cells]), "|", flush=True)
 
 
