@@ -3,6 +3,7 @@
 
 The tests are unchanged, and each has a network namespace of its own. Many of them sleep for a fixed time, and fail on
 a busy machine with either library. So a failed test gets a second try alone, and the output names it.
+TestMemberlist_Integ and TestSnapshotter_slowDiskNotBlockingEventCh skip themselves.
 """
 import argparse
 import os
@@ -25,8 +26,10 @@ EXCEPTIONS = {
     "TestSerf_update": "a crash is known at once, so a quick restart shows as failed and joined, and not as an update",
 }
 
-# These fail here with real memberlist too.
-FAIL_WITH_BOTH: dict[str, str] = {}
+# These fail so often with real memberlist too that they get more tries. They must still pass.
+UNRELIABLE = {
+    "TestSerf_eventsLeave_avoidInfiniteLeaveRebroadcast",  # memberlist's leave message can overtake Serf's intent
+}
 
 
 @dataclass
@@ -50,9 +53,11 @@ class Suite:
 
     def run_again(self, test: str) -> str:
         first = self.log(test).rename(self.log(test + ".first"))
-        result = self.run(test)
+        for _ in range(5 if test in UNRELIABLE else 1):
+            if (result := self.run(test)) != "FAIL":
+                break
         if result == "PASS":
-            print(f"{test} passes only the second time: see {first}")
+            print(f"{test} passes, but not the first time: see {first}")
         return result
 
 
@@ -72,14 +77,14 @@ def check(name: str, options: argparse.Namespace) -> list[bool]:
     tests = [test for test in listed if re.search(options.only, test)]
     with ThreadPoolExecutor(options.jobs) as pool:
         results = dict(zip(tests, pool.map(suite.run, tests), strict=True))
-    excused = FAIL_WITH_BOTH if options.original else FAIL_WITH_BOTH | EXCEPTIONS
+    excused = {} if options.original else EXCEPTIONS
     acceptable = []
     for test, result in results.items():
         if result == "FAIL" and test not in excused:
             results[test] = result = suite.run_again(test)
         is_excused = result == "FAIL" and test in excused
         if is_excused:
-            print(f"{test} fails {'as an exception' if test in EXCEPTIONS else 'with memberlist too'}: {excused[test]}")
+            print(f"{test} fails as an exception: {excused[test]}")
         elif result != "PASS":
             print(f"{test}: {result}, see {suite.log(test)}")
         acceptable.append(is_excused or result in ("PASS", "SKIP"))
