@@ -122,6 +122,16 @@ part_releases() {
     step "newest libcurl and libmicrohttpd" sh tools/test-newest-libraries build/release/bruit build/dev
 }
 
+part_applications() {
+    step "build the package for memberlist's API" packaging/build go-memberlist || return 0
+    step "the API equals memberlist's" python3 tests/memberlist/api.py
+    for suite in alertmanager serf memberlist; do
+        step "tests of $suite on bruit" python3 tests/memberlist/suites.py --suite $suite
+    done
+    step "Alertmanagers switch over and back" python3 tests/memberlist/switch.py
+    step "Alertmanagers with TLS switch over and back" python3 tests/memberlist/switch.py --tls
+}
+
 part_memory() {
     if build asan; then
         units "virtual time" asan -LE realtime
