@@ -264,7 +264,8 @@ def main() -> None:
     print("| five members |", " | ".join(column.title for column in columns), "|\n|---|" + "---|" * len(columns))
     for name in options.only or ROWS:
         row = ROWS[name]
-        cells = [cell(values, row.unit) for values in measure(name, columns, options.rounds or row.rounds, options.jobs)]
+        results = measure(name, columns, options.rounds or row.rounds, options.jobs)
+        cells = [cell(values, row.unit) for values in results]
         print("|", " | ".join([row.title, *cells]), "|", flush=True)
 
 
