@@ -149,8 +149,8 @@ static const char *check_timing(const struct bruit_config *c)
         return "gossip_nodes must be at most 32";
     if (c->stream_timeout == 0)
         return "stream_timeout must be above 0";
-    if ((unsigned)c->watch > BRUIT_WATCH_FAST)
-        return "watch must be BRUIT_WATCH_OFF, BRUIT_WATCH_ON or BRUIT_WATCH_FAST";
+    if ((unsigned)c->watch > BRUIT_WATCH_CRASHES)
+        return "watch must be BRUIT_WATCH_OFF, BRUIT_WATCH_ON, BRUIT_WATCH_FAST or BRUIT_WATCH_CRASHES";
     if (c->watch_window != 0 &&
         (c->watch_window < 100 * BRUIT_MILLISECOND || c->watch_window > 3600 * BRUIT_SECOND))
         return "watch_window must be 100 ms to an hour, or 0 for the default";

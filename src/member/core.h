@@ -151,4 +151,10 @@ static inline void br_core_drop(struct br_core *core, enum bruit_drop reason)
     core->stats.drops[reason]++;
 }
 
+/* May link monitoring act on silence? Otherwise it only proves crashes. */
+static inline bool br_core_watches_silence(const struct br_core *core)
+{
+    return core->config.watch != BRUIT_WATCH_CRASHES;
+}
+
 #endif

@@ -113,7 +113,7 @@ static void test_the_timing_in_a_configuration(void **state)
     RANGE(awareness_max, 1, 1000);
     MOST(gossip_nodes, 32);
     RANGE(stream_timeout, 1, YEAR);
-    MOST(watch, BRUIT_WATCH_FAST);
+    MOST(watch, BRUIT_WATCH_CRASHES);
     RANGE(watch_window, 100 * MS, 3600 * S);
     RANGE(retry_interval, 100 * MS, YEAR);
     GOOD(retry_interval, 0);

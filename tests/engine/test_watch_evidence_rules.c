@@ -71,6 +71,48 @@ static void test_a_verdict_goes_into_the_lists_only_if_its_accuser_can_be_named_
     }
 }
 
+/* ---- BRUIT_WATCH_CRASHES ---- */
+
+static void begin_for_crashes(enum br_prober_finding finding)
+{
+    w->config.watch = BRUIT_WATCH_CRASHES;
+    w->config.probe_interval = RARELY;
+    begin(MEMBERS);
+    let_witnesses_find(finding);
+}
+
+static void test_a_watcher_of_crashes_waits_for_icmp_beyond_the_window(void **state)
+{
+    (void)state;
+    begin_for_crashes(BR_FOUND_REFUSED);
+    lose_subject(BRUIT_EREFUSED, 0);
+    play(2 * WINDOW);
+    assert_int_equal(member(subject).state, BRUIT_ALIVE);
+    report_no_port();
+    assert_in_range(time_until(subject, BRUIT_DEAD, S), 0, STEP);
+    assert_int_equal(member(subject).cause, BRUIT_CAUSE_CRASHED);
+}
+
+static void test_a_watcher_of_crashes_leaves_a_broken_link_to_the_probes(void **state)
+{
+    (void)state;
+    begin_for_crashes(BR_FOUND_SILENT);
+    lose_subject(HANGS, BRUIT_ETIMEOUT);
+    play(4 * WINDOW);
+    assert_int_equal(notes_of(BR_NOTE_ASK, NULL), 0);
+    assert_int_equal(member(subject).state, BRUIT_ALIVE);
+}
+
+static void test_a_watcher_of_crashes_makes_no_quorum_check(void **state)
+{
+    (void)state;
+    begin_for_crashes(BR_FOUND_SILENT);
+    silence_all_but_the_asker(HANGS);
+    lose_subject(HANGS, 0);
+    play(4 * WINDOW);
+    assert_int_equal(engine->watch.roll.number, 0);
+}
+
 /* ---- reports ---- */
 
 static void test_the_flags_that_release_0_4_adds_to_a_report_are_skipped(void **state)
@@ -121,6 +163,9 @@ int main(void)
         TEST(test_a_crash_without_icmp_needs_witnesses_that_have_been_refused_for_50_ms),
         TEST(test_a_connection_from_before_the_close_of_the_link_does_not_delay_the_verdict),
         TEST(test_a_verdict_goes_into_the_lists_only_if_its_accuser_can_be_named_there),
+        TEST(test_a_watcher_of_crashes_waits_for_icmp_beyond_the_window),
+        TEST(test_a_watcher_of_crashes_leaves_a_broken_link_to_the_probes),
+        TEST(test_a_watcher_of_crashes_makes_no_quorum_check),
         TEST(test_the_flags_that_release_0_4_adds_to_a_report_are_skipped),
         TEST(test_a_minority_finds_the_absent_and_fails_them_whenever_memory_is_short),
     };

@@ -455,7 +455,7 @@ static void step_exam(struct br_watch *w, struct br_confirm *exam)
      * Every watcher does so, because in a partition one wave of gossip misses some members, and they would accept
      * the failure later.
      */
-    if (exam->steps >= STEPS_BEFORE_SUSPICION && !exam->is_open &&
+    if (br_core_watches_silence(w->core) && exam->steps >= STEPS_BEFORE_SUSPICION && !exam->is_open &&
         br_confirm_count_probers(exam, BR_FOUND_SILENT, 0) > 0)
         (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SUSPECT, .slot = exam->slot});
     if (lateness <= w->step)

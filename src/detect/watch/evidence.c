@@ -109,7 +109,7 @@ static bool has_crashed(const struct br_watch *w, const struct br_confirm *exam)
     if (!has_signs_of_crash(exam))
         return false;
     bool has_icmp = exam->evidence & BRUIT_EVIDENCE_NO_PORT;
-    if (!has_icmp && w->core->now < crash_time_without_icmp(exam))
+    if (!has_icmp && (!br_core_watches_silence(w->core) || w->core->now < crash_time_without_icmp(exam)))
         return false;
     bool is_confirmed = has_icmp ? br_confirm_count_probers(exam, BR_FOUND_REFUSED, 0) > 0
                                  : do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);
@@ -161,7 +161,7 @@ static bool is_in_majority(const struct br_watch *w, const struct br_confirm *ex
  */
 static bool is_unreachable(const struct br_watch *w, const struct br_confirm *exam)
 {
-    if (exam->is_slow || br_watch_round_trip(w) > br_watch_dial_time(w))
+    if (!br_core_watches_silence(w->core) || exam->is_slow || br_watch_round_trip(w) > br_watch_dial_time(w))
         return false;
     bruit_time since = br_time_max(br_confirm_window_end(w, exam), br_confirm_reports_due(w));
     unsigned confirming = count_recent(exam, since, BR_FOUND_SILENT, w->window / 4);

@@ -183,11 +183,13 @@ static void lead_call(struct br_watch *w)
     mark_all(w, CALLED);
 }
 
-/* Returns false without memory. */
+/* Returns false without memory, and if we leave silence to SWIM. */
 static bool open_roll(struct br_watch *w, bool is_follower)
 {
     struct br_quorum_check *roll = &w->roll;
     BR_ASSERT(roll->stage == BR_QUORUM_IDLE);
+    if (!br_core_watches_silence(w->core))
+        return false;
     roll->marks = br_array_reserve(&w->core->alloc, NULL, &roll->mark_capacity, w->core->view.used, 1);
     if (roll->marks == NULL)
         return false;

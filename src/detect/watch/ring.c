@@ -305,6 +305,8 @@ bool br_watch_doubts_alive(struct br_watch *w, uint32_t slot, uint32_t relay)
  * may declare a crash. */
 static void examine(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why)
 {
+    if (evidence == 0 && !br_core_watches_silence(w->core))
+        return;
     if (br_watch_is_on(w) && br_watch_takes_part(w, slot) && (evidence != 0 || !br_watch_is_absent(w, slot)))
         (void)br_confirm_begin(w, slot, since, evidence, why); /* without room, SWIM decides */
 }
