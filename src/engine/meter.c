@@ -27,6 +27,11 @@ void br_meter_ping(struct bruit_engine *engine, bruit_node node, uint16_t number
 
 bool br_meter_take_ack(struct bruit_engine *engine, uint32_t seq)
 {
+    uint32_t module = (seq - BR_SEQ_MODULE_FIRST) >> 16;
+    if (module < engine->host_count && engine->hosts[module].hooks.on_pong != NULL) {
+        engine->hosts[module].hooks.on_pong(engine->hosts[module].state, (uint16_t)seq);
+        return true;
+    }
     if (engine->meter.on_pong == NULL || seq - BR_SEQ_METER_FIRST > UINT16_MAX)
         return false;
     engine->meter.on_pong(engine->meter.distances, (uint16_t)(seq - BR_SEQ_METER_FIRST), engine->core.now);

@@ -21,7 +21,7 @@ void br_meter_ping(struct bruit_engine *engine, bruit_node node, uint16_t number
 
 /* ---- for the engine ---- */
 
-/* Returns whether `seq` is that of a br_meter_ping(). */
+/* Returns whether `seq` is that of a br_meter_ping() or bruit_host_ping(). */
 bool br_meter_take_ack(struct bruit_engine *engine, uint32_t seq);
 void br_meter_note_stream_op(struct bruit_engine *engine, const struct bruit_stream_op *op);
 

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "codec/addr.h"
+#include "codec/heartbeat.h"
 
 /* Identifies a datagram in bruit_send_failed(): kind, br_send.token, sequence number. */
 static uint64_t token_of(const struct br_send *send)
@@ -228,15 +229,16 @@ static size_t finish_packet(struct bruit_engine *engine, struct br_packet_builde
                             const struct br_send *send, struct bruit_datagram *out)
 {
     size_t size;
+    struct bruit_bytes name = recipient_name(engine, send);
     if (needs_addressee(builder, send))
-        br_packet_address(builder, recipient_name(engine, send));
+        br_packet_address(builder, name);
     if (builder->count == 0 || br_packet_finish(builder, &size) != 0)
         return 0;
     if (engine->wire.wrapping != 0 && br_tls_wrap(engine->tls, send, builder->buffer, &size) != 0)
         return 0;
     BR_ASSERT_SLOW(size > 0);
     *out = (struct bruit_datagram){
-        .size = size, .to = send->to, .token = token_of(send), .wants_refusal = send->wants_refusal};
+        .size = size, .to = send->to, .token = token_of(send), .wants_refusal = send->wants_refusal, .name = name};
     engine->core.stats.datagrams_out++;
     engine->core.stats.bytes_out += size;
     if (engine->meter.on_sent != NULL)
@@ -316,16 +318,43 @@ static size_t encode_path_ping(struct bruit_engine *engine, const struct br_send
     return br_packet_leaf_end(&builder, &leaf) != 0 ? 0 : finish_packet(engine, &builder, send, out);
 }
 
+static bool add_user_message(struct br_packet_builder *builder, struct bruit_bytes message)
+{
+    struct br_writer leaf = br_packet_leaf(builder);
+    br_write_u8(&leaf, BR_USER);
+    br_write_bytes(&leaf, message);
+    return br_packet_leaf_end(builder, &leaf) == 0;
+}
+
+static size_t room_inside_tls(const struct bruit_engine *engine, size_t capacity)
+{
+    return capacity > engine->wire.wrapping ? capacity - engine->wire.wrapping : 0;
+}
+
+int bruit_host_pack(struct bruit_host *host, const struct bruit_addr *to, const struct bruit_bytes *messages,
+                    size_t count, uint8_t *buffer, size_t capacity, size_t *size)
+{
+    struct bruit_engine *engine = host->engine;
+    struct br_packet_builder builder;
+    struct bruit_datagram unused;
+    size_t taken = 0;
+    br_packet_begin(&builder, &engine->wire, &engine->scratch, buffer, room_inside_tls(engine, capacity), false);
+    while (taken < count && add_user_message(&builder, messages[taken]))
+        taken++;
+    if (taken == 0)
+        return count == 0 ? BRUIT_EINVAL : BRUIT_ETOOBIG;
+    struct br_send send = {.kind = BR_SEND_USER, .to = br_addr_unmapped(to)};
+    *size = finish_packet(engine, &builder, &send, &unused);
+    return *size == 0 ? BRUIT_EIO : (int)taken;
+}
+
 static size_t encode_user(struct bruit_engine *engine, const struct br_user_send *user, uint8_t *buffer,
                           size_t capacity, struct bruit_datagram *out)
 {
     struct br_packet_builder builder;
     struct br_send send = {.kind = BR_SEND_USER, .to = br_addr_unmapped(&user->to)};
     br_packet_begin(&builder, &engine->wire, &engine->scratch, buffer, capacity, false);
-    struct br_writer leaf = br_packet_leaf(&builder);
-    br_write_u8(&leaf, BR_USER);
-    br_write_bytes(&leaf, br_buf_bytes(user->message));
-    if (br_packet_leaf_end(&builder, &leaf) != 0) {
+    if (!add_user_message(&builder, br_buf_bytes(user->message))) {
         br_core_drop(&engine->core, BRUIT_DROP_TOO_LONG_TO_SEND);
         return 0;
     }
@@ -380,6 +409,24 @@ void br_engine_send_raw(struct bruit_engine *engine, const struct bruit_addr *to
         memcpy(copy->data, addressee.data, addressee.size);
     memcpy(copy->data + addressee.size, message.data, message.size);
     *send = (struct br_user_send){br_addr_unmapped(to), copy, name_id, addressee.size};
+}
+
+int bruit_host_ping(struct bruit_host *host, const struct bruit_addr *to, struct bruit_bytes name, uint16_t number)
+{
+    struct bruit_engine *engine = host->engine;
+    uint8_t space[2 * BRUIT_NAME_MAX + 192];
+    struct br_writer w;
+    if (engine->core.config.detector != BRUIT_DETECTOR_SWIM)
+        return BRUIT_ENOSYS;
+    if (name.size > BRUIT_NAME_MAX)
+        return BRUIT_ETOOBIG;
+    uint32_t module = (uint32_t)(host - engine->hosts);
+    struct br_ping ping = ping_of(engine, BR_SEQ_MODULE_FIRST + (module << 16) + number, name);
+    br_writer_init(&w, space, sizeof space);
+    br_ping_encode(&w, &ping);
+    BR_ASSERT(!w.failed);
+    br_engine_send_raw(engine, to, name.size == 0 ? 0 : br_heartbeat_id(name), br_bytes(NULL, 0), br_writer_bytes(&w));
+    return 0;
 }
 
 static size_t next_raw(struct bruit_engine *engine, uint8_t *buffer, size_t capacity, struct bruit_datagram *out)
@@ -460,8 +507,7 @@ bool bruit_next_datagram(struct bruit_engine *engine, uint8_t *buffer, size_t ca
 {
     engine->misuse.duties |= BR_DUTY_DATAGRAMS;
     br_engine_pass_time(engine, now);
-    size_t room = capacity > engine->wire.wrapping ? capacity - engine->wire.wrapping : 0;
-    size_t size = next_owed(engine, buffer, room, out);
+    size_t size = next_owed(engine, buffer, room_inside_tls(engine, capacity), out);
     br_hosts_broadcast_done(engine);
     br_requests_progress(engine);
     return size > 0;

@@ -358,7 +358,8 @@ int br_streams_received(struct bruit_engine *engine, uint32_t number, struct bru
     if (link != NULL)
         br_link_received(&engine->links, link, bytes);
     struct br_stream *stream = br_streams_find(&engine->streams, number);
-    if (stream == NULL || (stream->stage != BR_STREAM_READING && stream->stage != BR_STREAM_ASKING))
+    if (stream == NULL || stream->pause != BR_PAUSE_NONE ||
+        (stream->stage != BR_STREAM_READING && stream->stage != BR_STREAM_ASKING))
         return 0; /* bytes after the message mean nothing */
     if (stream->sender != NULL && bytes.size > 0) { /* memberlist answers a user message only to refuse it */
         br_stream_end(engine, stream, BRUIT_ERESET);
@@ -392,6 +393,11 @@ void br_streams_closed(struct bruit_engine *engine, uint32_t number, int error, 
     struct br_stream *stream = br_streams_find(&engine->streams, number);
     if (stream == NULL)
         return;
+    if (error == 0 && stream->pause == BR_PAUSE_BEFORE_MERGE && stream->purpose != BR_STREAM_THEIRS) {
+        stream->is_open_withheld = true; /* the peer closes behind its answer, which the module has yet to accept */
+        stream->out_sent = stream->out.bytes.size;
+        return;
+    }
     if (stream->stage == BR_STREAM_READING && stream->purpose == BR_STREAM_THEIRS && stream->in_size > 0)
         br_core_drop(&engine->core, BRUIT_DROP_STREAM_TRUNCATED);
     bool is_delivered =

@@ -42,6 +42,9 @@ enum br_stream_stage {
     BR_STREAM_CLOSED, /* the driver has to be told, or it told us */
 };
 
+/* Where a sync waits for a module: sync_pause.c. */
+enum br_sync_pause { BR_PAUSE_NONE, BR_PAUSE_BEFORE_REQUEST, BR_PAUSE_BEFORE_MERGE, BR_PAUSE_RESUMING };
+
 struct br_stream {
     struct bruit_addr peer;
     bruit_time deadline;
@@ -70,8 +73,10 @@ struct br_stream {
     uint32_t seq;     /* PING */
     uint8_t purpose;  /* enum br_stream_purpose */
     uint8_t stage;    /* enum br_stream_stage */
+    uint8_t pause;    /* enum br_sync_pause */
+    const char *refusal; /* of the module, during bruit_sync_resume(); or NULL */
     bool is_open_owed;
-    bool is_open_withheld; /* TLS had no memory for it, so the driver never hears of this stream */
+    bool is_open_withheld; /* the driver has no such stream: TLS lacked the memory, or it closed during a pause */
     bool has_opened;
     bool spans_stall;  /* we were stalled while it opened, so its request goes out late */
     bool is_chunk_out; /* the driver has a chunk and has not said that it is sent */
@@ -135,6 +140,15 @@ void br_stream_receive(struct bruit_engine *engine, struct br_stream *stream);
 
 /* Answers a stream that they have begun without TLS, which we require. */
 void br_stream_refuse_plain(struct bruit_engine *engine, struct br_stream *stream);
+
+/* ---- sync_pause.c, for stream_message.c ---- */
+
+/*
+ * Offers the sync to a module's on_sync(). `theirs` is NULL before our request. After true, the caller must stop:
+ * bruit_sync_resume() will call it again, or the stream has ended for lack of memory.
+ */
+bool br_stream_pause(struct bruit_engine *engine, struct br_stream *stream, const struct br_their_state *theirs,
+                     bool join);
 
 /* ---- stream.c, for tls/: the driver's side of streams and links, as it is inside TLS ---- */
 

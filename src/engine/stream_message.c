@@ -194,12 +194,13 @@ int br_stream_send_request(struct bruit_engine *engine, struct br_stream *stream
         return BRUIT_EUNREACHABLE;
     if (stream->sum_count != 0)
         return send_state_part(engine, stream, stream->sum_count, br_buf_bytes(stream->sums));
+    bool join = is_sent_as_join(&engine->core, stream);
     switch (stream->purpose) {
     case BR_STREAM_EXAM:
     case BR_STREAM_PING: return send_ping(engine, stream);
     case BR_STREAM_LOOK: return send_empty_state(engine, stream);
     case BR_STREAM_USER: return send_user(engine, stream);
-    default: return send_state(engine, stream, is_sent_as_join(&engine->core, stream));
+    default: return br_stream_pause(engine, stream, NULL, join) ? 0 : send_state(engine, stream, join);
     }
 }
 
@@ -311,17 +312,19 @@ static void report_versions(struct bruit_engine *engine, struct br_stream *strea
         br_stream_end_with(engine, stream, BRUIT_EVERSION, br_bytes_string(why));
 }
 
+/* The program checks our own join even if the peer's answer lacks the join flag. */
+static bool is_part_of_join(const struct br_stream *stream, const struct br_their_state *state)
+{
+    return state->join || stream->purpose == BR_STREAM_JOIN;
+}
+
 /* Asks the program about a join. After a refusal, reports it and returns true. */
 static bool veto_join(struct bruit_engine *engine, struct br_stream *stream,
                       const struct br_their_state *state)
 {
-    /* The hook checks our own join even if the peer's answer lacks the join flag. */
-    if (engine->env.check_merge == NULL || !(state->join || stream->purpose == BR_STREAM_JOIN))
-        return false;
-    const char *why =
-        state->heartbeats == NULL
-            ? br_veto_pushpull(engine, state->body)
-            : br_veto_heartbeats(engine, br_bytes(state->body.data, state->heartbeats->blocks_size));
+    const char *why = stream->refusal;
+    if (why == NULL && engine->env.check_merge != NULL && is_part_of_join(stream, state))
+        why = br_veto_state(&engine->core, &engine->env, state);
     if (why == NULL)
         return false;
     BR_TRACE(&engine->core.tracer, merge_refused, .addr = stream->peer, .why = why);
@@ -419,7 +422,7 @@ static void exchange_state(struct bruit_engine *engine, struct br_stream *stream
                            const struct br_their_state *state)
 {
     bool is_ours = stream->purpose != BR_STREAM_THEIRS;
-    if (screen_state(engine, stream, state))
+    if (screen_state(engine, stream, state) || br_stream_pause(engine, stream, state, is_part_of_join(stream, state)))
         return;
     warn_if_large(engine, stream, stream->reader.frame_size, BR_FRAME_SIZE_MAX);
     warn_if_large(engine, stream, state->body.size, BR_STREAM_SIZE_MAX);

@@ -27,19 +27,19 @@ const char *br_veto_member(const struct bruit_engine *engine, const struct br_al
     return engine->env.check_member(engine->env.context, &member);
 }
 
-static const char *veto_merge_of(const struct bruit_engine *engine, const struct br_alive *identity,
-                                 enum bruit_state state, size_t *index)
+static const char *veto_merge_of(const struct br_core *core, const struct bruit_env *judge,
+                                 const struct br_alive *identity, enum bruit_state state, size_t *index)
 {
     struct bruit_member member;
-    BR_ASSERT(engine->env.check_merge != NULL);
+    BR_ASSERT(judge->check_merge != NULL);
     if (identity->node.size > BRUIT_NAME_MAX || identity->meta.size > BRUIT_META_MAX ||
-        !describe_candidate(&engine->core, identity, &member))
+        !describe_candidate(core, identity, &member))
         return NULL;
     member.state = state;
-    return engine->env.check_merge(engine->env.context, &member, (*index)++);
+    return judge->check_merge(judge->context, &member, (*index)++);
 }
 
-const char *br_veto_pushpull(const struct bruit_engine *engine, struct bruit_bytes body)
+static const char *veto_pushpull(const struct br_core *core, const struct bruit_env *judge, struct bruit_bytes body)
 {
     struct br_pushpull_reader reader;
     struct br_reader r;
@@ -56,12 +56,12 @@ const char *br_veto_pushpull(const struct bruit_engine *engine, struct bruit_byt
             break;
         (void)br_read_bytes(&r, consumed);
         if (step == BR_PUSHPULL_ENTRY && entry.state != BR_ENTRY_UNKNOWN)
-            why = veto_merge_of(engine, &entry.alive, (enum bruit_state)entry.state, &index);
+            why = veto_merge_of(core, judge, &entry.alive, (enum bruit_state)entry.state, &index);
     }
     return why;
 }
 
-const char *br_veto_heartbeats(const struct bruit_engine *engine, struct bruit_bytes blocks)
+static const char *veto_heartbeats(const struct br_core *core, const struct bruit_env *judge, struct bruit_bytes blocks)
 {
     struct br_heartbeat_block block;
     struct br_reader r;
@@ -71,9 +71,16 @@ const char *br_veto_heartbeats(const struct bruit_engine *engine, struct bruit_b
     br_reader_init(&r, blocks);
     while (why == NULL && (type = br_heartbeat_block_decode(&block, &r)) > 0)
         if (type == BR_HEARTBEAT_BLOCK_ENTRY && block.entry.flags & BR_HEARTBEAT_IDENTITY)
-            why = veto_merge_of(engine, &block.entry.identity,
+            why = veto_merge_of(core, judge, &block.entry.identity,
                                 block.entry.flags & BR_HEARTBEAT_LEFT ? BRUIT_LEFT : BRUIT_ALIVE, &index);
     return why;
+}
+
+const char *br_veto_state(const struct br_core *core, const struct bruit_env *judge, const struct br_their_state *state)
+{
+    if (state->heartbeats == NULL)
+        return veto_pushpull(core, judge, state->body);
+    return veto_heartbeats(core, judge, br_bytes(state->body.data, state->heartbeats->blocks_size));
 }
 
 const char *bruit_member_check_name(void *context, const struct bruit_member *member)

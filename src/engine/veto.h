@@ -7,8 +7,8 @@
 /* Each returns NULL, or the program's reason for a refusal. The first needs a hook and a valid address. */
 const char *br_veto_member(const struct bruit_engine *engine, const struct br_alive *identity);
 
-/* `body` is a complete push/pull message; `blocks` are those of a state in heartbeat gossip. */
-const char *br_veto_pushpull(const struct bruit_engine *engine, struct bruit_bytes body);
-const char *br_veto_heartbeats(const struct bruit_engine *engine, struct bruit_bytes blocks);
+/* Shows each member of a complete state to `judge->check_merge`, until that refuses one. */
+const char *br_veto_state(const struct br_core *core, const struct bruit_env *judge,
+                          const struct br_their_state *state);
 
 #endif

@@ -5,7 +5,7 @@
  *     relayed pings      odd, counted up from a random number     detect/swim/answer.h
  *     watching           a random base, plus the target's slot    detect/watch/parts.h
  *     the census         BR_SEQ_CENSUS_FIRST, plus the slot       engine/search.h
- *     the agent's meter  BR_SEQ_METER_FIRST, plus 16 bits         engine/meter.h
+ *     meter and modules  BR_SEQ_METER_FIRST, plus 16 bits each    engine/meter.h
  *     tests of the path  BR_SEQ_PATH_FIRST and above              spread/path.h
  *
  * The first two pass through all numbers, as memberlist's do, but wait only for a few at a time. So the engine offers
@@ -27,6 +27,7 @@
 #define BR_SEQ_WATCH_RELAYED 0x10000000u
 #define BR_SEQ_CENSUS_FIRST 0xe0000000u
 #define BR_SEQ_METER_FIRST 0xe8000000u
+#define BR_SEQ_MODULE_FIRST 0xe8010000u
 /* A nack with this number tells a member that its pings arrive from another port than it advertises. */
 #define BR_SEQ_PORT_CHANGED 0xefffffffu
 #define BR_SEQ_PATH_FIRST 0xf0000000u

@@ -106,7 +106,7 @@ class Wrappers(Values):
         wrapped = re.findall(r"#define (bruit_\w+)", (ROOT / "src/abi/br_native.h").read_text())
         for function, parameters in re.findall(r"^BRUIT_API [^;(]*?(bruit_\w+)\(([^;]*);", text, re.M):
             # The functions that read these, and the two that adapt a profile, use only released fields.
-            parameters = re.sub(r"const struct bruit_(event|instance|member|trace_record) ", "", parameters)
+            parameters = re.sub(r"const struct bruit_(event|instance|member|sync|trace_record) ", "", parameters)
             parameters = re.sub(r"struct bruit_(topic|direct)_message \*\*", "", parameters)  # the library allocates
             if function.endswith(("_sized", "config_memberlist", "config_standard_modules")):
                 continue

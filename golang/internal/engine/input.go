@@ -52,6 +52,7 @@ package engine
 // #include "engine/stream.c"
 // #include "engine/stream_message.c"
 // #include "engine/swim.c"
+// #include "engine/sync_pause.c"
 // #include "engine/tls/bans.c"
 // #include "engine/tls/datagram.c"
 // #include "engine/tls/keys.c"
