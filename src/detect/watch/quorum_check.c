@@ -14,9 +14,9 @@
  * has either ended, or a firewall stands between us. Our links tell which: crashes close them, and a firewall
  * closes none.
  *
- * One member calls for the majority: whoever hears a call defers. In a minority each member calls for itself, because
- * only its own evidence can show that it is cut off. In a small cluster it does so at once, as the caller may be slow.
- * minority.c has what follows once it is cut off.
+ * One member calls for the majority: a member that hears a call defers to the caller. In a minority each member
+ * calls for itself, because only its own evidence can show that it is cut off. In a small cluster it does so at
+ * once, as the caller may be slow. minority.c has what follows once it is cut off.
  *
  * A large cluster cannot afford that (quorum_sample.c, quorum_count.c):
  *
@@ -32,20 +32,26 @@
 
 #define ABSENT_MARK br_cause_make(BRUIT_CAUSE_NONE, BRUIT_EVIDENCE_ABSENT)
 
-/* At 30 % loss, a member misses all of four pings in one of fifteen checks. */
+/*
+ * We ping a silent member so often before it counts as absent. At 30 % loss, a running member misses all four pings
+ * in one of fifteen checks.
+ */
 #define PASSES_MIN 4
 /* Up to this many members, all may check at once: that costs each some 200 pings, and as many through relays. */
 #define ALL_CALL_MAX 32
 /* A leader needs fewer passes, because its sample has had four. So do the members that verify its count. */
 #define PASSES_AGAIN 2
-/* The acks of a batch fit into a socket's default buffer. */
+/* We send only so many pings at once, or their acks would overflow our socket's default buffer. */
 #define CALL_BATCH 128
 #define CALL_BATCH_PAUSE (10 * BRUIT_MILLISECOND)
 /* A leader pings in smaller batches, because its lost pings would mislead its whole side. It sends 1,600 a second,
  * or enough for a pass in 0.64 s. */
 #define LEADER_BATCH_MIN 16
 #define LEADER_BATCHES_MAX 64
-/* If so many members answer only a repeated ping, the leader's host may limit its packets, and it sends 1,600. */
+/*
+ * If so many members answer only a repeated ping, the leader's host may limit its packets. The leader then slows to
+ * 1,600 pings a second, or it would count running members as absent.
+ */
 #define LATE_ANSWERS_MAX 32
 
 static bool is_calling(const struct br_watch *w)
@@ -305,14 +311,20 @@ static bool ping_batch(struct br_watch *w)
     return roll->cursor == roll->mark_capacity;
 }
 
-/* Pings come first, because they are cheaper. A growing sample and a leader need longer to send them all. */
+/*
+ * We dial only members that have ignored our pings, which are cheaper. With a growing sample or as a leader, we
+ * need more passes to ping them all.
+ */
 static bool may_dial(const struct br_watch *w)
 {
     bool pings_all_at_once = w->roll.stage == BR_QUORUM_ALL && !is_leading(w);
     return is_calling(w) && w->roll.passes >= (pings_all_at_once ? 1 : PASSES_MIN - 1);
 }
 
-/* Half of the connections stay free for examinations. Refusals come quickly, so each makes room for the next. */
+/*
+ * We use only half of the connections, or our confirmations would get none. A refusal comes quickly, and makes room
+ * for the next dial.
+ */
 static void dial_silent(struct br_watch *w)
 {
     BR_ASSERT(is_calling(w));
@@ -451,7 +463,8 @@ static void become_majority(struct br_watch *w)
 static bool is_call_over(const struct br_watch *w)
 {
     const struct br_quorum_check *roll = &w->roll;
-    bruit_time least = is_leading(w) ? br_time_since(PASSES_MIN * w->step, w->window) : w->window; /* less its sample */
+    /* A leader has spent the first steps of the window on its sample. */
+    bruit_time least = is_leading(w) ? br_time_since(PASSES_MIN * w->step, w->window) : w->window;
     return roll->passes >= PASSES_MIN + (unsigned)is_leading(w) &&
            br_time_since(roll->started, w->core->now) >= least && w->core->now >= roll->open_until;
 }

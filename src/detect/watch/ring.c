@@ -12,13 +12,16 @@
 
 #define WINDOW_MIN (2 * BRUIT_SECOND)
 #define WINDOW_FAST (300 * BRUIT_MILLISECOND)
-/* A connection gets a quarter of the window, which is then a round trip and a half. */
+/*
+ * Our window lasts at least so many round trips. A connection gets a quarter of it, and on a slow network would
+ * otherwise time out before it opens.
+ */
 #define WINDOW_ROUND_TRIPS 6
 #define STEP_MAX (100 * BRUIT_MILLISECOND)
 #define BEAT_INTERVAL (200 * BRUIT_MILLISECOND)
-/* Members that join in a burst change the ring only once. */
+/* We wait so long before we choose new successors, or a burst of joins would make us dial for each of them. */
 #define RELINK_DELAY (20 * BRUIT_MILLISECOND)
-/* Each of 256 confirmations sends a ping and five asks in a step. */
+/* Our queue must hold one step of 256 confirmations, each with a ping and five asks. */
 #define WATCH_SENDS_MAX 4096
 #define WATCH_ACTS_MAX 1024
 #define WATCH_QUEUES_KEPT 16
@@ -30,10 +33,16 @@
 /* A link that breaks younger than this is no sign of a firewall. A process that dies before it has read our hello
  * resets the link, while keepalive needs a second to break one. */
 #define YOUNG_LINK (500 * BRUIT_MILLISECOND)
-/* In a partition, an indirect prober is asked about 128 members within a quarter of the window. */
+/*
+ * We begin at most so many indirect probes for others. In a partition, they ask us about 128 members within a
+ * quarter of the window.
+ */
 #define ASKS_PER_SECOND 512
 
-/* A sixth of the profile's shortest suspicion gives 5 s in a WAN. */
+/*
+ * By default we take a sixth of the profile's shortest suspicion, which is 5 s in a WAN. If the program has
+ * lengthened its suspicions, the window grows in proportion.
+ */
 static bruit_time window_of(const struct bruit_config *config)
 {
     if (config->watch_window != 0)
@@ -158,7 +167,7 @@ uint64_t br_watch_ring_place(const struct br_core *core, uint32_t slot)
     return br_roster_name_id(core->roster, br_roster_name_of(core->roster, core->view.record[slot]));
 }
 
-/* The subtractions wrap. */
+/* The subtractions wrap around, and so give the distance ahead of us on the ring. */
 bool br_watch_is_nearer(const struct br_core *core, uint32_t slot, uint32_t other)
 {
     uint64_t self = br_watch_ring_place(core, core->self);
