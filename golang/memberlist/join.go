@@ -1,0 +1,128 @@
+// Joins: those of the application, and those that end a partition.
+
+package memberlist
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/memberlist/internal/engine"
+)
+
+// Join syncs with each of the members in turn, written as [NAME/]HOST[:PORT], and returns how many have answered.
+// It fails only if none has. When it returns, the delegates have heard of the members and their states.
+func (m *Memberlist) Join(existing []string) (int, error) {
+	var failures []error
+	joined := 0
+	for _, seed := range existing {
+		name, addrs, err := m.resolve(seed)
+		if err != nil {
+			failures = append(failures, fmt.Errorf("failed to resolve %s: %w", seed, err))
+			m.logf("WARN", "%v", failures[len(failures)-1])
+		}
+		for _, addr := range addrs {
+			if err := m.joinOne(addr, name); err != nil {
+				failures = append(failures, fmt.Errorf("failed to join %s: %w", addr, err))
+				m.logf("DEBUG", "%v", failures[len(failures)-1])
+			} else {
+				joined++
+			}
+		}
+	}
+	if joined == 0 {
+		return 0, errors.Join(failures...)
+	}
+	m.events.flush()
+	return joined, nil
+}
+
+func (m *Memberlist) resolve(seed string) (name string, addrs []netip.AddrPort, err error) {
+	if before, after, hasName := strings.Cut(seed, "/"); hasName {
+		if name, seed = before, after; name == "" {
+			return "", nil, errors.New("empty node name provided")
+		}
+	}
+	host, portText, err := net.SplitHostPort(seed)
+	if err != nil {
+		host, portText = strings.Trim(seed, "[]"), strconv.Itoa(m.config.BindPort)
+	}
+	port, err := strconv.ParseUint(portText, 10, 16)
+	if err != nil {
+		return "", nil, fmt.Errorf("%q is no port", portText)
+	}
+	ips, err := net.DefaultResolver.LookupNetIP(context.Background(), "ip", host)
+	for _, ip := range ips {
+		addrs = append(addrs, netip.AddrPortFrom(dialable(ip).Unmap(), uint16(port)))
+	}
+	return name, addrs, err
+}
+
+func (m *Memberlist) joinOne(addr netip.AddrPort, name string) error {
+	result := make(chan error, 1)
+	return m.overNewStream(&stream{peer: addr}, name, result, func() engine.Code {
+		request, code := m.engine.Join(addr, "")
+		if code == engine.OK {
+			m.joins[request] = result
+		}
+		return code
+	})
+}
+
+func (m *Memberlist) onJoined(request int32, err error) {
+	if result := m.joins[request]; result != nil {
+		delete(m.joins, request)
+		m.afterTurn(func() { result <- err }) // behind MergeRemoteState
+	}
+}
+
+// lostMember has failed in silence, so it may run beyond a partition. The engine forgets it after GossipToTheDeadTime.
+type lostMember struct {
+	name       string
+	addr       netip.AddrPort
+	since, due time.Time
+}
+
+const lostMax, lostFor = 1024, 24 * time.Hour
+
+func (v *view) noteLost(id engine.Identity) {
+	v.lost = append(v.lost[max(0, len(v.lost)+1-lostMax):], lostMember{id.Name, unmapped(id.Addr), time.Now(), time.Now()})
+}
+
+func (v *view) noteFound(name string) {
+	v.lost = slices.DeleteFunc(v.lost, func(l lostMember) bool { return l.name == name })
+}
+
+// nextLost prefers recent failures, and waits a tenth of a failure's age between its tries, so that the hosts of
+// earlier rollouts do not delay the end of a partition. In a large cluster, only about three members try.
+func (v *view) nextLost() (lostMember, bool) {
+	v.Lock()
+	defer v.Unlock()
+	v.lost = slices.DeleteFunc(v.lost, func(l lostMember) bool { return time.Since(l.since) > lostFor })
+	isOurTurn := rand.IntN(len(v.live)+1) <= 3*len(v.lost)
+	for i := len(v.lost) - 1; isOurTurn && i >= 0; i-- {
+		if l := &v.lost[i]; time.Since(l.due) >= 0 {
+			l.due = time.Now().Add(time.Since(l.since) / 10)
+			return *l, true
+		}
+	}
+	return lostMember{}, false
+}
+
+func (m *Memberlist) reconnectInterval() time.Duration {
+	return 5 * max(time.Duration(m.settings.Numbers["probe_interval"]), 200*time.Millisecond)
+}
+
+// reconnect expects the name, because the address may belong to a member of another cluster by now.
+func (m *Memberlist) reconnect() {
+	if lost, isDue := m.view.nextLost(); isDue {
+		m.turn(func() { m.engine.Join(lost.addr, lost.name) })
+	}
+}

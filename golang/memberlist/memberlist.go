@@ -1,0 +1,196 @@
+// The life of a member: its start, its metadata, its leave and its end.
+
+package memberlist
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/memberlist/internal/engine"
+)
+
+var errShutdown = errors.New("memberlist: this member is shut down")
+
+// Memberlist is the local member of a cluster. Any goroutine may call its methods, also a delegate.
+type Memberlist struct {
+	config    *Config
+	settings  engine.Config
+	logger    *log.Logger
+	transport Transport
+	sockets   *NetTransport // nil if the transport is the application's own
+	ended     chan struct{}
+	ending    sync.Once
+	warned    sync.Map
+	syncs     atomic.Int32 // that wait for delegates
+	view      view
+
+	// The delegates run on these, so that a slow one delays only its own kind.
+	events, messages, admissions, acks worker
+
+	driver
+	metaSpread []chan struct{} // one for each change that the engine has yet to report
+	left       chan struct{}   // nil before Leave
+}
+
+// Create starts a member that is alone; Join connects it with others. It keeps conf, and sets the ports in it if
+// BindPort is 0, and the Keyring if there is a SecretKey.
+func Create(conf *Config) (*Memberlist, error) {
+	m := &Memberlist{config: conf, ended: make(chan struct{})}
+	if err := m.prepare(); err != nil {
+		return nil, err
+	}
+	if err := m.start(); err != nil {
+		m.transport.Shutdown()
+		return nil, err
+	}
+	if take := m.takeDatagram; m.sockets != nil {
+		m.sockets.receiver.Store(&take)
+	}
+	go m.receive()
+	go m.every(time.Second, func() { m.reportCounts(); m.turn(m.dropIdleSenders) })
+	go m.every(cmp.Or(max(conf.QueueCheckInterval, 0), time.Minute), m.reportQueue)
+	go m.every(m.gossipInterval(), m.gossip)
+	go m.every(m.reconnectInterval(), m.reconnect)
+	m.events.flush()
+	return m, nil
+}
+
+func (m *Memberlist) start() (err error) {
+	if err = m.translateSettings(); err != nil {
+		return err
+	}
+	m.view.init(engine.Identity{Name: m.config.Name, Addr: m.settings.Advertise, Meta: string(m.settings.Meta),
+		Versions: [6]uint8(m.config.BuildVsnArray())})
+	m.view.hidesSelf = !m.askAlive(m.view.self)
+	m.streams, m.senders = map[int32]*stream{}, map[netip.AddrPort]*worker{}
+	m.joins, m.pings = map[int32]chan error{}, map[uint16]chan struct{}{}
+	m.turned.L = &m.lock
+	m.engine, err = engine.New(m.settings, engine.Hooks{
+		Trace: m.onTrace, Changed: m.onChanged, Conflict: m.onConflict, Admits: m.admits,
+		WantsStreamPing: m.wantsStreamPing, AckPayload: m.ackPayload, Acked: m.onAck, Pong: m.onPong,
+		Message: m.onMessage, Sync: m.onSync, MergeState: m.onState, Joined: m.onJoined, Spread: m.onSpread,
+		Datagram: m.onDatagram, Open: m.onOpen, Send: m.onSend, Close: m.onClose})
+	if err != nil {
+		return fmt.Errorf("memberlist: invalid Config: %w", err)
+	}
+	m.timer = time.AfterFunc(engine.Year, m.tick)
+	return m.turn(func() {})
+}
+
+func (m *Memberlist) every(interval time.Duration, work func()) {
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			work()
+		case <-m.ended:
+			return
+		}
+	}
+}
+
+func (m *Memberlist) ownMeta() []byte {
+	if m.config.Delegate == nil {
+		return nil
+	}
+	meta := m.config.Delegate.NodeMeta(MetaMaxSize)
+	if len(meta) > MetaMaxSize {
+		panic(fmt.Sprintf("memberlist: NodeMeta has returned %d bytes, and the limit is %d", len(meta), MetaMaxSize))
+	}
+	return meta
+}
+
+// UpdateNode asks Delegate.NodeMeta again, and waits until gossip has spread the answer. A timeout of 0 is none.
+func (m *Memberlist) UpdateNode(timeout time.Duration) error {
+	meta, spread := m.ownMeta(), make(chan struct{})
+	if err := m.request(func() engine.Code {
+		code := m.engine.SetMeta(meta)
+		if code == engine.OK {
+			m.metaSpread = append(m.metaSpread, spread)
+		}
+		return code
+	}); err != nil {
+		return err
+	}
+	return m.awaitSpread(spread, timeout, "update")
+}
+
+// Leave tells the cluster that this member goes, and waits until gossip has spread that. A timeout of 0 is none.
+// The member goes on answering until Shutdown. Further calls do nothing.
+func (m *Memberlist) Leave(timeout time.Duration) error {
+	var spread chan struct{}
+	if err := m.request(func() engine.Code {
+		if m.left != nil {
+			return engine.OK
+		}
+		m.left = make(chan struct{})
+		spread = m.left
+		return m.engine.Leave()
+	}); err != nil || spread == nil {
+		return err
+	}
+	return m.awaitSpread(spread, timeout, "leave")
+}
+
+func (m *Memberlist) awaitSpread(spread chan struct{}, timeout time.Duration, what string) error {
+	defer m.events.flush()
+	if !await(spread, m.ended, timeout) {
+		return fmt.Errorf("timeout waiting for %s broadcast", what)
+	}
+	return nil
+}
+
+// onSpread lets the caller go on only when the datagrams are written, because Shutdown may be its next call.
+func (m *Memberlist) onSpread(isLeave bool) {
+	spread := m.left
+	if !isLeave {
+		spread, m.metaSpread = m.metaSpread[0], m.metaSpread[1:]
+	}
+	m.whenSent(func() { close(spread) })
+}
+
+// Shutdown ends the member and its transport. Without an earlier Leave, the others report a failure. It does not wait
+// for a delegate that is running. Further calls do nothing.
+func (m *Memberlist) Shutdown() error {
+	m.ending.Do(func() {
+		// The ports close first: a member whose link with us ends must find them closed, or it sees no crash.
+		if err := m.transport.Shutdown(); err != nil {
+			m.logf("ERR", "Failed to shut the transport down: %v", err)
+		}
+		m.lock.Lock()
+		defer m.lock.Unlock()
+		close(m.ended)
+		m.timer.Stop()
+		for number := range m.streams {
+			m.onClose(number)
+		}
+		m.engine = nil
+		m.turned.Broadcast()
+	})
+	return nil
+}
+
+func (m *Memberlist) hasEnded() bool {
+	select {
+	case <-m.ended:
+		return true
+	default:
+		return false
+	}
+}
+
+// GetHealthScore returns Lifeguard's local health: 0 is best, and more means that this member is slow to answer.
+func (m *Memberlist) GetHealthScore() (score int) {
+	m.turn(func() { score = int(m.engine.Counts().Health) })
+	return score
+}
+
+// ProtocolVersion returns the version that this member speaks.
+func (m *Memberlist) ProtocolVersion() uint8 { return m.config.ProtocolVersion }

@@ -1,0 +1,142 @@
+// The application's messages: to one member, and by gossip.
+
+package memberlist
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/memberlist/internal/engine"
+)
+
+func (m *Memberlist) onMessage(message []byte) {
+	if m.config.Delegate != nil {
+		m.this.messages = append(m.this.messages, message)
+	}
+}
+
+func (n *Node) addrPort() netip.AddrPort {
+	ip, _ := netip.AddrFromSlice(n.Addr)
+	return netip.AddrPortFrom(ip.Unmap(), n.Port)
+}
+
+// SendBestEffort sends msg in one datagram, which may be lost. Delegate.NotifyMsg receives it.
+func (m *Memberlist) SendBestEffort(to *Node, msg []byte) error {
+	return m.sendPacked(to.addrPort(), Address{Name: to.Name}, [][]byte{msg})
+}
+
+// SendToAddress is SendBestEffort for an address, which need not be a member's.
+func (m *Memberlist) SendToAddress(a Address, msg []byte) error {
+	addr, _ := netip.ParseAddrPort(a.Addr) // the transport resolves any other text
+	return m.sendPacked(unmapped(addr), a, [][]byte{msg})
+}
+
+// SendReliable sends up to 16 MiB over a new stream, and returns when they are written.
+func (m *Memberlist) SendReliable(to *Node, msg []byte) error {
+	return m.sendOverStream(to.addrPort(), to.Name, msg)
+}
+
+// Deprecated: use SendToAddress.
+func (m *Memberlist) SendTo(to net.Addr, msg []byte) error {
+	return m.SendToAddress(Address{Addr: to.String()}, msg)
+}
+
+// Deprecated: use SendBestEffort.
+func (m *Memberlist) SendToUDP(to *Node, msg []byte) error { return m.SendBestEffort(to, msg) }
+
+// Deprecated: use SendReliable.
+func (m *Memberlist) SendToTCP(to *Node, msg []byte) error { return m.SendReliable(to, msg) }
+
+func (m *Memberlist) sendOverStream(to netip.AddrPort, name string, message []byte) error {
+	s := &stream{peer: to, written: make(chan error, 1)}
+	return m.overNewStream(s, name, s.written, func() engine.Code { return m.engine.Deliver(to, message) })
+}
+
+// sendPacked sends the messages in as few datagrams as hold them. A transport over TCP takes larger packets than the
+// engine makes, so there a larger message gets a stream.
+func (m *Memberlist) sendPacked(addr netip.AddrPort, to Address, messages [][]byte) (err error) {
+	if to.Name == "" && m.config.RequireNodeNames {
+		return errNameRequired
+	}
+	for len(messages) > 0 && err == nil {
+		var datagram []byte
+		var taken int32
+		err = m.request(func() engine.Code { datagram, taken = m.engine.Pack(addr, messages); return taken })
+		switch {
+		case taken == engine.TooBig && m.sockets == nil && addr.IsValid():
+			taken, err = 1, m.sendOverStream(addr, to.Name, messages[0])
+		case err != nil:
+			return err
+		case m.sockets != nil && addr.IsValid():
+			err = m.writeUDP(datagram, addr)
+		default:
+			err = m.write(datagram, Address{Addr: cmp.Or(to.Addr, addr.String()), Name: to.Name})
+		}
+		messages = messages[taken:]
+	}
+	return err
+}
+
+// gossipInterval falls back on the probes' pace, at which memberlist without gossip still sends broadcasts.
+func (m *Memberlist) gossipInterval() time.Duration {
+	return time.Duration(cmp.Or(m.settings.Numbers["gossip_interval"], m.settings.Numbers["probe_interval"], int64(time.Second)))
+}
+
+// gossip asks the application's queue once for each target, because that queue counts the transmissions.
+func (m *Memberlist) gossip() {
+	const messageOverhead, compoundHead, labelHead, seal, padding = 3, 2, 2, 29, 16
+	c, began := m.config, time.Now()
+	for _, target := range m.view.pick(max(c.GossipNodes, 1)) {
+		if c.Delegate == nil || m.hasEnded() {
+			break
+		}
+		room := c.UDPBufferSize - compoundHead
+		if c.Label != "" {
+			room -= labelHead + len(c.Label)
+		}
+		if c.EncryptionEnabled() {
+			room -= seal + padding*int(engine.Bit(c.ProtocolVersion == 1))
+		}
+		var messages [][]byte
+		for _, message := range c.Delegate.GetBroadcasts(messageOverhead, room) {
+			messages = append(messages, slices.Clone(message))
+		}
+		if len(messages) > 0 {
+			m.gossipTo(target, messages)
+		}
+	}
+	m.measure(time.Since(began), "gossip")
+}
+
+func (m *Memberlist) gossipTo(target *Node, messages [][]byte) {
+	write := func() {
+		if err := m.sendPacked(target.addrPort(), Address{Name: target.Name}, messages); err != nil {
+			m.logf("ERR", "Failed to send gossip to %s: %v", target.Address(), err)
+		}
+	}
+	if m.sockets != nil {
+		write()
+	} else {
+		m.turn(func() { m.queueFor(target.addrPort(), write) })
+	}
+}
+
+// pick returns up to count other live members, at random.
+func (v *view) pick(count int) (picked []*Node) {
+	v.RLock()
+	defer v.RUnlock()
+	others := len(v.live)
+	if own := v.known[v.self.Name]; own != nil && own.node != nil {
+		others--
+	}
+	for len(picked) < min(count, others) {
+		if node := v.live[rand.IntN(len(v.live))]; node.Name != v.self.Name && !slices.Contains(picked, node) {
+			picked = append(picked, node)
+		}
+	}
+	return picked
+}

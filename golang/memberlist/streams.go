@@ -1,0 +1,217 @@
+// Carries the engine's streams over the connections of a Transport.
+
+package memberlist
+
+import (
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/memberlist/internal/engine"
+)
+
+var errNameRequired = errors.New("memberlist: node names are required by configuration but one was not provided")
+
+type stream struct {
+	number    int32
+	peer      netip.AddrPort
+	began     time.Time
+	writer    worker     // dials, writes and closes
+	conn      net.Conn   // belongs to the writer; nil until the dial has succeeded
+	unsent    int        // chunks
+	written   chan error // for SendReliable, or nil
+	keepAlive sync.Once
+}
+
+func (m *Memberlist) dial(to Address) (conn net.Conn, err error) {
+	if aware, ok := m.transport.(NodeAwareTransport); ok {
+		conn, err = aware.DialAddressTimeout(to, m.streamTimeout())
+	} else {
+		conn, err = m.transport.DialTimeout(to.Addr, m.streamTimeout())
+	}
+	if err != nil {
+		return nil, err
+	}
+	m.count(1, "tcp", "connect")
+	return conn, nil
+}
+
+// overNewStream dials before it makes a request that opens a stream, and waits for the result. So the caller gets the
+// transport's own error, and calls to dead hosts take no place in the engine's tables.
+func (m *Memberlist) overNewStream(s *stream, name string, result chan error, request func() engine.Code) (err error) {
+	if name == "" && m.config.RequireNodeNames {
+		return errNameRequired
+	}
+	if m.hasEnded() {
+		return errShutdown
+	}
+	if s.conn, err = m.dial(Address{Addr: s.peer.String(), Name: name}); err != nil {
+		return err
+	}
+	if err = m.request(func() engine.Code {
+		code := request()
+		if code == engine.OK {
+			m.this.dialled = s
+		}
+		return code
+	}); err != nil || s.number == 0 {
+		s.conn.Close()
+	}
+	if err != nil {
+		return err
+	}
+	select {
+	case err = <-result:
+		return err
+	case <-m.ended:
+		return errShutdown
+	}
+}
+
+func (m *Memberlist) onOpen(number int32, to netip.AddrPort) {
+	s := m.this.dialled
+	if s == nil || s.number != 0 || s.peer.Addr().WithZone("") != to.Addr() || s.peer.Port() != to.Port() {
+		s = &stream{peer: to}
+	}
+	s.number, s.began, m.streams[number] = number, time.Now(), s
+	s.writer.add(func() {
+		var err error
+		if s.conn == nil {
+			s.conn, err = m.dial(m.view.addressOf(to, ""))
+		}
+		if err != nil {
+			m.turn(func() { m.end(number, codeOf(err)) })
+		} else if m.turn(func() { m.engine.Opened(number) }) == nil && s.written == nil {
+			go m.read(s)
+		}
+	})
+}
+
+func (m *Memberlist) accept(conn net.Conn) {
+	m.count(1, "tcp", "accept")
+	s, code := &stream{conn: conn, peer: sourceOf(conn.RemoteAddr())}, engine.IO
+	m.turn(func() {
+		if s.number, code = m.engine.Accepted(s.peer); code == engine.OK {
+			m.streams[s.number] = s
+		}
+	})
+	if code != engine.OK {
+		conn.Close()
+		return
+	}
+	m.read(s)
+}
+
+var readBuffers = sync.Pool{New: func() any { return new([16 << 10]byte) }}
+
+// read gives a user message to the delegate itself: no queue may drop what was sent reliably.
+func (m *Memberlist) read(s *stream) {
+	buffer := readBuffers.Get().(*[16 << 10]byte)
+	defer readBuffers.Put(buffer)
+	for isOpen := true; isOpen; {
+		var messages [][]byte
+		size, err := s.conn.Read(buffer[:])
+		isOpen = err == nil
+		m.turn(func() {
+			if size > 0 {
+				m.engine.RecvStream(s.number, buffer[:size])
+			}
+			if messages = m.this.messages; err == io.EOF {
+				m.end(s.number, engine.OK)
+			} else if err != nil {
+				m.end(s.number, codeOf(err))
+			}
+		})
+		for _, message := range messages {
+			m.config.Delegate.NotifyMsg(message)
+		}
+	}
+}
+
+func (m *Memberlist) onSend(number int32, chunk []byte, isWatched bool) {
+	s := m.streams[number]
+	s.unsent++
+	s.writer.add(func() {
+		if isWatched && m.settings.Numbers["watch"] == engine.WatchOn {
+			s.keepAlive.Do(func() { hastenKeepAlive(s.conn) })
+		}
+		s.conn.SetWriteDeadline(time.Now().Add(m.streamTimeout()))
+		size, err := s.conn.Write(chunk)
+		m.count(size, "tcp", "sent")
+		m.turn(func() { m.afterWrite(s, err) })
+	})
+}
+
+// afterWrite ends SendReliable after its last chunk. To wait for the peer's close would be to wait for its NotifyMsg.
+func (m *Memberlist) afterWrite(s *stream, err error) {
+	if err != nil {
+		s.conclude(err)
+		m.end(s.number, codeOf(err))
+		return
+	}
+	m.engine.Sent(s.number)
+	m.engine.Pull()
+	if s.unsent--; s.unsent == 0 && s.written != nil && m.streams[s.number] != nil {
+		s.conclude(nil)
+		m.end(s.number, engine.OK)
+	}
+}
+
+// conclude gives SendReliable the first of its results.
+func (s *stream) conclude(err error) {
+	select {
+	case s.written <- err:
+	default:
+	}
+}
+
+// end reports the end of a connection. The engine ignores streams that it has closed itself.
+func (m *Memberlist) end(number int32, why engine.Code) {
+	if m.streams[number] != nil {
+		m.engine.Closed(number, why)
+		m.onClose(number)
+	}
+}
+
+func (m *Memberlist) onClose(number int32) {
+	s := m.streams[number]
+	delete(m.streams, number)
+	m.turned.Broadcast()
+	s.conclude(os.ErrDeadlineExceeded)
+	s.writer.add(func() {
+		if s.conn != nil {
+			s.conn.Close()
+		}
+	})
+}
+
+// hastenKeepAlive lets the kernel break the link with a silent host in two seconds.
+func hastenKeepAlive(conn net.Conn) {
+	if tls, ok := conn.(interface{ NetConn() net.Conn }); ok {
+		conn = tls.NetConn()
+	}
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 1})
+	}
+}
+
+// codeOf returns engine.IO for an unknown error, which the engine takes for no evidence about the peer.
+func codeOf(err error) engine.Code {
+	var network net.Error
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return engine.Refused
+	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE), errors.Is(err, io.ErrUnexpectedEOF):
+		return engine.Reset
+	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
+		return engine.Unreachable
+	case errors.As(err, &network) && network.Timeout():
+		return engine.Timeout
+	}
+	return engine.IO
+}

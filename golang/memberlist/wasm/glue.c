@@ -1,0 +1,173 @@
+/*
+ * The C side of the package internal/engine: one engine, and a module that passes its hooks on to Go.
+ *
+ * Each member has a WebAssembly instance of its own, so the statics here are not shared. Go calls the engine's other
+ * functions directly (CMakeLists.txt lists them). It knows the layout of only the three structs below.
+ */
+#include "glue.h"
+
+#include "base/check.h"
+#include "engine/counters.h"
+
+#include <bruit/bruit.h>
+
+_Static_assert(sizeof(struct bruit_bytes) == 2 * sizeof(void *), "see memory.go");
+_Static_assert(sizeof(struct bruit_addr) == 24 && offsetof(struct bruit_addr, port) == 20, "see memory.go");
+_Static_assert(sizeof(struct bruit_cidr) == 18, "see engine.go");
+
+#define UNUSED __attribute__((unused))
+
+static struct bruit_engine *engine;
+static struct bruit_host *host;
+
+_Noreturn void br_check_failed(const char *file, int line, const char *expression)
+{
+    go_panic(file, line, expression);
+}
+
+_Noreturn void br_check_misuse(const char *sentence)
+{
+    go_panic(__FILE__, __LINE__, sentence);
+}
+
+/* The engine asks this of the status module, which is not linked. */
+bool bruit_is_cut_off(UNUSED const struct bruit_engine *asker)
+{
+    return false;
+}
+
+/* ---- hooks: go_member() describes the members that the next call is about ---- */
+
+static void describe(const struct bruit_member *m)
+{
+    go_member(m->name, &m->addr, m->meta, m->versions, m->state, m->cause == BRUIT_CAUSE_CRASHED);
+}
+
+static bool describe_node(bruit_node node)
+{
+    struct bruit_member member;
+    bool is_known = bruit_member_get(bruit_host_engine(host), node, &member) == 0;
+    if (is_known)
+        describe(&member);
+    return is_known;
+}
+
+static void on_member(UNUSED void *self, bruit_node node, uint32_t changes)
+{
+    if (changes < BRUIT_CHANGE_CONFLICT && describe_node(node))
+        go_changed(changes & BRUIT_CHANGE_FORGOTTEN);
+}
+
+static void on_ack(UNUSED void *self, bruit_node node, bruit_time rtt, struct bruit_bytes payload)
+{
+    if (describe_node(node))
+        go_acked(rtt, payload);
+}
+
+static void on_sync(UNUSED void *self, const struct bruit_sync *sync)
+{
+    for (size_t i = 0; i < sync->member_count; i++)
+        describe(bruit_sync_member(sync, i));
+    go_sync(sync->stream, sync->join, sync->wants_state);
+}
+
+static const char *check_member(UNUSED void *context, const struct bruit_member *member)
+{
+    describe(member);
+    return go_admits() ? NULL : "the application has not accepted it";
+}
+
+static bool wants_stream_ping(UNUSED void *context, const struct bruit_member *member)
+{
+    return go_wants_stream_ping(member->name);
+}
+
+static void trace(UNUSED void *context, const struct bruit_trace_record *record)
+{
+    char text[1024];
+    (void)bruit_trace_text(record, text, sizeof text); /* a longer line is cut */
+    go_trace(record->level, bruit_trace_name(record), text);
+}
+
+static int init(UNUSED void *self, struct bruit_host *given)
+{
+    host = given;
+    struct bruit_hooks hooks = {.struct_size = sizeof hooks, .on_unclaimed = go_message, .on_sync = on_sync,
+                                .export_state = go_export_state, .merge_state = go_merge_state, .on_pong = go_pong};
+    return bruit_host_hooks(host, &hooks);
+}
+
+/* ---- what Go calls ---- */
+
+#define SET(field) c->field = (__typeof__(c->field))go_setting(#field)
+
+static void take_settings(struct bruit_config *c)
+{
+    SET(bind_port), SET(protocol), SET(delegate_min), SET(delegate_max), SET(delegate_current);
+    SET(seed), SET(wall_clock), SET(memory_max), SET(streams_max), SET(stream_timeout), SET(retry_interval);
+    SET(probe_interval), SET(probe_timeout), SET(indirect_checks), SET(stream_pings), SET(watch);
+    SET(suspicion_mult), SET(suspicion_max_mult), SET(awareness_max), SET(dead_reclaim);
+    SET(gossip_interval), SET(gossip_nodes), SET(retransmit_mult), SET(gossip_to_the_dead);
+    SET(push_pull_interval), SET(packet_size_max), SET(compression);
+    SET(label_skip_inbound), SET(verify_incoming), SET(verify_outgoing);
+}
+
+const char *start(struct bruit_bytes name, const struct bruit_addr *addr, struct bruit_bytes meta,
+                  struct bruit_bytes label, const struct bruit_cidr *cidrs, size_t cidr_count, bruit_time now)
+{
+    static const struct bruit_cipher cipher = {sizeof cipher, NULL, go_key_new, go_key_free, go_seal, go_unseal};
+    static const struct bruit_module module = {.struct_size = sizeof module, .name = "go", .init = init,
+                                               .on_member = on_member, .ack_payload = go_ack_payload, .on_ack = on_ack};
+    static const struct bruit_module *const modules[] = {&module};
+    struct bruit_env env = {.struct_size = sizeof env, .entropy = go_entropy, .cipher = &cipher, .trace = trace,
+                            .trace_level = BRUIT_TRACE_DEBUG, .check_member = check_member,
+                            .wants_stream_ping = wants_stream_ping};
+    struct bruit_config c;
+    BR_ASSERT(engine == NULL);
+    bruit_config_lan(&c);
+    take_settings(&c);
+    c.name = name, c.advertise = *addr, c.meta = meta, c.label = label;
+    c.cidrs = cidrs, c.cidr_count = cidr_count, c.modules = modules, c.module_count = 1;
+    int status = bruit_engine_new(&engine, &c, &env, now);
+    if (status != 0)
+        return bruit_config_check(&c) != NULL ? bruit_config_check(&c) : bruit_strerror(status);
+    go_started(engine, host);
+    return NULL;
+}
+
+int64_t join(const struct bruit_addr *addr, struct bruit_bytes expected, bruit_time now)
+{
+    uint32_t request, flags = expected.size > 0 ? BRUIT_JOIN_EXPECT_NAMES : 0;
+    int status = bruit_join(engine, &(struct bruit_join_target){*addr, expected}, 1, flags, &request, now);
+    return status != 0 ? status : (int64_t)request;
+}
+
+bruit_time pull(uint8_t *buffer, size_t capacity, bruit_time now)
+{
+    struct bruit_datagram d;
+    struct bruit_stream_op op;
+    struct bruit_event event;
+    for (;;) {
+        if (bruit_next_datagram(engine, buffer, capacity, &d, now))
+            go_datagram(d.size, &d.to, d.name, d.token, d.wants_refusal);
+        else if (bruit_next_stream_op(engine, &op))
+            go_stream(op.type, op.stream, &op.to, op.bytes, op.is_watched);
+        else if (!bruit_next_event(engine, &event))
+            return bruit_deadline(engine);
+        else if (event.type == BRUIT_EVENT_JOIN_DONE)
+            go_joined(event.request, event.join.results->error, event.join.results->text);
+        else if (event.type == BRUIT_EVENT_META_DONE || event.type == BRUIT_EVENT_STOP_DONE)
+            go_spread(event.type == BRUIT_EVENT_STOP_DONE);
+        else if (event.type == BRUIT_EVENT_CONFLICT && describe_node(event.node))
+            go_conflict(&event.addr);
+    }
+}
+
+void count(void)
+{
+    const struct br_counters *c = br_engine_counters(engine);
+    struct bruit_stats stats;
+    bruit_stats_get(engine, &stats);
+    go_counts(stats.health, stats.rumours, c->alive, c->suspect, c->dead, c->degraded_probes, c->degraded_timeouts,
+              c->local_state, c->remote_state);
+}
