@@ -80,6 +80,7 @@ foreach(source IN LISTS tests)
     endif()
     string(REGEX MATCHALL "__wrap_[a-z0-9_]+" wrapped "${lines}")
     if(wrapped)
+        list(APPEND all_wrapped ${wrapped})
         list(TRANSFORM wrapped REPLACE "__wrap_" "-Wl,--wrap=")
         target_link_options(${target} PRIVATE ${wrapped})
         set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
@@ -92,6 +93,15 @@ foreach(source IN LISTS tests)
         set_tests_properties(${name} PROPERTIES LABELS "unit;realtime" TIMEOUT 900)
     endif()
 endforeach()
+
+# CI compiles this build from scratch, and the upper layers of the core take the longest.
+if(BRUIT_SANITIZE AND CMAKE_C_COMPILER_ID MATCHES "Clang")
+    list(TRANSFORM all_wrapped REPLACE "__wrap_" "")
+    foreach(layer br-module br-engine)
+        bruit_compile_in_batches(${layer})
+        bruit_compile_apart(${layer} ${all_wrapped})
+    endforeach()
+endif()
 
 # This test is a program that uses OpenSSL itself.
 target_link_libraries(test-cipher-tls PRIVATE ssl crypto)
