@@ -1,5 +1,6 @@
 #!/bin/sh
 # A test fails once and then passes. ./check must name it, and must give some failures no second try.
+# A failure in the background must not get lost either.
 set -u
 steps=$(cd "$(dirname "$0")/../../tools/check" && pwd)/steps.sh
 work=$(mktemp -d)
@@ -25,3 +26,14 @@ expect driver/disk/sqlite realtime 'exit 1' "$failure"
 expect cli/crash realtime 'kill -SEGV $$' "$failure"
 expect cli/caught realtime 'echo "Test failed with exception: Segmentation fault(11)"; exit 1' "$failure"
 expect cli/leak realtime 'echo "ERROR: LeakSanitizer: detected memory leaks"; exit 1' "$failure"
+
+# expect_aside STEPS ENDING: steps that run aside count once, and a job that dies is a failure.
+expect_aside() {
+    script="job() { $1; }; step first true; aside job; conclude"
+    ending=$(logs=logs sh -uc '. "$1"; eval "$2"; echo $?' sh "$steps" "$script" | tail -n 2 | paste -s -d '|' -)
+    [ "$ending" = "$2" ] || { echo "$1, aside, ends with: $ending"; exit 1; }
+}
+
+expect_aside 'step good true' '2 passed, 0 failed|0'
+expect_aside 'step bad false; step good true' '2 passed, 1 failed|1'
+expect_aside 'exit 0' '1 passed, 1 failed|1'

@@ -54,10 +54,8 @@ step() {
 
 build_preset() { cmake --preset "$@" && cmake --build --preset "$1" --parallel "$jobs" && echo built; }
 
-# build_preset_gently PRESET TARGET
-build_preset_gently() {
-    cmake --preset "$1" && nice -n 19 cmake --build --preset "$1" --parallel "$jobs" --target "$2" && echo built
-}
+# build_target PRESET TARGET
+build_target() { cmake --preset "$1" && cmake --build --preset "$1" --parallel "$jobs" --target "$2" && echo built; }
 
 # build PRESET [CMAKE ARGUMENT...]: counts as one test.
 build() { step "build $1" build_preset "$@"; }
@@ -131,8 +129,38 @@ agent_tests() {
 interop() { agent_tests interop "among real agents" "$@"; }
 discovery() { agent_tests discovery "service discovery" "$@"; }
 
+# aside FUNCTION: runs the function's steps on the CPU that other steps leave idle. Its steps must not depend on the
+# clock or on SIGINT, which the shell ignores in the background.
+# shellcheck disable=SC2030 # the counts return through a file
+aside() {
+    (
+        renice -n 15 -p "$(exec sh -c 'echo $PPID')" >/dev/null
+        passed=0 failed=0
+        "$1"
+        echo "$passed $failed" >"$logs/$1.counts"
+    ) >"$logs/$1.steps" 2>&1 </dev/null &
+    echo $! >"$logs/$1.aside"
+}
+
+# collect FUNCTION: waits for the steps that `aside` has started, and reports and counts them.
+# shellcheck disable=SC2031
+collect() {
+    busy "$1"
+    wait "$(cat "$logs/$1.aside")"
+    rm "$logs/$1.aside"
+    [ ! -t 1 ] || printf '\r\033[K'
+    cat "$logs/$1.steps"
+    if [ -s "$logs/$1.counts" ] && read -r aside_passed aside_failed <"$logs/$1.counts"; then
+        passed=$((passed + aside_passed)) failed=$((failed + aside_failed))
+    else
+        failed=$((failed + 1))
+        report FAIL "$1" 0 "ended before its last step"
+    fi
+}
+
 # Prints the closing lines; fails if a test failed.
 conclude() {
+    for job in "$logs"/*.aside; do [ ! -e "$job" ] || collect "$(basename "$job" .aside)"; done
     echo
     if [ -s "$logs/skipped.txt" ]; then
         echo "Skipped:"
