@@ -62,6 +62,7 @@ def test_dask_gives_the_same_rows():
         assert sim.sweep(trial, seed=range(8), executor=client) == sim.sweep(trial, seed=range(8))
 
 
+@pytest.mark.long
 def test_the_notebook_draws_five_figures_and_its_assertions_hold():
     nbclient, nbformat = pytest.importorskip("nbclient"), pytest.importorskip("nbformat")
     notebook = nbformat.read(Path(__file__).parents[1] / "figures.ipynb", as_version=4)
