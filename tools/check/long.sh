@@ -123,7 +123,7 @@ part_releases() {
 }
 
 part_applications() {
-    step "build the package for memberlist's API" packaging/build go-memberlist || return 0
+    step "module with memberlist's API" sh tools/test-memberlist --all || return 0
     step "the API equals memberlist's" python3 tests/memberlist/api.py
     for suite in alertmanager serf memberlist; do
         step "tests of $suite on bruit" python3 tests/memberlist/suites.py --suite $suite
