@@ -30,6 +30,8 @@ static int compare_flag_names(const void *a, const void *b)
     return strcmp(((const struct br_flag *)a)->name, ((const struct br_flag *)b)->name);
 }
 
+_Static_assert(BR_OPTIONS_MAX <= BR_COMMAND_FLAGS_MAX, "raise BR_COMMAND_FLAGS_MAX");
+
 /* The options of a command lie directly behind its struct br_cli, so that one table of offsets can fill both. */
 size_t br_command_flags(const struct br_command *command, struct br_flag out[BR_COMMAND_FLAGS_MAX])
 {

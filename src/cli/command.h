@@ -97,7 +97,7 @@ struct br_command {
 int br_command_run(const struct br_command *command, int argc, char **argv);
 
 /* Copies all flags of the command, the shared ones too, sorted by name. Returns their number. */
-#define BR_COMMAND_FLAGS_MAX 64
+#define BR_COMMAND_FLAGS_MAX 128
 size_t br_command_flags(const struct br_command *command, struct br_flag out[BR_COMMAND_FLAGS_MAX]);
 
 void br_command_help(const struct br_command *command, struct br_blob *out);

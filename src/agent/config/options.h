@@ -222,7 +222,7 @@ extern const struct br_option br_option_table[];
 extern const size_t br_option_count;
 #define BR_OPTIONS_MAX 128
 
-/* Copies up to `room` flags and returns their number. */
+/* Copies all flags and returns their number. A `room` of BR_OPTIONS_MAX is enough. */
 size_t br_options_flags(struct br_flag *out, size_t room);
 
 /* Is `iface` from the file of `init` and `accept`? They only guess, so an address of the operator's wins. */

@@ -311,7 +311,8 @@ const struct br_option *br_option_at(size_t index)
 size_t br_options_flags(struct br_flag *out, size_t room)
 {
     size_t count = 0;
-    for (size_t i = 0; i < TABLE_SIZE && count < room; i++)
+    BR_ASSERT(room >= TABLE_SIZE);
+    for (size_t i = 0; i < TABLE_SIZE; i++)
         if (br_option_table[i].flag.name != NULL)
             out[count++] = br_option_table[i].flag;
     return count;

@@ -135,6 +135,7 @@ static void test_bash_completes_commands_and_flags(void **state)
     expect_offers("bruit wait -members 3 -c", "-converged\n");
     expect_offers("bruit members -detailed -na", "-name\n");
     expect_offers("bruit agent -enc", "-encrypt\n");
+    expect_offers("bruit agent -watch-w", "-watch-window\n"); /* the last of the longest table */
     expect_offers("bruit nothing -", "\n");
     assert_null(strstr(bash_offers("bruit \"\""), "man")); /* for the build alone */
     assert_non_null(
@@ -328,6 +329,7 @@ static void test_groff_has_nothing_to_warn_about(void **state)
                 fail_msg("'%s' of bruit %s is not in the page:\n%s", line, br_commands[i]->name, page);
         }
     }
+    assert_non_null(strstr(page, " -watch-window="));
     free(page);
 }
 
