@@ -3,6 +3,10 @@ import os
 import re
 import select
 import shlex
+import signal
+import subprocess
+import sys
+import termios
 from pathlib import Path
 from typing import Any
 
@@ -35,6 +39,9 @@ class Shell:
         if "-port" not in self.run:
             await_passing(self.node)
 
+    def echoes(self) -> bool:
+        return bool(termios.tcgetattr(self.keyboard)[3] & termios.ECHO)
+
     def type(self, keys: str, answer: str) -> re.Match[str]:
         os.write(self.keyboard, keys.encode())
         while not (found := re.search(answer, self.unread, re.DOTALL)):
@@ -54,9 +61,11 @@ def test_ctrl_z_bg_and_fg_work_while_the_command(lab: Any, flags: str) -> None:
     pid = shell.type(f"{shell.run} {ECHO} | cat\n", r"pid=(\d+)\.")[1]
     shell.await_phase()
     shell.type("one\n", "got-one")
-    shell.type(CTRL_Z, "Stopped")
-    assert is_suspended(pid)
-    shell.type("bg\n", "Stopped")
+    shell.type(CTRL_Z, "Stopped.*prompt>")
+    becomes(lambda: is_suspended(pid), True)
+    shell.type("bg\n", "prompt>")
+    becomes(lambda: is_suspended(pid), False)
+    shell.type("echo $((6 * 8))th\n", "48th")
     shell.type("fg\ntwo\n", "got-two")
     shell.type(CTRL_C, "prompt>")
     becomes(lambda: shell.node.read("agent/services"), {})
@@ -67,32 +76,47 @@ def test_ctrl_c_drains_after_a_question_and_a_suspension(lab: Any) -> None:
     shell = Shell(lab, "-drain=1h")
     pid = shell.type(f"""{shell.run} sh -c 'read word; echo "pid=$$."; exec sleep 1000'\n\n""", r"pid=(\d+)\.")[1]
     await_passing(shell.node)
-    becomes(lambda: os.tcgetpgrp(shell.keyboard) == int(pid), False)
-    shell.type(CTRL_Z, "Stopped")
-    assert is_suspended(pid)
+    shell.type(CTRL_Z, "Stopped.*prompt>")
+    becomes(lambda: is_suspended(pid), True)
     shell.type("fg\n", "sleep")
     becomes(lambda: is_suspended(pid), False)
     shell.type(CTRL_C, "is taken out; the command gets the signal in 1h")
     same((is_suspended(pid), shell.node.instances("web")), (False, []))
 
 
+def decrypt_key(lab: Any) -> str:
+    """Returns a command that asks for the passphrase "sesame"."""
+    openssl, key = program("openssl"), write_file(lab, "key", "")
+    subprocess.run([openssl, "genpkey", "-algorithm", "ed25519", "-aes128", "-pass", "pass:sesame", "-out", key],
+                   check=True)
+    return f"{openssl} pkey -pubout -in {key}"
+
+
 @discovery()
-def test_openssl_asks_for_its_passphrase_and_is_drained_later(lab: Any) -> None:
-    shell, openssl, key = Shell(lab, f"-port={PORT} -drain=200ms"), program("openssl"), write_file(lab, "key", "")
-    shell.type(f"{openssl} req -x509 -newkey ed25519 -subj /CN=a -passout pass:sesame -keyout {key} -out {key}.crt\n",
-               "prompt>")
-    shell.type(f"{shell.run} {openssl} s_server -www -key {key} -cert {key}.crt "
-               f"-accept {lab.block.address(9)}:{PORT}\n", "pass phrase")
-    shell.type("sesame\n", "is registered")
+def test_openssl_asks_once_and_without_echo_after_the_registration(lab: Any) -> None:
+    shell, go, ask = Shell(lab, "-drain=200ms"), write_file(lab, "go", ""), decrypt_key(lab)
+    shell.type(f"{shell.run} sh -c 'while [ -e {go} ]; do sleep 0.02; done; {ask}; exec cat'\n", "is registered")
+    os.remove(go)
+    shell.type("", "pass phrase for .*key:")
+    becomes(shell.echoes, False)
+    same(shell.type("sesame\n", "(.*)-----BEGIN")[1].strip(), "")
+    becomes(shell.echoes, True)
     shell.type(CTRL_C, "gets the signal in 200ms.*prompt>")
 
 
-@discovery(PHASES)
-def test_a_job_in_the_background_waits_for_the_terminal_and_can_be_killed_while_it(lab: Any, flags: str) -> None:
-    shell = Shell(lab, flags)
-    pid = shell.type(f"{shell.run} {ECHO} &\n", r"pid=(\d+)\..*Stopped")[1]
-    shell.type("kill %1\n", "kill")
-    becomes(lambda: os.path.exists("/proc/" + pid), False)
+@discovery({"from_a_pipe": {"line": "echo sesame | {}\n"},
+            "under_timeout_in_a_script": {"line": "(timeout 100 {}; exit)\nsesame\n"}})
+def test_openssl_reads_its_passphrase_on_stdin(lab: Any, line: str) -> None:
+    shell = Shell(lab)
+    shell.type(line.format(f"{shell.run} {decrypt_key(lab)}"), "BEGIN PUBLIC KEY")
+
+
+@discovery()
+def test_a_job_in_the_background_gets_its_answer_after_fg(lab: Any) -> None:
+    shell = Shell(lab)
+    shell.type(f"{shell.run} {ECHO} &\n", r"pid=\d+")
+    shell.type("fg\none\n", "got-one")
+    shell.type("\x04", "prompt>")
 
 
 @discovery(PHASES)
@@ -123,19 +147,12 @@ def test_a_worker_gets_the_terminal_although_its_master_handles_sigttin(lab: Any
     shell.type("one\n", "got-one")
 
 
-@discovery()
-def test_a_read_fails_if_no_shell_can_bring_the_job_to_the_foreground(lab: Any) -> None:
-    shell, go = Shell(lab), write_file(lab, "go", "")
-    shell.type(f"""({shell.run} sh -c 'while [ -e {go} ]; do sleep 0.02; done; cat /dev/tty' &); rm {go}\n""",
-               "Input/output error")
-
-
 @discovery(PHASES)
-def test_the_first_process_of_a_namespace_lends_the_terminal_while_the_command(lab: Any, flags: str) -> None:
+def test_the_first_process_of_a_namespace_shares_the_terminal_while_the_command(lab: Any, flags: str) -> None:
     shell = Shell(lab, flags)
     shell.type(f"{shlex.join(need_pid_namespaces())} {shell.run} {ECHO}\none\n", "got-one")
-    shell.type(CTRL_Z, r"\^Z")
-    shell.type("two\n", "got-two")
+    shell.type(CTRL_Z, "Stopped.*prompt>")   # only unshare is suspended
+    shell.type("fg\ntwo\n", "got-two")
     shell.type(CTRL_C, "prompt>")
 
 
@@ -148,16 +165,59 @@ def test_a_command_substitution_reads_the_terminal(lab: Any) -> None:
 @discovery()
 def test_ctrl_c_drains_a_command_that_reads_single_keys_without_echo(lab: Any) -> None:
     shell = Shell(lab, "-drain=1h")
-    pid = shell.type(f"""{shell.run} sh -c 'stty -echo -icanon; "$@"; exit' sh {ECHO}\n""", r"pid=(\d+)\.")[1]
+    shell.type(f"""{shell.run} sh -c 'stty raw -echo </dev/tty; "$@"; exit' sh {ECHO}\n""", r"pid=\d+")
     await_passing(shell.node)
     shell.type("one\n", "got-one")
-    becomes(lambda: os.tcgetpgrp(shell.keyboard) == os.getpgid(int(pid)) or is_suspended(pid), False)
+    shell.type(CTRL_C, "is taken out; the command gets the signal in 1h")
+
+
+@discovery({"ignores": {"how": "ignore", "source": "&0"}, "blocks": {"how": "block", "source": "/dev/tty"}})
+def test_sigttin_is_not_needed_by_a_command_that(lab: Any, how: str, source: str) -> None:
+    shell = Shell(lab, "-drain=1h")
+    shell.type(f"{shell.run} env --{how}-signal=TTIN sh -c 'exec sed s/^/got-/ <{source}'\n", "is registered")
+    for word in "one", "two", "three":
+        shell.type(word + "\n", f"^\\s*{word}\r\ngot-{word}")
     shell.type(CTRL_C, "is taken out; the command gets the signal in 1h")
 
 
 @discovery()
-def test_without_the_terminal_a_command_that_ignores_sigttin_reads_and_is_drained(lab: Any) -> None:
-    shell = Shell(lab, "-no-terminal -drain=1h")
-    shell.type(f"""{shell.run} sh -c 'trap "" TTIN; while read word; do echo "got-$word"; done'\n""", "is registered")
-    shell.type("one\ntwo\n", "got-two")
-    shell.type(CTRL_C, "is taken out; the command gets the signal in 1h")
+def test_lines_that_are_typed_ahead_reach_the_terminal_stdin_and_the_shell(lab: Any) -> None:
+    """The second line waits for longer than UNREAD_TIME."""
+    shell = Shell(lab)
+    shell.type(f"{shell.run} sh -c 'exec 3</dev/tty; read a <&3; sleep 0.7; read b; read c <&3; echo $a$b$c'\n"
+               "x\ny\nz\necho code=$?\n", "xyz.*code=0")
+
+
+@discovery()
+def test_a_command_that_polls_gets_its_line(lab: Any) -> None:
+    shell, ask = Shell(lab), 'import select; t = open("/dev/tty"); select.select([t], [], []); print(1, t.readline())'
+    shell.type(f"{shell.run} {sys.executable} -ISc '{ask}'\none\n", "1 one")
+
+
+@discovery()
+def test_the_last_output_precedes_the_prompt(lab: Any) -> None:
+    shell = Shell(lab)
+    shell.type(f"{shell.run} sh -c 'seq 9000 >/dev/tty'\n", r"\n9000\r.*prompt>")
+
+
+@discovery()
+def test_the_size_follows_the_window(lab: Any) -> None:
+    shell = Shell(lab)
+    shell.type(f"stty rows 11 cols 71; {shell.run} sh -c 'while sleep 0.05; do stty size </dev/tty; done'\n", "11 71")
+    subprocess.run(["stty", "rows", "12"], stdin=shell.keyboard, check=True)
+    shell.type("", "12 71")
+
+
+@discovery({"command": {"victim": 1}, "wrapper": {"victim": 2}})
+def test_no_sighup_comes_and_no_process_stays_after_sigkill_of_the(lab: Any, victim: int) -> None:
+    shell = Shell(lab)
+    script = write_file(lab, "script", """(trap 'sleep 0.1; echo finished; exit' TERM; echo "pids=$$,$PPID."
+                                           while :; do sleep 0.02; done) & wait""")
+    pids = shell.type(f"{shell.run} sh {script}\n", r"pids=(\d+),(\d+)\.")
+    await_passing(shell.node)
+    same(Path(f"/proc/{pids[2]}/task/{pids[2]}/children").read_text().split(), [pids[1]])
+    leader = os.pidfd_open(os.getsid(int(pids[1])))
+    lab.cleanup.callback(os.close, leader)
+    os.kill(int(pids[victim]), signal.SIGKILL)
+    shell.type("", "finished" if victim == 1 else "Killed")
+    assert select.select([leader], [], [], SECONDS)[0], "the leader of the command's session stays"

@@ -35,14 +35,13 @@
 /* Enough for a launcher such as runuser to pass SIGTERM on, and over before a supervisor starts the next server. */
 #define GUARD_GRACE_MS 200
 
-/* The handler wakes br_child_wait() through this pipe. A byte is 0, or a signal for br_terminal_on_signal(). */
+/* The handler wakes br_child_wait() through this pipe. */
 static int signal_pipe[2];
 static int guard_fd = -1;    /* see start_guard() */
 static atomic_int recipient; /* for kill(): 0, then the command, and after its end what it has left */
 static atomic_int stop_count, stop_signal;
-static atomic_bool has_seen_ctrl_c;
-static bruit_time first_stop_at; /* the thread that sets has_stop writes this, and then raises stop_count */
-static atomic_bool has_stop;
+static atomic_bool has_seen_ctrl_c, has_pending_ctrl_z;
+static bruit_time first_stop_at; /* written once, before stop_count tells of it */
 static sigset_t stop_set, caught_set, ignored_set, original_mask;
 
 /* Returns whether this stop is to be passed on at once. Only one thread takes signals, and one at a time. */
@@ -53,7 +52,7 @@ static bool count_stop(int number)
     if (number == atomic_load(&stop_signal) && now < stopped_at + ECHO_TIME)
         return false;
     stopped_at = now;
-    if (!atomic_exchange(&has_stop, true))
+    if (atomic_load(&stop_count) == 0)
         first_stop_at = now;
     atomic_store(&stop_signal, number);
     return atomic_fetch_add(&stop_count, 1) > 0;
@@ -72,15 +71,13 @@ static void pass_stop(int number)
     (void)kill(target, SIGCONT); /* a suspended process runs no handler */
 }
 
-/* The command had the terminal, so it has the signal already. A script that waits for us needs it too. */
-static void follow_ctrl_c(void)
+static bool is_typed(const siginfo_t *info)
 {
-    if (!atomic_exchange(&has_stop, true))
-        first_stop_at = br_clock_now();
-    atomic_store(&has_seen_ctrl_c, true);
-    atomic_store(&stop_signal, SIGINT);
-    (void)atomic_fetch_add(&stop_count, 2);
-    (void)kill(0, SIGINT);
+#if defined(SI_KERNEL)
+    return info->si_code == SI_KERNEL;
+#else
+    return info->si_pid == 0;
+#endif
 }
 
 /* Signals are passed on from here, because the main thread may wait for the network. */
@@ -90,20 +87,17 @@ static void on_signal(int number, siginfo_t *info, void *unused)
     (void)unused;
     if (atomic_load(&recipient) == 0) /* abort() unblocks its signal, and kill() would take 0 for our own group */
         return;
-    if (info->si_code == SI_USER && info->si_pid == getpid()) /* we have meant the rest of our group */
-        return;
-    char job_signal = 0;
-    if (number == SIGINT && br_signal_is_from_terminal(info))
+    if (number == SIGINT && is_typed(info))
         atomic_store(&has_seen_ctrl_c, true);
     if (sigismember(&stop_set, number) == 1) {
         if (count_stop(number))
             pass_stop(number);
-    } else if ((number == SIGTSTP || number == SIGTTIN || number == SIGTTOU) && br_signal_is_from_terminal(info)) {
-        job_signal = (char)number;
+    } else if (number == SIGTSTP && is_typed(info)) {
+        atomic_store(&has_pending_ctrl_z, sigismember(&ignored_set, SIGTSTP) == 0);
     } else if (number != SIGCHLD) {
         (void)kill(atomic_load(&recipient), number);
     }
-    ssize_t size = write(signal_pipe[1], &job_signal, 1);
+    ssize_t size = write(signal_pipe[1], "", 1);
     (void)size; /* a full pipe wakes the reader anyway */
     errno = saved;
 }
@@ -199,14 +193,9 @@ static void start_guard(pid_t group)
 /* Runs in the new process. If the command cannot start, `report` gets the errno. */
 _Noreturn static void become_command(char *const *argv, pid_t parent, int report, const int lifeline[2])
 {
-    br_terminal_enter();
     for (int number = 1; number < NSIG; number++)
         if (sigismember(&caught_set, number) == 1)
             (void)signal(number, sigismember(&ignored_set, number) == 1 ? SIG_IGN : SIG_DFL);
-    if (getsid(0) != getpid()) { /* on a terminal: a shell ignores these in $(...), but they make us lend it */
-        (void)signal(SIGTTIN, SIG_DFL);
-        (void)signal(SIGTTOU, SIG_DFL);
-    }
     end_with_parent(parent, lifeline);
     br_unit_inherit(parent);
     (void)sigprocmask(SIG_SETMASK, &original_mask, NULL);
@@ -267,7 +256,7 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
     BR_ASSERT(sigismember(&caught_set, SIGCHLD) == 1);
     if (!open_pipe(signal_pipe, O_NONBLOCK) || !open_pipe(report, 0) || !open_pipe(lifeline, 0))
         return refuse_start(argv[0], errno, why);
-    *child = (struct br_child){.pid = fork()};
+    *child = (struct br_child){.pid = br_terminal_fork()};
     if (child->pid == 0)
         become_command(argv, parent, report[1], lifeline);
     if (child->pid < 0)
@@ -275,9 +264,8 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
     (void)close(report[1]);
     bool has_failed = child->pid < 0 || read(report[0], &error, sizeof error) > 0;
     (void)close(report[0]);
-    br_terminal_meet(child->pid);
     if (has_failed)
-        (void)br_terminal_close();
+        br_terminal_close();
     if (has_failed && error == ENOENT && br_child_find(argv[0], why) == 0) {
         (void)snprintf(why, BR_WHY_MAX, "Cannot start '%.300s': its interpreter is missing; see its first line",
                        argv[0]);
@@ -296,12 +284,6 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
     return 0;
 }
 
-/* `kill %1` continues a suspended wrapper, whose other thread may not have taken the signal yet. */
-static bool is_stopping(void)
-{
-    return br_child_early_stop() != 0 || atomic_load(&has_stop);
-}
-
 static bool has_died_of_stop(const struct br_child *child)
 {
     return WIFSIGNALED(child->status) && WTERMSIG(child->status) == atomic_load(&stop_signal);
@@ -314,15 +296,9 @@ static bool has_died_of_stop(const struct br_child *child)
 static void collect_children(struct br_child *child)
 {
     int status;
-    for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG | WUNTRACED)) > 0;) {
+    for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
         if (pid != child->pid)
             continue;
-        if (WIFSTOPPED(status)) {
-            br_terminal_on_suspension(WSTOPSIG(status), is_stopping());
-            return; /* a command that is suspended again and again must not keep us here */
-        }
-        if (br_terminal_close())
-            follow_ctrl_c();
         child->has_ended = true;
         child->status = status;
         atomic_store(&recipient, getpid() == 1 ? -1 : -pid); /* the end of PID 1 kills the whole container */
@@ -333,14 +309,13 @@ static void collect_children(struct br_child *child)
 
 bool br_child_wait(struct br_child *child, int fd, bruit_time deadline)
 {
-    struct pollfd ready[] = {{fd, POLLIN, 0}, {signal_pipe[0], POLLIN, 0}, {br_terminal_fd(), POLLIN, 0}};
+    struct pollfd ready[] = {{.fd = fd, .events = POLLIN}, {.fd = signal_pipe[0], .events = POLLIN}};
     BR_ASSERT(!child->has_ended);
-    int count = poll(ready, 3, br_clock_poll_timeout(br_time_min(deadline, br_terminal_deadline())));
-    for (unsigned char number; read(signal_pipe[0], &number, 1) > 0;)
-        if (number != 0)
-            br_terminal_on_signal(number);
-    if (br_terminal_update(is_stopping()))
-        follow_ctrl_c();
+    int count = poll(ready, 2, br_clock_poll_timeout(deadline));
+    for (char bytes[64]; read(signal_pipe[0], bytes, sizeof bytes) > 0;)
+        continue;
+    if (atomic_exchange(&has_pending_ctrl_z, false))
+        br_terminal_suspend(child->pid);
     collect_children(child);
     return count > 0 && ready[0].revents != 0;
 }
@@ -348,6 +323,7 @@ bool br_child_wait(struct br_child *child, int fd, bruit_time deadline)
 void br_child_finish(const struct br_child *child)
 {
     BR_ASSERT(child->has_ended);
+    br_terminal_close();
     pid_t rest = atomic_load(&recipient);
     /* Only in these two places does our end kill the server behind a launcher. Elsewhere a wait would gain nothing. */
     bool ends_rest = getpid() == 1 || (br_unit_is_main_process() && has_died_of_stop(child));

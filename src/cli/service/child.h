@@ -1,8 +1,7 @@
 /*
  * The command that `service run` starts, and the signals that are meant for it.
  *
- * The command gets a session of its own or, on a terminal, a process group (terminal.h). Signals therefore reach only
- * the wrapper, which passes the first stop on after the drain.
+ * The command gets a session of its own. Ctrl-C therefore reaches only the wrapper, which passes it on after the drain.
  * A thread of their own takes signals, so they neither interrupt a call to the agent nor wait for it.
  */
 #ifndef BR_CLI_SERVICE_CHILD_H
@@ -36,10 +35,7 @@ bool br_child_wait(struct br_child *child, int fd, bruit_time deadline);
 /* After a stop, waits for what the command has left, such as the server behind `npm start`. Else lets it go. */
 void br_child_finish(const struct br_child *child);
 
-/*
- * How often a stop signal has come up to this moment. Only the first is held back, and no other signal. A Ctrl-C that
- * went straight to the command counts as two.
- */
+/* How often a stop signal has come up to this moment. Only the first is held back, and no other signal. */
 int br_child_stop_count(void);
 
 /* When the first of them came, or BRUIT_NEVER. */

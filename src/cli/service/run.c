@@ -17,7 +17,6 @@
 #include "cli/service/notes.h"
 #include "cli/service/signals.h"
 #include "cli/service/systemd.h"
-#include "cli/service/terminal.h"
 
 #include "agent/check/pid.h"
 #include "cli/dial.h"
@@ -48,16 +47,13 @@
  */
 #define REMOVAL_PATIENCE (4 * BRUIT_SECOND)
 
-/* Time for a command to ask for a passphrase before we take its terminal back. OpenSSL cannot ask without it. */
-#define QUESTION_TIME (300 * BRUIT_MILLISECOND)
-
 #define RESERVED_PAUSE_MS 50
 
 struct options {
     struct br_service_flags service;
     bruit_time drain;
     const char *file;
-    bool skips_port, withholds_terminal;
+    bool skips_port, needs_notify_path;
     struct br_values stop_signals;
 };
 
@@ -67,10 +63,10 @@ static const struct br_flag flags[] = {
      "How long the command keeps serving after the instance was taken out."},
     {"file", BR_FLAG_TEXT, offsetof(struct options, file), "path", NULL,
      "Read the service from this definition file instead of from flags."},
-    {"no-terminal", BR_FLAG_SWITCH, offsetof(struct options, withholds_terminal), NULL, NULL,
-     "Give the command neither /dev/tty nor job control. It can then always read stdin, and Ctrl-C always drains."},
     {"no-wait", BR_FLAG_SWITCH, offsetof(struct options, skips_port), NULL, NULL,
      "Do not wait until the port accepts: for UDP, or a port that is mapped."},
+    {"notify-path", BR_FLAG_SWITCH, offsetof(struct options, needs_notify_path), NULL, NULL,
+     "Make the command's $NOTIFY_SOCKET an absolute path, if it cannot send to an abstract socket."},
     {"stop-signal", BR_FLAG_LIST, offsetof(struct options, stop_signals), "name", NULL,
      "A further signal that drains first, such as QUIT if your supervisor sends that; may be repeated."},
 };
@@ -85,7 +81,6 @@ struct wrapper {
     const char *id;
     char token[33]; /* the time of our start, so that a successor's sorts behind it, and 64 random bits */
     char port[300]; /* "host:port" to wait for, or "" */
-    bool has_checks;
     enum phase phase;
     bruit_time started_at, drained_at;
     bruit_time complain_at;        /* about a slow start, or BRUIT_NEVER */
@@ -126,7 +121,7 @@ static void start_drain(struct wrapper *w, const char *how)
     char drain[32];
     br_duration_format(length, drain);
     if (br_child_stop_count() > 1)
-        br_note("%s %s; the command has got the signal already", w->id, how);
+        br_note("%s %s; the command has got the second signal", w->id, how);
     else
         br_note("%s %s; the command gets the signal in %s, or at the next one", w->id, how, drain);
     w->drained_at = br_time_add(now, length);
@@ -140,19 +135,10 @@ static void accept_removal(struct wrapper *w)
     w->is_removed = true;
 }
 
-/* From now on a stop begins with a drain, so Ctrl-C must reach us and not the command. */
-static void expect_requests(struct wrapper *w)
-{
-    const struct options *options = w->cli->options;
-    if (options->drain > 0)
-        br_terminal_keep();
-}
-
 static void on_agent_record(void *context, struct br_reply record)
 {
     struct wrapper *w = context;
     if (br_reply_is(record, "State", "registered")) {
-        expect_requests(w);
         br_note("%s is registered", w->id);
         w->complain_at = BRUIT_NEVER;
         w->may_be_listed = true;
@@ -321,13 +307,6 @@ static bool does_port_accept(const struct wrapper *w)
     return fd >= 0;
 }
 
-static bool has_started(const struct wrapper *w)
-{
-    if (w->port[0] != 0)
-        return does_port_accept(w);
-    return w->has_checks || !br_terminal_is_lent() || br_clock_now() >= w->started_at + QUESTION_TIME;
-}
-
 static void complain_of_slow_start(struct wrapper *w)
 {
     w->complain_at = BRUIT_NEVER;
@@ -388,10 +367,8 @@ static void supervise(struct wrapper *w)
     const struct br_session *session = &w->cli->session;
     w->holds_signal = true;
     while (!w->child.has_ended) {
-        if (w->phase == STARTING && has_started(w))
+        if (w->phase == STARTING && (w->port[0] == 0 || does_port_accept(w)))
             w->phase = SERVING;
-        if (w->phase == SERVING && w->may_be_listed)
-            expect_requests(w);
         follow_stop_signals(w);
         if (w->phase >= DRAINING || w->is_removed)
             w->loopback.look_at = BRUIT_NEVER;
@@ -465,10 +442,8 @@ static int run_command(struct wrapper *w, const sigset_t *stops)
     if (error == BRUIT_EINVAL || (error == BRUIT_EREMOTE && !is_refused_with(w, error, BR_RPC_AGENT_STOPS)))
         return br_cli_session_error(cli);
     (void)unsetenv(BR_TOKEN_FILE_VARIABLE); /* the token is ours, and not the command's; the name is valid */
-    br_unit_open_relay();
+    br_unit_open_relay(((const struct options *)cli->options)->needs_notify_path || br_unit_needs_path(cli->words));
     w->started_at = br_clock_now();
-    if (!((const struct options *)cli->options)->withholds_terminal)
-        br_terminal_open();
     code = br_child_start(&w->child, cli->words, why); /* the words are the end of argv */
     if (code != 0) {
         br_unit_unlink_relay();
@@ -527,8 +502,7 @@ static int read_service(struct wrapper *w, json_t **set, char *why)
     w->id = br_schema_text(service, "id");
     w->loopback.port = port;
     br_loopback_set_address(&w->loopback, br_bytes_string(br_schema_text(service, "address")));
-    w->has_checks = json_object_size(json_object_get(*set, "checks")) > 0;
-    if (port != 0 && !options->skips_port && !w->has_checks)
+    if (port != 0 && !options->skips_port && json_object_size(json_object_get(*set, "checks")) == 0)
         (void)snprintf(w->port, sizeof w->port, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, port);
     br_cli_warn_of_definitions(w->cli, *set);
     error = refuse_foreign_checks(*set, w->id, why);

@@ -14,15 +14,6 @@ void br_signals_passed_on(sigset_t *set)
         (void)sigdelset(set, own[i]);
 }
 
-bool br_signal_is_from_terminal(const siginfo_t *info)
-{
-#if defined(SI_KERNEL)
-    return info->si_code == SI_KERNEL;
-#else
-    return info->si_pid == 0;
-#endif
-}
-
 /* Takes the forms of Docker's STOPSIGNAL: QUIT, SIGQUIT, 3, SIGRTMIN+3. Returns 0 for an unknown name. */
 static int64_t parse_signal(const char *text)
 {

@@ -12,7 +12,4 @@ void br_signals_passed_on(sigset_t *set);
 /* SIGTERM, SIGINT, and those of -stop-signal. Returns 0, or an error with a sentence in `why`. */
 int br_signals_read_stops(sigset_t *set, const struct br_values *names, char why[BR_WHY_MAX]);
 
-/* Has a terminal sent this signal, and no process? */
-bool br_signal_is_from_terminal(const siginfo_t *info);
-
 #endif

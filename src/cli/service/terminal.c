@@ -1,19 +1,25 @@
 /*
- * Job control through `service run`; see terminal.h.
+ * The command's terminal; see terminal.h.
  *
- * A terminal signals one process group, and tells nobody else. So a *listener* process in the command's group reports
- * those signals to the wrapper. It is no child of ours, because scripts find the command as the only one.
+ * The user's terminal edits and echoes, in the modes that the command sets on its own. EXTPROC keeps the command's
+ * terminal from doing so again.
+ *
+ * At the end of a session's leader, the kernel sends SIGHUP to the foreground group, which would kill workers amid
+ * their requests. So a *leader* process leads the command's session, and takes the foreground before it ends.
  */
 #include "cli/service/terminal.h"
 
-#include "cli/service/signals.h"
+#include "cli/clock.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <poll.h>
-#include <stdio.h>
+#include <pthread.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/select.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -21,181 +27,295 @@
 #include <termios.h>
 #include <unistd.h>
 
-/* Time for the command to begin its read, which Linux lets it finish in the background. If late, it asks again. */
-#define LOAN_TIME (100 * BRUIT_MILLISECOND)
-
-#define LISTENER_PATIENCE_MS 1000
-#define ASKING_SIGNALS (1ULL << (SIGTTIN - 1) | 1ULL << (SIGTTOU - 1))
-#define GENERATIONS_MAX 16
-
-static struct {
-    int fd;         /* -1 without a terminal */
-    int reports[2]; /* the wrapper's end, and the listener's */
-    pid_t command, listener;
-    bool lends_at_start, is_kept;
-    bruit_time reclaim_at;
-    bruit_time ctrl_z_until; /* a handler of SIGTSTP may answer with SIGSTOP until then */
-} terminal = {.fd = -1, .reports = {-1, -1}, .reclaim_at = BRUIT_NEVER};
+static int user_fd = -1; /* the wrapper's own /dev/tty */
 
 /* All groups outside our PID namespace have the number 0. The empty read tells them apart. */
 static bool is_in_foreground(void)
 {
-    return tcgetpgrp(terminal.fd) == getpgrp() && (read(terminal.fd, &(char){0}, 0) == 0 || errno != EIO);
+    return tcgetpgrp(user_fd) == getpgrp() && (read(user_fd, &(char){0}, 0) == 0 || errno != EIO);
 }
 
-bool br_terminal_is_lent(void)
+#if defined(__linux__)
+
+#include <sys/epoll.h>
+#include <sys/prctl.h>
+
+/* No event tells the thread of `fg`, or that the command has begun to read. The second pause is for waiting input. */
+#define IDLE_PAUSE_MS 100
+#define INPUT_PAUSE_MS 10
+
+/* A command in poll() may or may not await /dev/tty. It gets a line that no other process has read in this time. */
+#define UNREAD_TIME (500 * BRUIT_MILLISECOND)
+
+#define CLOSE_PATIENCE_SECONDS 2
+
+static struct {
+    int master, events;
+    int line[2]; /* the wrapper's end and the leader's: window sizes go to the leader, which ends with the line */
+    char path[32];
+    pid_t leader; /* 0 unless the thread runs */
+    pthread_t thread;
+    struct termios modes; /* as the thread last copied them */
+    bruit_time unread_since;
+} pty = {.master = -1, .events = -1, .line = {-1, -1}, .unread_since = BRUIT_NEVER};
+
+static bool has_event(int fd, short event)
 {
-    return terminal.fd >= 0 && tcgetpgrp(terminal.fd) == terminal.command;
+    struct pollfd ready = {.fd = fd, .events = event};
+    return poll(&ready, 1, 0) > 0 && (ready.revents & event) != 0;
 }
 
-/* A script that has started us with `&` or in a pipeline may use the terminal too, and a loan would suspend it. */
-static bool runs_beside_script(void)
+static bool is_open_in_command(void)
 {
-    struct stat out;
-    return getpgrp() != getpid() &&
-           (!isatty(STDIN_FILENO) || (fstat(STDOUT_FILENO, &out) == 0 && S_ISFIFO(out.st_mode)));
+    return !has_event(pty.master, POLLHUP);
 }
 
-void br_terminal_open(void)
+/* Copies only changes, because the command or a pager may also set modes directly. ISIG stays, so Ctrl-C drains. */
+static void copy_modes(void)
 {
-    terminal.fd = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    if (terminal.fd >= 0 && socketpair(AF_UNIX, SOCK_STREAM, 0, terminal.reports) != 0) {
-        (void)close(terminal.fd);
-        terminal.fd = terminal.reports[0] = -1;
+    struct termios wanted = pty.modes, user;
+    if (tcgetattr(pty.master, &wanted) != 0 || !is_in_foreground() || tcgetattr(user_fd, &user) != 0)
+        return;
+    tcflag_t input = wanted.c_iflag ^ pty.modes.c_iflag;
+    tcflag_t local = (wanted.c_lflag ^ pty.modes.c_lflag) & ~(tcflag_t)(ISIG | EXTPROC);
+    user.c_iflag = (user.c_iflag & ~input) | (wanted.c_iflag & input);
+    user.c_lflag = (user.c_lflag & ~local) | (wanted.c_lflag & local);
+    if ((input | local) != 0)
+        (void)tcsetattr(user_fd, TCSANOW, &user);
+    pty.modes = wanted;
+}
+
+static void copy_size(void)
+{
+    struct winsize user, own;
+    if (ioctl(user_fd, TIOCGWINSZ, &user) == 0 && ioctl(pty.master, TIOCGWINSZ, &own) == 0 &&
+        memcmp(&user, &own, sizeof own) != 0)
+        (void)send(pty.line[0], &user, sizeof user, MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+/* Returns whether more may wait. The first byte of a packet is the status of TIOCPKT. */
+static bool copy_output(void)
+{
+    char packet[4096];
+    ssize_t size = read(pty.master, packet, sizeof packet), kept = 0;
+    copy_modes(); /* echo must be off before the user sees the question */
+    for (ssize_t i = 1; i < size; i++)
+        if (packet[i] != '\r' || i + 1 == size || packet[i + 1] != '\n') /* the user's terminal adds its own CR */
+            packet[kept++] = packet[i];
+    for (ssize_t at = 0; at < kept;) {
+        ssize_t written = write(user_fd, packet + at, (size_t)(kept - at));
+        if (written > 0)
+            at += written;
+        else if (errno != EAGAIN || poll(&(struct pollfd){.fd = user_fd, .events = POLLOUT}, 1, -1) < 0)
+            break;
     }
-    terminal.lends_at_start = getpgrp() != 0 && is_in_foreground() && !runs_beside_script();
+    return size > 0;
 }
 
-static void report_signal(int number, siginfo_t *info, void *unused)
+/* Reads /proc at most once in UNREAD_TIME. A shell that only keeps /dev/tty open must not get a line. */
+static bool polls_for_unread_line(void)
 {
-    (void)unused;
-    if (br_signal_is_from_terminal(info))
-        (void)send(terminal.reports[1], &(char){(char)number}, 1, 0);
+    glob_t threads = {0};
+    bool polls = false;
+    if (br_clock_now() < pty.unread_since + UNREAD_TIME)
+        return false;
+    pty.unread_since = br_clock_now();
+    (void)glob("/proc/[0-9]*/task/*/wchan", GLOB_NOSORT, NULL, &threads); /* after a failure the list is empty */
+    for (size_t i = 0; i < threads.gl_pathc && !polls; i++) {
+        char call[64] = "";
+        if (getsid((pid_t)strtol(threads.gl_pathv[i] + strlen("/proc/"), NULL, 10)) != pty.leader)
+            continue;
+        int fd = open(threads.gl_pathv[i], O_RDONLY | O_CLOEXEC);
+        polls = read(fd, call, sizeof call - 1) > 0 && (strstr(call, "poll") != NULL || strstr(call, "select") != NULL);
+        (void)close(fd);
+    }
+    globfree(&threads);
+    return polls;
 }
 
-_Noreturn static void become_listener(pid_t wrapper_group)
+/* Linux refuses an empty read with EAGAIN while another process waits in read(). */
+static bool awaits_input(void)
 {
-    static const int reported[] = {SIGINT, SIGTSTP, SIGTTIN, SIGTTOU};
-    struct sigaction action = {.sa_sigaction = report_signal, .sa_flags = SA_SIGINFO | SA_RESTART};
-    for (int fd = 0; fd < terminal.reports[1] || fd < FD_SETSIZE; fd++)
-        if (fd != terminal.reports[1] && fd != terminal.fd)
+    int fd = open(pty.path, O_RDONLY | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
+    bool awaits = !has_event(fd, POLLIN) &&
+                  ((pty.modes.c_lflag & ICANON) == 0 || (read(fd, &(char){0}, 0) < 0 && errno == EAGAIN) ||
+                   polls_for_unread_line());
+    (void)close(fd);
+    return awaits;
+}
+
+/* Input cannot be put back, and may be meant for stdin, a pager or the shell. So the thread takes a line on demand. */
+static void copy_input(void)
+{
+    char text[4096];
+    bool is_offered = is_open_in_command() && has_event(user_fd, POLLIN) && is_in_foreground();
+    pty.unread_since = is_offered ? br_time_min(pty.unread_since, br_clock_now()) : BRUIT_NEVER;
+    ssize_t size = is_offered && awaits_input() ? read(user_fd, text, sizeof text) : -1;
+    if (size < 0)
+        return;
+    if (size == 0)
+        text[size++] = (char)pty.modes.c_cc[VEOF];
+    if ((pty.modes.c_lflag & EXTPROC) == 0) { /* `stty sane` clears it */
+        pty.modes.c_lflag |= EXTPROC;
+        (void)tcsetattr(pty.master, TCSANOW, &pty.modes);
+    }
+    if (write(pty.master, text, (size_t)size) > 0) /* the queue was empty, so all of it fits */
+        pty.unread_since = br_clock_now();
+}
+
+static void *copy_until_end(void *unused)
+{
+    while (!has_event(pty.line[0], POLLHUP) && !has_event(user_fd, POLLHUP)) {
+        bool has_more = copy_output();
+        copy_size();
+        copy_input();
+        if (!has_more)
+            (void)epoll_wait(pty.events, &(struct epoll_event){0}, 1,
+                             pty.unread_since == BRUIT_NEVER ? IDLE_PAUSE_MS : INPUT_PAUSE_MS);
+    }
+    while (copy_output())
+        continue;
+    (void)shutdown(pty.line[0], SHUT_RDWR);
+    (void)close(pty.master);
+    return unused;
+}
+
+/* Only edges wake the thread, because input for others stays readable, and an unused master stays hung up. */
+static bool watch(int fd)
+{
+    return epoll_ctl(pty.events, EPOLL_CTL_ADD, fd, &(struct epoll_event){.events = EPOLLIN | EPOLLET}) == 0;
+}
+
+static bool open_pty(void)
+{
+    struct winsize size;
+    pty.master = posix_openpt(O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
+    pty.events = epoll_create1(EPOLL_CLOEXEC);
+    if (unlockpt(pty.master) != 0 || ptsname_r(pty.master, pty.path, sizeof pty.path) != 0 ||
+        tcgetattr(is_in_foreground() ? user_fd : pty.master, &pty.modes) != 0) /* not those of the shell's editor */
+        return false;
+    pty.modes.c_lflag |= EXTPROC; /* with TIOCPKT, each change of modes then wakes the thread */
+    return tcsetattr(pty.master, TCSANOW, &pty.modes) == 0 && ioctl(pty.master, TIOCPKT, &(int){1}) == 0 &&
+           ioctl(user_fd, TIOCGWINSZ, &size) == 0 && ioctl(pty.master, TIOCSWINSZ, &size) == 0 &&
+           socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pty.line) == 0 && watch(pty.master) &&
+           watch(user_fd) && watch(pty.line[0]);
+}
+
+_Noreturn static void lead_session(void)
+{
+    for (int fd = 0; fd < pty.line[1] || fd < FD_SETSIZE; fd++)
+        if (fd != pty.line[1] && fd != pty.master)
             (void)close(fd);
-    (void)send(terminal.reports[1], &(pid_t){getpid()}, sizeof(pid_t), 0);
-    (void)sigemptyset(&action.sa_mask);
-    for (size_t i = 0; i < sizeof reported / sizeof reported[0]; i++) {
-        (void)sigaddset(&action.sa_mask, reported[i]);
-        (void)sigaction(reported[i], &action, NULL);
+    for (struct winsize size; recv(pty.line[1], &size, sizeof size, 0) > 0;) {
+        pid_t group = tcgetpgrp(pty.master);
+        if (!is_open_in_command()) /* or the whole group would get SIGWINCH, at which httpd stops */
+            (void)tcsetpgrp(pty.master, getpid());
+        (void)ioctl(pty.master, TIOCSWINSZ, &size);
+        (void)tcsetpgrp(pty.master, group);
     }
-    (void)sigprocmask(SIG_UNBLOCK, &action.sa_mask, NULL);
-    (void)recv(terminal.reports[1], &(char){0}, 1, 0);
-    if (tcgetpgrp(terminal.fd) == getpgrp()) /* the wrapper was killed */
-        (void)tcsetpgrp(terminal.fd, wrapper_group);
+    (void)tcsetpgrp(pty.master, getpid());
     _exit(0);
 }
 
-void br_terminal_enter(void)
+/* Forks the leader, a go-between and the command, each from the last. Returns only in the command, as an orphan. */
+static void descend_to_command(void)
 {
-    pid_t wrapper_group = getpgrp();
-    if (terminal.fd < 0) {
-        (void)setsid();
-        return;
-    }
-    (void)setpgid(0, 0);
-    pid_t middle = fork();
-    if (middle == 0 && fork() == 0)
-        become_listener(wrapper_group);
-    if (middle == 0)
+    (void)close(pty.line[0]);
+    if (fork() != 0) {
+        (void)wait(NULL);
         _exit(0);
-    if (middle > 0)
-        (void)waitpid(middle, NULL, 0);
-    (void)close(terminal.reports[0]);
-    (void)close(terminal.reports[1]);
-    if (terminal.lends_at_start)
-        (void)tcsetpgrp(terminal.fd, getpid());
-}
-
-void br_terminal_meet(pid_t command)
-{
-    terminal.command = command;
-    if (terminal.fd < 0)
-        return;
-    (void)close(terminal.reports[1]);
-    (void)recv(terminal.reports[0], &terminal.listener, sizeof(pid_t), MSG_WAITALL); /* it stays 0 without one */
-}
-
-static void lend_terminal(void)
-{
-    if (getpgrp() == 0) /* we could not name that group to take the terminal back */
-        (void)setpgid(0, 0);
-    (void)tcsetpgrp(terminal.fd, terminal.command);
-    terminal.reclaim_at = terminal.is_kept ? br_clock_now() + LOAN_TIME : BRUIT_NEVER;
-}
-
-/* Returns false if the file is missing or too long. */
-static bool read_process_file(long pid, const char *name, char *text, size_t size)
-{
-    char path[80];
-    (void)snprintf(path, sizeof path, "/proc/%ld/task/%ld/%s", pid, pid, name);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    ssize_t count = read(fd, text, size);
-    (void)close(fd);
-    if (count < 0 || (size_t)count == size)
-        return false;
-    text[count] = 0;
-    return true;
-}
-
-/* Would SIGTTIN and SIGTTOU suspend this process and its descendants? They then ask for the terminal unawares. */
-static bool can_ask_for_terminal(long pid, int depth_left)
-{
-    static const char *const masks[] = {"\nSigBlk:", "\nSigIgn:", "\nSigCgt:"};
-    char text[4096], *at = text;
-    if (depth_left == 0 || !read_process_file(pid, "status", text, sizeof text))
-        return false;
-    for (size_t i = 0; i < sizeof masks / sizeof masks[0]; i++) {
-        const char *line = strstr(text, masks[i]);
-        if (line == NULL || (strtoull(line + strlen(masks[i]), NULL, 16) & ASKING_SIGNALS) != 0)
-            return false;
     }
-    if (!read_process_file(pid, "children", text, sizeof text))
-        return false;
-    for (long child; (child = strtol(at, &at, 10)) > 0;)
-        if (!can_ask_for_terminal(child, depth_left - 1))
-            return false;
-    return true;
+    if (setsid() < 0 || close(open(pty.path, O_RDWR | O_CLOEXEC)) != 0) /* the session now has this terminal */
+        _exit(0);
+    if (fork() != 0) {
+        int status;
+        if (wait(&status) < 0 || status != 0)
+            _exit(0);
+        lead_session();
+    }
+    pid_t between = getpid(), command = fork();
+    if (command != 0)
+        _exit(command < 0);
+    while (getppid() == between)
+        (void)poll(NULL, 0, 1);
+    (void)setpgid(0, 0);
+    (void)tcsetpgrp(pty.master, getpid());
+    (void)send(pty.line[1], &(pid_t){getpid()}, sizeof(pid_t), MSG_NOSIGNAL);
 }
 
-/* Without echo the command asks for a passphrase or edits a line. OpenSSL, for one, then fails in the background. */
-static void reclaim_terminal(void)
+/*
+ * Without /dev/tty, OpenSSL and others ask on stdin. They must still do so if a pipe or file has the answer, and in a
+ * group that no `fg` will follow, such as that of `timeout` in a script.
+ */
+static bool can_user_answer(void)
 {
-    struct termios modes;
-    if (br_terminal_is_lent() && tcgetattr(terminal.fd, &modes) == 0 &&
-        ((modes.c_lflag & ECHO) != 0 || can_ask_for_terminal(terminal.command, GENERATIONS_MAX)))
-        (void)tcsetpgrp(terminal.fd, getpgrp());
-    terminal.reclaim_at = br_terminal_is_lent() ? br_clock_now() + LOAN_TIME : BRUIT_NEVER;
+    struct stat input;
+    return user_fd >= 0 && fstat(STDIN_FILENO, &input) == 0 && S_ISCHR(input.st_mode) &&
+           (is_in_foreground() || getpgrp() == getpid());
 }
 
-void br_terminal_keep(void)
+/* Scripts find the command as the wrapper's only child. So the wrapper adopts the command, and disowns the leader. */
+static pid_t fork_with_terminal(void)
 {
-    if (terminal.fd >= 0 && !terminal.is_kept)
-        reclaim_terminal();
-    terminal.is_kept = true;
+    if (!can_user_answer() || !open_pty() || prctl(PR_SET_CHILD_SUBREAPER, 1) != 0)
+        return -1;
+    pid_t command = -1, first = fork();
+    if (first == 0) {
+        descend_to_command();
+        return 0;
+    }
+    (void)close(pty.line[1]);
+    (void)recv(pty.line[0], &command, sizeof command, 0);
+    (void)prctl(PR_SET_CHILD_SUBREAPER, 0);
+    if (first > 0 && kill(first, SIGKILL) == 0)
+        (void)waitpid(first, NULL, 0);
+    pty.leader = getsid(command);
+    if (pty.leader <= 0 || pthread_create(&pty.thread, NULL, copy_until_end, NULL) != 0) {
+        pty.leader = 0;
+        (void)close(pty.line[0]);
+    }
+    return command;
 }
 
-/* `target` is this process, or 0 for its group. Returns after SIGCONT. */
-static void suspend(pid_t target, int number)
+void br_terminal_close(void)
+{
+    struct timespec deadline = {0};
+    if (pty.leader <= 0)
+        return;
+    (void)clock_gettime(CLOCK_REALTIME, &deadline);
+    deadline.tv_sec += CLOSE_PATIENCE_SECONDS;
+    (void)shutdown(pty.line[0], SHUT_RDWR);
+    (void)pthread_timedjoin_np(pty.thread, NULL, &deadline);
+    (void)waitpid(pty.leader, NULL, 0); /* PID 1 cannot disown a process */
+}
+
+#else
+
+static pid_t fork_with_terminal(void) { return -1; }
+void br_terminal_close(void) {}
+
+#endif
+
+pid_t br_terminal_fork(void)
+{
+    user_fd = open("/dev/tty", O_RDWR | O_NONBLOCK | O_CLOEXEC);
+    pid_t command = fork_with_terminal();
+    if (command < 0 && (command = fork()) == 0)
+        (void)setsid();
+    return command;
+}
+
+static void suspend_self(void)
 {
     struct sigaction old;
     sigset_t only;
     (void)sigemptyset(&only);
-    (void)sigaddset(&only, number);
-    (void)sigaction(number, &(struct sigaction){.sa_handler = SIG_DFL}, &old);
+    (void)sigaddset(&only, SIGTSTP);
+    (void)sigaction(SIGTSTP, &(struct sigaction){.sa_handler = SIG_DFL}, &old);
     (void)pthread_sigmask(SIG_UNBLOCK, &only, NULL);
-    (void)kill(target, number);
+    (void)raise(SIGTSTP);
     (void)pthread_sigmask(SIG_BLOCK, &only, NULL);
-    (void)sigaction(number, &old, NULL);
+    (void)sigaction(SIGTSTP, &old, NULL);
 }
 
 /* The kernel does not suspend an orphaned process group, because no shell could continue it. A child tries that out. */
@@ -204,7 +324,7 @@ static bool has_job_control(void)
     int status = 0;
     pid_t probe = getpid() == 1 ? -1 : fork();
     if (probe == 0) {
-        suspend(getpid(), SIGTSTP);
+        suspend_self();
         _exit(0);
     }
     if (probe < 0 || waitpid(probe, &status, WUNTRACED) < 0 || !WIFSTOPPED(status))
@@ -214,89 +334,16 @@ static bool has_job_control(void)
     return true;
 }
 
-void br_terminal_on_signal(int number)
+/* The command's group is orphaned, so only SIGSTOP suspends it. The command then cannot restore its modes itself. */
+void br_terminal_suspend(pid_t command)
 {
-    if (terminal.fd < 0)
+    struct termios modes;
+    bool has_modes = tcgetattr(user_fd, &modes) == 0 && getpgrp() == getpid() && isatty(STDOUT_FILENO);
+    if (!has_job_control())
         return;
-    if (number != SIGTSTP && br_terminal_is_lent()) { /* a pager in our pipeline wants the terminal */
-        (void)tcsetpgrp(terminal.fd, getpgrp());
-        (void)kill(0, SIGCONT);
-    } else if (number == SIGTSTP && has_job_control()) {
-        terminal.ctrl_z_until = br_clock_now() + BRUIT_SECOND;
-        (void)kill(-terminal.command, SIGTSTP);
-    }
-}
-
-void br_terminal_on_suspension(int number, bool is_stopping)
-{
-    if (terminal.fd < 0 || (number == SIGSTOP && br_clock_now() >= terminal.ctrl_z_until))
-        return;
-    bool asks = number == SIGTTIN || number == SIGTTOU, was_lent = br_terminal_is_lent();
-    if (!asks) {
-        suspend(was_lent && getpid() != 1 ? 0 : getpid(), SIGTSTP); /* during a loan, Ctrl-Z has missed our group */
-    } else if (!was_lent && !is_in_foreground()) {
-        if (is_stopping) /* the drain must end, and the stop signal then wakes the command */
-            return;
-        if (has_job_control())
-            suspend(0, number);
-        else if (setsid() < 0) /* this orphans the command's group too, so its read fails as it would without us */
-            br_clock_sleep(LOAN_TIME);
-    }
-    if ((asks || was_lent) && is_in_foreground())
-        lend_terminal();
-    (void)kill(-terminal.command, SIGCONT);
-}
-
-bool br_terminal_update(bool is_stopping)
-{
-    char numbers[256];
-    ssize_t count = terminal.reports[0] < 0 ? -1 : recv(terminal.reports[0], numbers, sizeof numbers, MSG_DONTWAIT);
-    bool has_ctrl_c = false;
-    int request = 0;
-    for (ssize_t i = 0; i < count; i++) {
-        if (numbers[i] == SIGINT)
-            has_ctrl_c = true;
-        else if (numbers[i] == SIGTSTP)
-            terminal.ctrl_z_until = br_clock_now() + BRUIT_SECOND;
-        else
-            request = (unsigned char)numbers[i];
-    }
-    if (count == 0) {
-        (void)close(terminal.reports[0]);
-        terminal.reports[0] = -1;
-    }
-    if (request != 0) /* it may have suspended only a worker, of which waitpid() tells us nothing */
-        br_terminal_on_suspension(request, is_stopping);
-    if (terminal.reclaim_at <= br_clock_now())
-        reclaim_terminal();
-    return has_ctrl_c;
-}
-
-int br_terminal_fd(void)
-{
-    return terminal.reports[0];
-}
-
-bruit_time br_terminal_deadline(void)
-{
-    return terminal.reclaim_at;
-}
-
-bool br_terminal_close(void)
-{
-    bool has_ctrl_c = false;
-    if (terminal.fd < 0)
-        return false;
-    pid_t holder = tcgetpgrp(terminal.fd); /* the command may have passed it on to a group that has ended */
-    if (holder > 1 && (holder == terminal.command || (kill(-holder, 0) != 0 && errno == ESRCH)))
-        (void)tcsetpgrp(terminal.fd, getpgrp());
-    (void)close(terminal.fd);
-    terminal.fd = -1;
-    struct pollfd report = {.fd = terminal.reports[0], .events = POLLIN};
-    (void)shutdown(report.fd, SHUT_WR); /* Ctrl-C may have ended the command before the listener could report it */
-    while (terminal.reports[0] >= 0 && poll(&report, 1, LISTENER_PATIENCE_MS) > 0)
-        has_ctrl_c |= br_terminal_update(true);
-    if (terminal.reports[0] < 0 && terminal.listener > 0) /* PID 1 has inherited it */
-        (void)waitpid(terminal.listener, NULL, 0);
-    return has_ctrl_c;
+    (void)kill(-command, SIGSTOP);
+    suspend_self();
+    if (has_modes && is_in_foreground()) /* behind a script or before a pager, the modes may be another's */
+        (void)tcsetattr(user_fd, TCSANOW, &modes);
+    (void)kill(-command, SIGCONT);
 }

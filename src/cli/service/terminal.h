@@ -1,47 +1,24 @@
 /*
- * Shares the controlling terminal between `service run` and its command (docs/internals/decisions/0125-terminal.md).
+ * The /dev/tty of the command of `service run` (docs/internals/decisions/0125-terminal.md).
  *
- * The command has a process group of its own, and only one group can be in the foreground. The command needs that place
- * to read. The wrapper needs it to hold Ctrl-C back for the drain. So the wrapper lends the terminal while there is
- * nothing to drain, and later whenever the command uses it.
+ * The wrapper stays in the foreground of the user's terminal, so that Ctrl-C drains. The command has another session,
+ * whose controlling terminal is a pseudo-terminal, and a thread copies between the two. The command's stdin, stdout and
+ * stderr do not pass through that thread.
  *
- * Only the main thread calls these functions, with signals blocked. Without a terminal they do nothing.
+ * Only the main thread calls these functions, with signals blocked.
  */
 #ifndef BR_CLI_SERVICE_TERMINAL_H
 #define BR_CLI_SERVICE_TERMINAL_H
 
-#include "cli/clock.h"
-
 #include <sys/types.h>
 
-/* Call it before the fork. Without this call, the other functions act as without a terminal. */
-void br_terminal_open(void);
+/* As fork(), but the child leads a process group in a new session, with a terminal if rule W7 gives it one. */
+pid_t br_terminal_fork(void);
 
-/* In the new process: makes its process group or, without a terminal, its session. */
-void br_terminal_enter(void);
+/* For Ctrl-Z: suspends the command's group and the wrapper, if a shell can continue them. Returns once it has. */
+void br_terminal_suspend(pid_t command);
 
-/* In the wrapper, after the fork. */
-void br_terminal_meet(pid_t command);
-
-bool br_terminal_is_lent(void);
-
-/* From now on Ctrl-C must drain, so the wrapper takes the terminal back whenever the command can spare it. */
-void br_terminal_keep(void);
-
-/* The terminal has sent SIGTSTP, SIGTTIN or SIGTTOU to the wrapper's group. */
-void br_terminal_on_signal(int number);
-
-/* A signal has suspended the command. The wrapper may follow it, unless it `is_stopping`, and returns after `fg`. */
-void br_terminal_on_suspension(int number, bool is_stopping);
-
-/* Acts on the signals that the command's group has got from the terminal. Returns whether Ctrl-C was among them. */
-bool br_terminal_update(bool is_stopping);
-
-/* br_terminal_update() is due when this descriptor (or -1) is readable, and at this time (or BRUIT_NEVER). */
-int br_terminal_fd(void);
-bruit_time br_terminal_deadline(void);
-
-/* After the command's end: takes the terminal back for good. Returns as br_terminal_update(). */
-bool br_terminal_close(void);
+/* After the command's end: shows its last output, and takes the terminal from its workers without a SIGHUP. */
+void br_terminal_close(void);
 
 #endif
