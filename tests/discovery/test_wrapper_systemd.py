@@ -78,9 +78,9 @@ def test_another_user_reaches_the_relay_from_a_terminal_and_despite_a_private_tm
     manager = open_manager(lab, place + "/notify")
     write_to = "import os, sys; os.setuid(65534); os.setpgid(0, 0)" + CONNECT + "manager.send(sys.argv[1].encode())"
     send = shlex.join((*PYTHON, "import socket; " + write_to + "; print(flush=True); os.read(4, 1)"))
-    session = f'exec 3<>"$0" 4<&0; "$@" <&3 | {{ read NOTIFY_SOCKET; {send} STOPPING=1; }}'
+    session = f'exec 3<>"$0" 4<&0; "$@" | {{ read NOTIFY_SOCKET; {send} STOPPING=1; }}'
     server = f'echo "$NOTIFY_SOCKET"; until [ -e {place}/go ]; do sleep 0.02; done; {send} READY=1; exit'
-    shell = wrap(lab, Node(lab), "-notify-path", "--", "sh", "-c", server, prefix=(
+    shell = wrap(lab, Node(lab), "--", "sh", "-c", server, prefix=(
         "env", f"NOTIFY_SOCKET={place}/notify", "TMPDIR=" + place, "setsid", "sh", "-c", session, os.ttyname(terminal)))
     next_line(shell.stdout)
     os.mkdir(place + "/go")
@@ -91,7 +91,7 @@ def test_another_user_reaches_the_relay_from_a_terminal_and_despite_a_private_tm
 def test_the_relay_is_a_file_despite_a_long_tmpdir_and_is_gone_after(lab: Any, is_killed: bool) -> None:
     os.mkdir(long := folder(lab) + "/" + "x" * 100)
     os.chmod(os.path.dirname(long), 0o755)
-    wrapper = wrap(lab, Node(lab), "-notify-path", "--", "sh", "-c", 'echo "$NOTIFY_SOCKET"; exec cat',
+    wrapper = wrap(lab, Node(lab), "--", "sh", "-c", 'echo "$NOTIFY_SOCKET"; exec cat',
                    prefix=("env", f"NOTIFY_SOCKET={folder(lab)}/notify", "TMPDIR=" + long))
     assert os.path.exists(path := next_line(wrapper.stdout)), path
     await_note(wrapper, "is registered")
@@ -106,41 +106,9 @@ def test_the_relay_is_abstract_without_a_writable_folder(lab: Any) -> None:
     if (trial := run("env", *prefix, "true"))[0] != 0:
         raise Skip("cannot mount in a namespace: " + trial[1])
     manager = open_manager(lab, path := folder(lab) + "/notify")
-    wrap(lab, Node(lab), "-notify-path", "--", *PYTHON, CONNECT + "manager.send(os.environb[b'NOTIFY_SOCKET'])",
+    wrap(lab, Node(lab), "--", *PYTHON, CONNECT + "manager.send(os.environb[b'NOTIFY_SOCKET'])",
          prefix=(*prefix, "NOTIFY_SOCKET=" + path))
     same(manager.recv(100)[:1], b"@")
-
-
-@discovery({"chroot": {"flags": "-r", "step": "os.chroot('/usr'); os.chdir('/')"},
-            "network_namespace": {"flags": "-rn", "step": "pass"}})
-def test_a_command_notifies_from_its(lab: Any, flags: str, step: str) -> None:
-    if (trial := run("unshare", flags, "true"))[0] != 0:
-        raise Skip("cannot make a user namespace: " + trial[1])
-    manager = open_manager(lab, path := folder(lab) + "/notify")
-    server = "import os, socket; " + step + CONNECT + "manager.send(b'READY=1')"
-    wrap(lab, Node(lab), "--", "unshare", flags, *PYTHON, server, prefix=("env", "NOTIFY_SOCKET=" + path))
-    same(manager.recv(100), b"READY=1")
-
-
-@discovery({"in_its_folder": {"name": "server", "place": "."}, "anywhere_as_puma": {"name": "puma", "place": "/"}})
-def test_a_command_that_knows_only_paths_notifies(lab: Any, name: str, place: str) -> None:
-    home = folder(lab)
-    manager = open_manager(lab, home + "/notify")
-    os.symlink("/usr/bin/env", f"{home}/{name}")
-    server, before = CONNECT.replace('"@"', '"\\0"') + "manager.send(b'READY=1')", set(os.listdir(home))
-    wrapper = wrap(lab, Node(lab), "--", "./" + name, "-C", place, *PYTHON, server,
-                   prefix=("env", "-C", home, f"NOTIFY_SOCKET={home}/notify"))
-    same((manager.recv(100), wrapper.wait(SECONDS), set(os.listdir(home))), (b"READY=1", 0, before))
-
-
-@discovery()
-def test_only_command_lines_that_need_a_path_get_one(lab: Any) -> None:
-    node, prefix = Node(lab), ("env", f"NOTIFY_SOCKET={folder(lab)}/notify")
-    for line, mark in {"bundle exec sidekiq": "/", "env A=1 bin/rails s": "/", "ip netns exec a b": "/",
-                       "nsenter -t 7 --net b": "/", "bwrap --unshare-all b": "/", "chroot /srv/puma b": "@",
-                       "bwrap --unshare-all --share-net b": "@", "unshare --mount b -n": "@"}.items():
-        wrapper = wrap(lab, node, "--", "sh", "-c", "echo $NOTIFY_SOCKET", *line.split(), prefix=prefix)
-        same((line, next_line(wrapper.stdout)[0], wrapper.wait(SECONDS)), (line, mark, 0))
 
 
 @discovery(long=True)

@@ -3,16 +3,13 @@
 
 #include "agent/check/pid.h"
 #include "cli/service/notes.h"
-#include "text/blob.h"
 
 #include <bruit/cipher.h>
 
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <poll.h>
 #include <pthread.h>
-#include <regex.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -58,36 +55,15 @@ void br_unit_close_sockets(void)
         (void)close(FIRST_SOCKET + i);
 }
 
-/* Ruby's servers know no abstract names, and those names do not reach into another network namespace. */
-bool br_unit_needs_path(char *const *argv)
-{
-    static const char known[] = "(^|exec |ruby |sh -l?c |env ([^ ]+=[^ ]* )*)([^ ]*/)?(puma|pumactl|rails|sidekiq) "
-                                "|(unshare|nsenter|firejail) ([-0-9][^ ]* )*(-[a-zA-Z]*n|--net[= ])"
-                                "|ip netns exec | --unshare-(net|all) ";
-    struct br_blob line = BR_BLOB_EMPTY;
-    regex_t pattern;
-    if (regcomp(&pattern, known, REG_EXTENDED | REG_NOSUB) != 0)
-        return false;
-    for (; *argv != NULL; argv++)
-        br_blob_printf(&line, "%s ", *argv);
-    const char *text = br_blob_string(&line);
-    bool needs_path = regexec(&pattern, text, 0, NULL, 0) == 0 && strstr(text, " --share-net ") == NULL;
-    regfree(&pattern);
-    br_blob_release(&line);
-    return needs_path;
-}
-
 #if defined(__linux__)
 
 static struct {
-    int file_fd, abstract_fd; /* each may be -1 */
-    struct sockaddr_un manager;
+    int fd; /* -1 without a relay */
+    struct sockaddr_un manager, own; /* the path of `own` is the command's $NOTIFY_SOCKET */
     socklen_t manager_size;
-    char name[sizeof(struct sockaddr_un) - sizeof(sa_family_t)]; /* the command's $NOTIFY_SOCKET */
-    pid_t command, session;
+    pid_t command;
     pthread_t thread;
-    bool has_thread;
-} relay = {.file_fd = -1, .abstract_fd = -1, .manager.sun_family = AF_UNIX};
+} relay = {.fd = -1, .manager.sun_family = AF_UNIX};
 
 /* Can a command that drops to another user reach the files of this folder? `folder` has no symbolic links. */
 static bool is_open_to_all(char *folder)
@@ -99,63 +75,49 @@ static bool is_open_to_all(char *folder)
     return true;
 }
 
-/* Returns a socket at relay.name, or -1. bind() neither replaces a file nor follows a link. */
-static int open_socket(bool is_abstract)
+/* Nobody can guess the name, and bind() neither replaces a file nor follows a link. */
+static bool bind_in_folder(const char *folder, bool must_be_open)
 {
     struct sockaddr_un own = {.sun_family = AF_UNIX};
-    memcpy(own.sun_path, relay.name, sizeof own.sun_path);
-    if (is_abstract)
-        own.sun_path[0] = 0;
-    int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    mode_t mask = umask(0111); /* may_notify() judges the senders */
-    if (fd >= 0 && (setsockopt(fd, SOL_SOCKET, SO_PASSCRED, &(int){1}, sizeof(int)) != 0 ||
-                    bind(fd, (struct sockaddr *)&own, (socklen_t)(sizeof own.sun_family + strlen(relay.name))) != 0)) {
-        (void)close(fd);
-        fd = -1;
-    }
-    (void)umask(mask);
-    return fd;
-}
-
-static bool bind_in_folder(const char *folder, unsigned long long random, bool must_be_open)
-{
     char real[PATH_MAX];
-    if (folder == NULL || realpath(folder, real) == NULL)
+    unsigned long long random;
+    if (folder == NULL || realpath(folder, real) == NULL ||
+        bruit_entropy_os(NULL, (uint8_t *)&random, sizeof random) != 0)
         return false;
-    int size = snprintf(relay.name, sizeof relay.name, "%s/bruit-notify-%016llx", real, random);
-    if (size < (int)sizeof relay.name && (!must_be_open || is_open_to_all(real)))
-        relay.file_fd = open_socket(false);
-    return relay.file_fd >= 0;
+    int size = snprintf(own.sun_path, sizeof own.sun_path, "%s/bruit-notify-%016llx", real, random);
+    if (size >= (int)sizeof own.sun_path || (must_be_open && !is_open_to_all(real)))
+        return false;
+    mode_t mask = umask(0111); /* may_notify() judges the senders */
+    bool is_bound = bind(relay.fd, (struct sockaddr *)&own, sizeof own) == 0;
+    (void)umask(mask);
+    if (is_bound)
+        relay.own = own;
+    return is_bound;
 }
 
-/*
- * Only an abstract name reaches into a chroot. A server that knows no such names takes "@name" for a file in its
- * working directory, so the relay listens there too.
- */
-static bool bind_relay(bool needs_path)
+/* Puma and others can only send to a path, and an abstract name does not reach into another network namespace. */
+static bool bind_relay(void)
 {
     const char *folders[] = {getenv("RUNTIME_DIRECTORY"), getenv("TMPDIR"), "/run", "/tmp", "/dev/shm",
                              getenv("XDG_RUNTIME_DIR")};
-    unsigned long long random;
-    if (bruit_entropy_os(NULL, (uint8_t *)&random, sizeof random) != 0)
-        return false;
-    for (int pass = 0; needs_path && pass < 2; pass++)
+    for (int pass = 0; pass < 2; pass++)
         for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++)
-            if (bind_in_folder(folders[i], random, pass == 0))
+            if (bind_in_folder(folders[i], pass == 0))
                 return true;
-    (void)snprintf(relay.name, sizeof relay.name, "@bruit-notify-%016llx", random);
-    relay.abstract_fd = open_socket(true);
-    relay.file_fd = relay.abstract_fd < 0 ? -1 : open_socket(false);
-    return relay.abstract_fd >= 0;
+    relay.own.sun_family = AF_UNIX; /* the kernel chooses an abstract name */
+    bool is_bound = bind(relay.fd, (struct sockaddr *)&relay.own, sizeof relay.own.sun_family) == 0 &&
+                    getsockname(relay.fd, (struct sockaddr *)&relay.own, &(socklen_t){sizeof relay.own}) == 0;
+    relay.own.sun_path[0] = '@';
+    return is_bound;
 }
 
 void br_unit_unlink_relay(void)
 {
-    if (relay.file_fd >= 0)
-        (void)unlink(relay.name);
+    if (relay.own.sun_path[0] == '/')
+        (void)unlink(relay.own.sun_path);
 }
 
-void br_unit_open_relay(bool needs_path)
+void br_unit_open_relay(void)
 {
     const char *path = getenv("NOTIFY_SOCKET");
     if (path == NULL || (path[0] != '/' && path[0] != '@') || strlen(path) >= sizeof relay.manager.sun_path)
@@ -163,7 +125,10 @@ void br_unit_open_relay(bool needs_path)
     memcpy(relay.manager.sun_path, path, strlen(path) + 1);
     relay.manager.sun_path[0] = path[0] == '@' ? 0 : '/';
     relay.manager_size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + strlen(path));
-    if (!bind_relay(needs_path) || setenv("NOTIFY_SOCKET", relay.name, 1) != 0)
+    relay.fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    bool is_bound = relay.fd >= 0 && setsockopt(relay.fd, SOL_SOCKET, SO_PASSCRED, &(int){1}, sizeof(int)) == 0 &&
+                    bind_relay();
+    if (!is_bound || setenv("NOTIFY_SOCKET", relay.own.sun_path, 1) != 0)
         br_note("cannot relay to systemd (%s): set NotifyAccess=all in the unit", strerror(errno));
 }
 
@@ -182,16 +147,41 @@ static size_t drop_main_pid(char *text, size_t size)
     return kept;
 }
 
+/* Returns 0 if the process has gone. Its name, in brackets, may have any bytes. */
+static pid_t parent_of(pid_t pid)
+{
+    char path[32], text[128] = "";
+    (void)snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return 0;
+    const char *end = read(fd, text, sizeof text - sizeof ") S") > 0 ? strrchr(text, ')') : NULL;
+    (void)close(fd);
+    return end == NULL ? 0 : (pid_t)strtol(end + strlen(") S"), NULL, 10);
+}
+
+/* On a terminal the command shares our session with strangers. Its own processes descend from us, even as orphans. */
+static bool is_in_session_of_command(pid_t pid)
+{
+    if (getsid(pid) == relay.command || getpgid(pid) == relay.command)
+        return true;
+    if (getsid(pid) != getsid(0))
+        return false;
+    while (pid > 1 && pid != getpid())
+        pid = parent_of(pid);
+    return pid == getpid();
+}
+
 /* Any user can write to the socket. Our own user could as well kill the command. */
 static bool may_notify(const struct cmsghdr *credentials)
 {
     struct ucred sender;
     memcpy(&sender, CMSG_DATA(credentials), sizeof sender);
-    return sender.pid == relay.command || sender.uid == getuid() || getsid(sender.pid) == relay.session;
+    return sender.pid == relay.command || sender.uid == getuid() || is_in_session_of_command(sender.pid);
 }
 
 /* Linux puts the sender first, and then the descriptors of FDSTORE=1 or BARRIER=1. Returns false after shutdown(). */
-static bool relay_message(int socket_fd)
+static bool relay_message(void)
 {
     char text[MESSAGE_MAX];
     union {
@@ -202,7 +192,7 @@ static bool relay_message(int socket_fd)
     struct iovec part = {text, sizeof text};
     struct msghdr message = {
         .msg_iov = &part, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof control};
-    ssize_t size = recvmsg(socket_fd, &message, 0);
+    ssize_t size = recvmsg(relay.fd, &message, 0);
     if (size < 0 || control.sender.cmsg_type != SCM_CREDENTIALS)
         return size < 0 && errno == EINTR;
     part.iov_len = drop_main_pid(text, (size_t)size);
@@ -211,7 +201,7 @@ static bool relay_message(int socket_fd)
     message.msg_control = files;
     message.msg_controllen = files->cmsg_len;
     if (part.iov_len > 0 && (message.msg_flags & MSG_TRUNC) == 0 && may_notify(&control.sender))
-        (void)sendmsg(socket_fd, &message, MSG_NOSIGNAL); /* the command's own attempt would have failed too */
+        (void)sendmsg(relay.fd, &message, MSG_NOSIGNAL); /* the command's own attempt would have failed too */
     for (size_t at = 0; CMSG_LEN(at) < files->cmsg_len; at += sizeof(int)) {
         int fd;
         memcpy(&fd, CMSG_DATA(files) + at, sizeof fd);
@@ -222,33 +212,19 @@ static bool relay_message(int socket_fd)
 
 static void *relay_messages(void *unused)
 {
-    struct pollfd ready[] = {{.fd = relay.file_fd, .events = POLLIN}, {.fd = relay.abstract_fd, .events = POLLIN}};
-    while (ready[0].fd >= 0 || ready[1].fd >= 0) {
-        int count = poll(ready, 2, -1);
-        for (int i = 0; count > 0 && i < 2; i++)
-            if (ready[i].revents != 0 && !relay_message(ready[i].fd))
-                ready[i].fd = -1;
-    }
+    while (relay_message())
+        continue;
     return unused;
-}
-
-static void refuse_further_messages(void)
-{
-    (void)shutdown(relay.file_fd, SHUT_RD);
-    (void)shutdown(relay.abstract_fd, SHUT_RD);
 }
 
 void br_unit_start_relay(pid_t command)
 {
     relay.command = command;
-    relay.session = getsid(command);
-    if (relay.file_fd < 0 && relay.abstract_fd < 0)
-        return;
-    relay.has_thread = pthread_create(&relay.thread, NULL, relay_messages, NULL) == 0;
-    if (relay.has_thread)
+    if (relay.fd < 0 || pthread_create(&relay.thread, NULL, relay_messages, NULL) == 0)
         return;
     br_note("cannot start the thread that relays to systemd: raise TasksMax in the unit");
-    refuse_further_messages();
+    (void)close(relay.fd);
+    relay.fd = -1;
 }
 
 void br_unit_close_relay(void)
@@ -257,14 +233,13 @@ void br_unit_close_relay(void)
     (void)clock_gettime(CLOCK_REALTIME, &deadline);
     deadline.tv_sec++;
     br_unit_unlink_relay();
-    refuse_further_messages();
-    if (relay.has_thread)
+    if (relay.fd >= 0 && shutdown(relay.fd, SHUT_RD) == 0)
         (void)pthread_timedjoin_np(relay.thread, NULL, &deadline);
 }
 
 #else
 
-void br_unit_open_relay(bool needs_path) { (void)needs_path; }
+void br_unit_open_relay(void) {}
 void br_unit_start_relay(pid_t command) { (void)command; }
 void br_unit_unlink_relay(void) {}
 void br_unit_close_relay(void) {}
