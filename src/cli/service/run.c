@@ -53,7 +53,7 @@ struct options {
     struct br_service_flags service;
     bruit_time drain;
     const char *file;
-    bool skips_port, needs_notify_path;
+    bool skips_port;
     struct br_values stop_signals;
 };
 
@@ -65,8 +65,6 @@ static const struct br_flag flags[] = {
      "Read the service from this definition file instead of from flags."},
     {"no-wait", BR_FLAG_SWITCH, offsetof(struct options, skips_port), NULL, NULL,
      "Do not wait until the port accepts: for UDP, or a port that is mapped."},
-    {"notify-path", BR_FLAG_SWITCH, offsetof(struct options, needs_notify_path), NULL, NULL,
-     "Make the command's $NOTIFY_SOCKET an absolute path, if it cannot send to an abstract socket."},
     {"stop-signal", BR_FLAG_LIST, offsetof(struct options, stop_signals), "name", NULL,
      "A further signal that drains first, such as QUIT if your supervisor sends that; may be repeated."},
 };
@@ -442,7 +440,7 @@ static int run_command(struct wrapper *w, const sigset_t *stops)
     if (error == BRUIT_EINVAL || (error == BRUIT_EREMOTE && !is_refused_with(w, error, BR_RPC_AGENT_STOPS)))
         return br_cli_session_error(cli);
     (void)unsetenv(BR_TOKEN_FILE_VARIABLE); /* the token is ours, and not the command's; the name is valid */
-    br_unit_open_relay(((const struct options *)cli->options)->needs_notify_path || br_unit_needs_path(cli->words));
+    br_unit_open_relay();
     w->started_at = br_clock_now();
     code = br_child_start(&w->child, cli->words, why); /* the words are the end of argv */
     if (code != 0) {

@@ -61,7 +61,7 @@ static struct {
     int fd; /* -1 without a relay */
     struct sockaddr_un manager, own; /* the path of `own` is the command's $NOTIFY_SOCKET */
     socklen_t manager_size;
-    pid_t command;
+    pid_t command, session;
     pthread_t thread;
 } relay = {.fd = -1, .manager.sun_family = AF_UNIX};
 
@@ -147,37 +147,12 @@ static size_t drop_main_pid(char *text, size_t size)
     return kept;
 }
 
-/* Returns 0 if the process has gone. Its name, in brackets, may have any bytes. */
-static pid_t parent_of(pid_t pid)
-{
-    char path[32], text[128] = "";
-    (void)snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return 0;
-    const char *end = read(fd, text, sizeof text - sizeof ") S") > 0 ? strrchr(text, ')') : NULL;
-    (void)close(fd);
-    return end == NULL ? 0 : (pid_t)strtol(end + strlen(") S"), NULL, 10);
-}
-
-/* On a terminal the command shares our session with strangers. Its own processes descend from us, even as orphans. */
-static bool is_in_session_of_command(pid_t pid)
-{
-    if (getsid(pid) == relay.command || getpgid(pid) == relay.command)
-        return true;
-    if (getsid(pid) != getsid(0))
-        return false;
-    while (pid > 1 && pid != getpid())
-        pid = parent_of(pid);
-    return pid == getpid();
-}
-
 /* Any user can write to the socket. Our own user could as well kill the command. */
 static bool may_notify(const struct cmsghdr *credentials)
 {
     struct ucred sender;
     memcpy(&sender, CMSG_DATA(credentials), sizeof sender);
-    return sender.pid == relay.command || sender.uid == getuid() || is_in_session_of_command(sender.pid);
+    return sender.pid == relay.command || sender.uid == getuid() || getsid(sender.pid) == relay.session;
 }
 
 /* Linux puts the sender first, and then the descriptors of FDSTORE=1 or BARRIER=1. Returns false after shutdown(). */
@@ -220,6 +195,7 @@ static void *relay_messages(void *unused)
 void br_unit_start_relay(pid_t command)
 {
     relay.command = command;
+    relay.session = getsid(command);
     if (relay.fd < 0 || pthread_create(&relay.thread, NULL, relay_messages, NULL) == 0)
         return;
     br_note("cannot start the thread that relays to systemd: raise TasksMax in the unit");
