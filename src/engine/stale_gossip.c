@@ -82,8 +82,8 @@ static bool owes_refutation(const struct bruit_engine *engine, uint32_t slot, ui
 {
     const struct br_core *core = &engine->core;
     uint32_t queued = br_ring_count(&engine->raw_sends);
-    return br_watch_is_on(&engine->watch) && core->view.state[slot] == BRUIT_ALIVE &&
-           core->view.incarnation[slot] > incarnation &&
+    bool answers = br_watch_is_on(&engine->watch) || (slot == core->self && core->config.repeats_refutations);
+    return answers && core->view.state[slot] == BRUIT_ALIVE && core->view.incarnation[slot] > incarnation &&
            (slot == core->self ? queued < OWN_ANSWERS_MAX : queued == 0 && !br_process_is_restarting(core, slot));
 }
 
@@ -112,7 +112,10 @@ void br_hearsay_answer_suspicion(struct bruit_engine *engine, const struct br_su
     /* A suspicion does not name its sender. At an address that nobody advertises, only the accuser can be meant. */
     uint32_t sender = br_engine_member_at(engine, engine->packet_from);
     bool is_live = sender != 0 && br_view_is_live(view, sender); /* a failed member's address may have a new holder */
-    br_engine_send_raw(engine, engine->packet_from, sender != 0 ? 0 : br_heartbeat_id(suspect->from),
+    /* A transport over TCP sends from a port at which nobody listens. */
+    uint32_t accuser = sender == 0 && core->config.repeats_refutations ? br_view_find_text(view, suspect->from) : 0;
+    struct bruit_addr to = accuser != 0 ? br_core_addr(core, accuser) : *engine->packet_from;
+    br_engine_send_raw(engine, &to, sender != 0 ? 0 : br_heartbeat_id(suspect->from),
                        is_live ? br_core_name(core, sender) : suspect->from, br_writer_bytes(&w));
 }
 

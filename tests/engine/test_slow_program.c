@@ -1,5 +1,5 @@
 /* What a program with its own threads and queues needs: syncs that wait for it, packed messages, pings and names. */
-#include "support/world.h"
+#include "support/peer.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -236,6 +236,30 @@ static void test_a_datagram_names_its_recipient(void **state)
     world_free(w);
 }
 
+static void test_a_member_can_repeat_its_refutation_to_an_accuser_that_sends_from_any_port(void **state)
+{
+    struct br_alive alive;
+    (void)state;
+    for (int repeats = 0; repeats < 2; repeats++) {
+        w = world_new(3);
+        w->config.repeats_refutations = repeats;
+        w->config.probe_interval = 0;
+        world_cluster(w, 1);
+        struct peer *peer = peer_new(w, 0, "peer", 1);
+        peer_alive(peer, 1);
+        peer->from.port++;
+        for (int round = 0; round < 2; round++) {
+            peer_suspect(peer, "n0", 1, "peer");
+            assert_int_equal(peer_send(peer), 0);
+            world_run(w, 3 * BRUIT_SECOND);
+            peer_hear(peer);
+            assert_int_equal(peer_heard_alive(peer, "n0", &alive), round == 0 || repeats);
+        }
+        peer_free(peer);
+        world_free(w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -244,6 +268,7 @@ int main(void)
         cmocka_unit_test(test_a_sync_that_nobody_resumes_ends_at_its_timeout),
         cmocka_unit_test(test_a_datagram_takes_as_many_messages_as_fit),
         cmocka_unit_test(test_only_the_named_member_answers_a_ping),
+        cmocka_unit_test(test_a_member_can_repeat_its_refutation_to_an_accuser_that_sends_from_any_port),
         cmocka_unit_test(test_a_datagram_names_its_recipient),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
