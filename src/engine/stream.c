@@ -393,7 +393,8 @@ void br_streams_closed(struct bruit_engine *engine, uint32_t number, int error, 
     struct br_stream *stream = br_streams_find(&engine->streams, number);
     if (stream == NULL)
         return;
-    if (error == 0 && stream->pause == BR_PAUSE_BEFORE_MERGE && stream->purpose != BR_STREAM_THEIRS) {
+    bool is_by_peer = error == 0 || error == BRUIT_ERESET;
+    if (is_by_peer && stream->pause == BR_PAUSE_BEFORE_MERGE && stream->purpose != BR_STREAM_THEIRS) {
         stream->is_open_withheld = true; /* the peer closes behind its answer, which the module has yet to accept */
         stream->out_sent = stream->out.bytes.size;
         return;

@@ -141,7 +141,7 @@ void br_stream_receive(struct bruit_engine *engine, struct br_stream *stream);
 /* Answers a stream that they have begun without TLS, which we require. */
 void br_stream_refuse_plain(struct bruit_engine *engine, struct br_stream *stream);
 
-/* ---- sync_pause.c, for stream_message.c ---- */
+/* ---- sync_pause.c ---- */
 
 /*
  * Offers the sync to a module's on_sync(). `theirs` is NULL before our request. After true, the caller must stop:
@@ -149,6 +149,8 @@ void br_stream_refuse_plain(struct bruit_engine *engine, struct br_stream *strea
  */
 bool br_stream_pause(struct bruit_engine *engine, struct br_stream *stream, const struct br_their_state *theirs,
                      bool join);
+/* Ends the paused syncs whose connections have closed. TLS can no longer tell whether it still trusts their peers. */
+void br_streams_end_detached(struct bruit_engine *engine);
 
 /* ---- stream.c, for tls/: the driver's side of streams and links, as it is inside TLS ---- */
 

@@ -74,3 +74,12 @@ int bruit_sync_resume(struct bruit_engine *engine, uint32_t number, const char *
     stream->refusal = NULL;
     return 0;
 }
+
+void br_streams_end_detached(struct bruit_engine *engine)
+{
+    for (uint32_t i = 0; i < engine->streams.count; i++) {
+        struct br_stream *stream = engine->streams.items[i];
+        if (stream->pause == BR_PAUSE_BEFORE_MERGE && stream->is_open_withheld)
+            br_stream_end(engine, stream, BRUIT_ERESET);
+    }
+}

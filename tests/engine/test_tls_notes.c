@@ -424,6 +424,51 @@ static void test_the_notes_of_a_dropped_authority_give_way(void **state)
     expect_one_key(2);
 }
 
+static uint32_t paused_stream;
+
+static void on_sync(void *self, const struct bruit_sync *sync)
+{
+    (void)self;
+    paused_stream = sync->stream;
+}
+
+static int init_slow_program(void *self, struct bruit_host *host)
+{
+    (void)self;
+    return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks), .on_sync = on_sync});
+}
+
+static int resume_sync(void)
+{
+    int status = bruit_sync_resume(w->nodes[1].engine, paused_stream, NULL, w->now);
+    world_settle(w, 1);
+    return status;
+}
+
+static void test_a_revocation_ends_a_paused_sync_whose_connection_has_closed(void **state)
+{
+    static const struct bruit_module slow = {.struct_size = sizeof slow, .name = "slow", .init = init_slow_program};
+    static const struct bruit_module *const modules[] = {&slow};
+    (void)state;
+    w->config.early_sync_budget = 0;
+    w->config.push_pull_interval = w->config.retry_interval = 0;
+    cluster(1, BRUIT_TLS_REQUIRE);
+    w->config.modules = modules;
+    w->config.module_count = 1;
+    provide(world_add(w), "ca", "n1");
+    start(1, BRUIT_TLS_REQUIRE);
+    for (int revokes = 0; revokes < 2; revokes++) {
+        assert_int_equal(world_join(w, 1, 0), 0);
+        world_run(w, BRUIT_SECOND / 10);
+        assert_int_equal(resume_sync(), 0);
+        world_run(w, BRUIT_SECOND / 10);
+        if (revokes)
+            assert_int_equal(revoke_member(1, "admin", "n0"), 0);
+        assert_int_equal(resume_sync(), revokes ? BRUIT_ENOENT : 0);
+        assert_int_equal(world_last_event(w, 1, BRUIT_EVENT_JOIN_DONE)->contacted, !revokes);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -442,6 +487,7 @@ int main(void)
         TEST(test_only_a_ban_of_its_present_key_makes_a_member_leave),
         TEST(test_a_member_at_off_is_no_refusal_for_one_at_accept),
         TEST(test_a_crl_bans_all_below_an_intermediate),
+        TEST(test_a_revocation_ends_a_paused_sync_whose_connection_has_closed),
         TEST(test_a_revocation_survives_a_restart),
         TEST(test_a_replaced_note_stays_on_the_disk_until_its_successor_is_there),
         TEST(test_the_notes_of_a_dropped_authority_give_way),

@@ -166,6 +166,7 @@ void br_bans_shut_out(struct br_tls *tls)
         if (tunnel->stage >= BR_TUNNEL_HELLO && tunnel->stage != BR_TUNNEL_ENDING && br_bans_cover_peer(tunnel))
             br_bans_refuse_peer(tunnel);
     }
+    br_streams_end_detached(tls->engine);
     for (size_t i = 0; i < tls->engine->host_count; i++)
         if (tls->engine->hosts[i].on_revocation != NULL)
             tls->engine->hosts[i].on_revocation(tls->engine->hosts[i].state);
