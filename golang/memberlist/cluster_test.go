@@ -118,8 +118,9 @@ func TestRefusedMembersAndStatesStayOut(t *testing.T) {
 	if err := shy.join(b); !strings.Contains(fmt.Sprint(err), "no merges today") {
 		t.Fatal(err)
 	}
-	shy.has(t, 1, "NotifyMerge [b a banned late]")
-	shy.has(t, 0, "MergeRemoteState of b/4 true")
+	shy.awaits(t, "NotifyMerge [b a banned late]")
+	eventually(t, "the time for an early sync", func() bool { return len(b.noted("NotifyPingComplete shy")) > 1 })
+	shy.has(t, 0, "MergeRemoteState")
 
 	rival := start(t, "b")
 	rival.join(a)

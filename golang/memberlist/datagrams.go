@@ -64,7 +64,7 @@ func (m *Memberlist) takeDatagram(from netip.AddrPort, borrowed []byte) {
 func (m *Memberlist) onDatagram(d engine.Datagram) {
 	switch {
 	case m.sockets == nil:
-		m.queueFor(d.To, func() { m.send(d) })
+		m.enqueue(d)
 	case d.WantsRefusal:
 		go m.sendForRefusal(d)
 	default:
@@ -72,22 +72,19 @@ func (m *Memberlist) onDatagram(d engine.Datagram) {
 	}
 }
 
-// queueFor has a worker for each recipient, because an application's transport may dial a dead host in WriteTo.
-func (m *Memberlist) queueFor(to netip.AddrPort, write func()) {
+// enqueue has a worker for each recipient, because an application's transport may dial a dead host in WriteTo.
+func (m *Memberlist) enqueue(d engine.Datagram) {
 	const recipientsMax, waitingMax = 4096, 64
-	if m.senders[to] == nil && len(m.senders) < recipientsMax {
-		m.senders[to] = new(worker)
+	if m.senders[d.To] == nil && len(m.senders) < recipientsMax {
+		m.senders[d.To] = new(worker)
 	}
-	if sender := m.senders[to]; sender != nil {
-		sender.offer(waitingMax, m.whileRunning(write))
+	if sender := m.senders[d.To]; sender != nil {
+		sender.offer(waitingMax, m.whileRunning(func() { m.send(d) }))
 	}
 }
 
 func (m *Memberlist) dropIdleSenders() {
-	maps.DeleteFunc(m.senders, func(_ netip.AddrPort, sender *worker) bool {
-		_, unfinished := sender.progress()
-		return unfinished == 0
-	})
+	maps.DeleteFunc(m.senders, func(_ netip.AddrPort, sender *worker) bool { return sender.isIdle() })
 }
 
 // whenSent calls then when the datagrams of this turn and those of the workers are written, or stuck.

@@ -65,15 +65,31 @@ func (m *Memberlist) resolve(seed string) (name string, addrs []netip.AddrPort, 
 	return name, addrs, err
 }
 
-func (m *Memberlist) joinOne(addr netip.AddrPort, name string) error {
-	result := make(chan error, 1)
-	return m.overNewStream(&stream{peer: addr}, name, result, func() engine.Code {
+// joinOne dials first. So the caller gets the transport's own error, and dead hosts take no place in the engine.
+func (m *Memberlist) joinOne(addr netip.AddrPort, name string) (err error) {
+	if name == "" && m.config.RequireNodeNames {
+		return errNameRequired
+	}
+	s, result := &stream{peer: netip.AddrPortFrom(addr.Addr().WithZone(""), addr.Port())}, make(chan error, 1)
+	if s.conn, err = m.dial(Address{Addr: addr.String(), Name: name}); err != nil {
+		return err
+	}
+	if err = m.request(func() engine.Code {
 		request, code := m.engine.Join(addr, "")
 		if code == engine.OK {
-			m.joins[request] = result
+			m.joins[request], m.this.dialled = result, s
 		}
 		return code
-	})
+	}); err != nil {
+		s.conn.Close()
+		return err
+	}
+	select {
+	case err = <-result:
+		return err
+	case <-m.ended:
+		return errShutdown
+	}
 }
 
 func (m *Memberlist) onJoined(request int32, err error) {

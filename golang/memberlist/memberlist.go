@@ -125,6 +125,7 @@ func (m *Memberlist) UpdateNode(timeout time.Duration) error {
 // Leave tells the cluster that this member goes, and waits until gossip has spread that. A timeout of 0 is none.
 // The member goes on answering until Shutdown. Further calls do nothing.
 func (m *Memberlist) Leave(timeout time.Duration) error {
+	m.gossipLast()
 	var spread chan struct{}
 	if err := m.request(func() engine.Code {
 		if m.left != nil {
@@ -171,6 +172,7 @@ func (m *Memberlist) Shutdown() error {
 		for number := range m.streams {
 			m.onClose(number)
 		}
+		m.engine.Free()
 		m.engine = nil
 		m.turned.Broadcast()
 	})

@@ -52,8 +52,19 @@ func (m *Memberlist) SendToUDP(to *Node, msg []byte) error { return m.SendBestEf
 func (m *Memberlist) SendToTCP(to *Node, msg []byte) error { return m.SendReliable(to, msg) }
 
 func (m *Memberlist) sendOverStream(to netip.AddrPort, name string, message []byte) error {
-	s := &stream{peer: to, written: make(chan error, 1)}
-	return m.overNewStream(s, name, s.written, func() engine.Code { return m.engine.Deliver(to, message) })
+	if name == "" && m.config.RequireNodeNames {
+		return errNameRequired
+	}
+	var frame []byte
+	if err := m.request(func() (code engine.Code) { frame, code = m.engine.Frame(to, message); return code }); err != nil {
+		return err
+	}
+	conn, err := m.dial(Address{Addr: to.String(), Name: name})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	return m.writeStream(conn, frame)
 }
 
 // sendPacked sends the messages in as few datagrams as hold them. A transport over TCP takes larger packets than the
@@ -101,28 +112,23 @@ func (m *Memberlist) gossip() {
 		if c.EncryptionEnabled() {
 			room -= seal + padding*int(engine.Bit(c.ProtocolVersion == 1))
 		}
-		var messages [][]byte
-		for _, message := range c.Delegate.GetBroadcasts(messageOverhead, room) {
-			messages = append(messages, slices.Clone(message))
-		}
-		if len(messages) > 0 {
-			m.gossipTo(target, messages)
+		messages := c.Delegate.GetBroadcasts(messageOverhead, room)
+		if err := m.sendPacked(target.addrPort(), Address{Name: target.Name}, messages); err != nil {
+			m.logf("ERR", "Failed to send gossip to %s: %v", target.Address(), err)
 		}
 	}
 	m.measure(time.Since(began), "gossip")
 }
 
-func (m *Memberlist) gossipTo(target *Node, messages [][]byte) {
-	write := func() {
-		if err := m.sendPacked(target.addrPort(), Address{Name: target.Name}, messages); err != nil {
-			m.logf("ERR", "Failed to send gossip to %s: %v", target.Address(), err)
+// gossipLast sends as many broadcasts as memberlist's leave takes along. The engine's may end before the next round.
+func (m *Memberlist) gossipLast() {
+	var rounds worker
+	rounds.add(func() {
+		for range m.config.RetransmitMult {
+			m.gossip()
 		}
-	}
-	if m.sockets != nil {
-		write()
-	} else {
-		m.turn(func() { m.queueFor(target.addrPort(), write) })
-	}
+	})
+	rounds.flush()
 }
 
 // pick returns up to count other live members, at random.

@@ -106,7 +106,6 @@ func (m *Memberlist) numbers() map[string]int64 {
 		"verify_incoming": bit(c.GossipVerifyIncoming), "verify_outgoing": bit(c.GossipVerifyOutgoing),
 		"compression": bit(c.EnableCompression), "stream_pings": bit(!c.DisableTcpPings),
 		"seed": rand.Int64(), "wall_clock": time.Now().UnixNano(), "memory_max": 1 << 30, "streams_max": 4096,
-		"retry_interval": 0, // the application decides whom to join
 
 		"probe_interval":     probe,
 		"probe_timeout":      within(m, "ProbeTimeout", c.ProbeTimeout, 1, cmp.Or(time.Duration(probe), engine.Year)-1),

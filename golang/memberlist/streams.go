@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"os"
 	"sync"
 	"syscall"
 	"time"
@@ -21,14 +20,15 @@ type stream struct {
 	number    int32
 	peer      netip.AddrPort
 	began     time.Time
-	writer    worker     // dials, writes and closes
-	conn      net.Conn   // belongs to the writer; nil until the dial has succeeded
-	unsent    int        // chunks
-	written   chan error // for SendReliable, or nil
+	writer    worker   // dials, writes and closes
+	conn      net.Conn // belongs to the writer; nil until the dial has succeeded
 	keepAlive sync.Once
 }
 
 func (m *Memberlist) dial(to Address) (conn net.Conn, err error) {
+	if m.hasEnded() {
+		return nil, errShutdown
+	}
 	if aware, ok := m.transport.(NodeAwareTransport); ok {
 		conn, err = aware.DialAddressTimeout(to, m.streamTimeout())
 	} else {
@@ -41,41 +41,10 @@ func (m *Memberlist) dial(to Address) (conn net.Conn, err error) {
 	return conn, nil
 }
 
-// overNewStream dials before it makes a request that opens a stream, and waits for the result. So the caller gets the
-// transport's own error, and calls to dead hosts take no place in the engine's tables.
-func (m *Memberlist) overNewStream(s *stream, name string, result chan error, request func() engine.Code) (err error) {
-	if name == "" && m.config.RequireNodeNames {
-		return errNameRequired
-	}
-	if m.hasEnded() {
-		return errShutdown
-	}
-	if s.conn, err = m.dial(Address{Addr: s.peer.String(), Name: name}); err != nil {
-		return err
-	}
-	if err = m.request(func() engine.Code {
-		code := request()
-		if code == engine.OK {
-			m.this.dialled = s
-		}
-		return code
-	}); err != nil || s.number == 0 {
-		s.conn.Close()
-	}
-	if err != nil {
-		return err
-	}
-	select {
-	case err = <-result:
-		return err
-	case <-m.ended:
-		return errShutdown
-	}
-}
-
+// onOpen takes the connection that Join has dialled, or dials one.
 func (m *Memberlist) onOpen(number int32, to netip.AddrPort) {
 	s := m.this.dialled
-	if s == nil || s.number != 0 || s.peer.Addr().WithZone("") != to.Addr() || s.peer.Port() != to.Port() {
+	if s == nil || s.number != 0 || s.peer != to {
 		s = &stream{peer: to}
 	}
 	s.number, s.began, m.streams[number] = number, time.Now(), s
@@ -86,7 +55,7 @@ func (m *Memberlist) onOpen(number int32, to netip.AddrPort) {
 		}
 		if err != nil {
 			m.turn(func() { m.end(number, codeOf(err)) })
-		} else if m.turn(func() { m.engine.Opened(number) }) == nil && s.written == nil {
+		} else if m.turn(func() { m.engine.Opened(number) }) == nil {
 			go m.read(s)
 		}
 	})
@@ -135,39 +104,26 @@ func (m *Memberlist) read(s *stream) {
 
 func (m *Memberlist) onSend(number int32, chunk []byte, isWatched bool) {
 	s := m.streams[number]
-	s.unsent++
 	s.writer.add(func() {
 		if isWatched && m.settings.Numbers["watch"] == engine.WatchOn {
 			s.keepAlive.Do(func() { hastenKeepAlive(s.conn) })
 		}
-		s.conn.SetWriteDeadline(time.Now().Add(m.streamTimeout()))
-		size, err := s.conn.Write(chunk)
-		m.count(size, "tcp", "sent")
-		m.turn(func() { m.afterWrite(s, err) })
+		err := m.writeStream(s.conn, chunk)
+		m.turn(func() {
+			if err != nil {
+				m.end(number, codeOf(err))
+			} else {
+				m.engine.Sent(number)
+			}
+		})
 	})
 }
 
-// afterWrite ends SendReliable after its last chunk. To wait for the peer's close would be to wait for its NotifyMsg.
-func (m *Memberlist) afterWrite(s *stream, err error) {
-	if err != nil {
-		s.conclude(err)
-		m.end(s.number, codeOf(err))
-		return
-	}
-	m.engine.Sent(s.number)
-	m.engine.Pull()
-	if s.unsent--; s.unsent == 0 && s.written != nil && m.streams[s.number] != nil {
-		s.conclude(nil)
-		m.end(s.number, engine.OK)
-	}
-}
-
-// conclude gives SendReliable the first of its results.
-func (s *stream) conclude(err error) {
-	select {
-	case s.written <- err:
-	default:
-	}
+func (m *Memberlist) writeStream(conn net.Conn, bytes []byte) error {
+	conn.SetWriteDeadline(time.Now().Add(m.streamTimeout()))
+	size, err := conn.Write(bytes)
+	m.count(size, "tcp", "sent")
+	return err
 }
 
 // end reports the end of a connection. The engine ignores streams that it has closed itself.
@@ -182,7 +138,6 @@ func (m *Memberlist) onClose(number int32) {
 	s := m.streams[number]
 	delete(m.streams, number)
 	m.turned.Broadcast()
-	s.conclude(os.ErrDeadlineExceeded)
 	s.writer.add(func() {
 		if s.conn != nil {
 			s.conn.Close()

@@ -18,7 +18,11 @@ type view struct {
 	live      []*Node
 	names     map[netip.AddrPort]string
 	lost      []lostMember
+	changes   []change // that Config.Events has yet to hear of
 }
+
+// change is a join if before is nil, and a leave if after is.
+type change struct{ before, after *Node }
 
 type entry struct {
 	engine.Member
@@ -112,17 +116,19 @@ func (m *Memberlist) onChanged(member engine.Member, isForgotten bool) {
 	switch node := nodeOf(member.Identity); {
 	case isLive && e.node == nil:
 		e.node, v.live = node, append(v.live, node)
-		m.notify(EventDelegate.NotifyJoin, node)
+		m.notify(change{nil, node})
 		if !isSelf {
 			v.noteFound(member.Name)
 			m.renewPayload()
 			m.renewStreamPing(e)
 		}
-	case isLive && before.Meta != member.Meta:
+	case isLive && before != member.Identity:
+		if before.Meta != member.Meta {
+			m.notify(change{e.node, node})
+		}
 		v.live[slices.Index(v.live, e.node)], e.node = node, node
-		m.notify(EventDelegate.NotifyUpdate, node)
 	case !isLive && e.node != nil:
-		m.notify(EventDelegate.NotifyLeave, e.node)
+		m.notify(change{e.node, nil})
 		v.live = slices.DeleteFunc(v.live, func(other *Node) bool { return other == e.node })
 		if e.node = nil; NodeStateType(member.State) == StateDead && !member.HasCrashed {
 			v.noteLost(member.Identity)
@@ -130,10 +136,40 @@ func (m *Memberlist) onChanged(member engine.Member, isForgotten bool) {
 	}
 }
 
-// notify never drops an event, because the application builds its own list from them.
-func (m *Memberlist) notify(method func(EventDelegate, *Node), node *Node) {
-	if delegate := m.config.Events; delegate != nil {
-		m.events.add(m.whileRunning(func() { method(delegate, node) }))
+// notify combines the changes of a member once the delegate is far behind. That bounds the backlog, and the list that
+// the application builds from its events still ends right.
+func (m *Memberlist) notify(c change) {
+	v := &m.view
+	if m.config.Events == nil {
+		return
+	}
+	for i := len(v.changes) - 1; i >= backlogMax && c.before != nil; i-- {
+		if older := v.changes[i]; older.after != nil && older.after.Name == c.before.Name {
+			c.before, v.changes = older.before, slices.Delete(v.changes, i, i+1)
+			break
+		}
+	}
+	if c != (change{}) {
+		v.changes = append(v.changes, c)
+		// The limit leaves a job for each change, beside the conflicts and the running job.
+		m.events.offer(len(v.changes)+backlogMax+1, m.whileRunning(m.reportChange))
+	}
+}
+
+func (m *Memberlist) reportChange() {
+	var c change
+	m.view.Lock()
+	if len(m.view.changes) > 0 {
+		c, m.view.changes = m.view.changes[0], m.view.changes[1:]
+	}
+	m.view.Unlock()
+	switch {
+	case c.before != nil && c.after != nil:
+		m.config.Events.NotifyUpdate(c.after)
+	case c.after != nil:
+		m.config.Events.NotifyJoin(c.after)
+	case c.before != nil:
+		m.config.Events.NotifyLeave(c.before)
 	}
 }
 

@@ -3,6 +3,7 @@
 package memberlist
 
 import (
+	"cmp"
 	"math"
 	"sync"
 	"time"
@@ -16,6 +17,7 @@ type worker struct {
 	lock     sync.Mutex
 	jobs     []func() // the first one is running
 	finished int
+	next     chan struct{} // closed when the running job ends; nil if nobody waits
 }
 
 func (w *worker) add(job func()) { w.offer(math.MaxInt, job) }
@@ -41,28 +43,30 @@ func (w *worker) run(job func()) {
 		if w.jobs = w.jobs[1:]; len(w.jobs) > 0 {
 			job = w.jobs[0]
 		}
-		w.finished++
+		if w.finished++; w.next != nil {
+			close(w.next)
+			w.next = nil
+		}
 		w.lock.Unlock()
 	}
 }
 
-func (w *worker) progress() (finished, unfinished int) {
+func (w *worker) isIdle() bool {
 	w.lock.Lock()
 	defer w.lock.Unlock()
-	return w.finished, len(w.jobs)
+	return len(w.jobs) == 0
 }
 
 // flush waits for the present jobs. It gives up if none ends for a second, because the running job may be a delegate
 // that has called us, or one that waits for our caller.
 func (w *worker) flush() {
-	done := make(chan struct{})
-	w.add(func() { close(done) })
-	for before := -1; ; {
-		finished, _ := w.progress()
-		if finished == before || await(done, nil, time.Second) {
-			return
-		}
-		before = finished
+	w.lock.Lock()
+	defer w.lock.Unlock()
+	for last, advances := w.finished+len(w.jobs), true; w.finished < last && advances; w.lock.Lock() {
+		w.next = cmp.Or(w.next, make(chan struct{}))
+		next := w.next
+		w.lock.Unlock()
+		advances = await(next, nil, time.Second)
 	}
 }
 

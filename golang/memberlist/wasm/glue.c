@@ -58,6 +58,12 @@ static void on_member(UNUSED void *self, bruit_node node, uint32_t changes)
         go_changed(changes & BRUIT_CHANGE_FORGOTTEN);
 }
 
+/* A quick restart may bring other versions, which on_member() does not report. */
+static void on_process(void *self, bruit_node node)
+{
+    on_member(self, node, 0);
+}
+
 static void on_ack(UNUSED void *self, bruit_node node, bruit_time rtt, struct bruit_bytes payload)
 {
     if (describe_node(node))
@@ -93,7 +99,8 @@ static int init(UNUSED void *self, struct bruit_host *given)
 {
     host = given;
     struct bruit_hooks hooks = {.struct_size = sizeof hooks, .on_unclaimed = go_message, .on_sync = on_sync,
-                                .export_state = go_export_state, .merge_state = go_merge_state, .on_pong = go_pong};
+                                .export_state = go_export_state, .merge_state = go_merge_state, .on_pong = go_pong,
+                                .on_process = on_process};
     return bruit_host_hooks(host, &hooks);
 }
 
@@ -104,7 +111,7 @@ static int init(UNUSED void *self, struct bruit_host *given)
 static void take_settings(struct bruit_config *c)
 {
     SET(bind_port), SET(protocol), SET(delegate_min), SET(delegate_max), SET(delegate_current);
-    SET(seed), SET(wall_clock), SET(memory_max), SET(streams_max), SET(stream_timeout), SET(retry_interval);
+    SET(seed), SET(wall_clock), SET(memory_max), SET(streams_max), SET(stream_timeout);
     SET(probe_interval), SET(probe_timeout), SET(indirect_checks), SET(stream_pings), SET(watch);
     SET(suspicion_mult), SET(suspicion_max_mult), SET(awareness_max), SET(dead_reclaim);
     SET(gossip_interval), SET(gossip_nodes), SET(retransmit_mult), SET(gossip_to_the_dead);
@@ -126,6 +133,8 @@ const char *start(struct bruit_bytes name, const struct bruit_addr *addr, struct
     BR_ASSERT(engine == NULL);
     bruit_config_lan(&c);
     take_settings(&c);
+    c.repeats_refutations = true;
+    c.early_sync_budget = 0; /* an early sync would bring the state that NotifyMerge has just refused */
     c.name = name, c.advertise = *addr, c.meta = meta, c.label = label;
     c.cidrs = cidrs, c.cidr_count = cidr_count, c.modules = modules, c.module_count = 1;
     int status = bruit_engine_new(&engine, &c, &env, now);
@@ -161,6 +170,23 @@ bruit_time pull(uint8_t *buffer, size_t capacity, bruit_time now)
         else if (event.type == BRUIT_EVENT_CONFLICT && describe_node(event.node))
             go_conflict(&event.addr);
     }
+}
+
+int frame(const struct bruit_addr *to, struct bruit_bytes message, bruit_time now)
+{
+    struct bruit_stream_op open, op;
+    int status = bruit_host_deliver(host, to, message, 0);
+    if (status != 0)
+        return status;
+    bool is_opening = bruit_next_stream_op(engine, &open) && open.type == BRUIT_STREAM_OPEN;
+    BR_ASSERT(is_opening);
+    status = bruit_stream_opened(engine, open.stream, now);
+    while (status == 0 && bruit_next_stream_op(engine, &op)) {
+        BR_ASSERT(op.stream == open.stream);
+        go_frame(op.bytes);
+        status = op.type == BRUIT_STREAM_SEND ? bruit_stream_sent(engine, op.stream, now) : BRUIT_ENOMEM;
+    }
+    return status != 0 ? status : bruit_stream_closed(engine, open.stream, 0, now);
 }
 
 void count(void)

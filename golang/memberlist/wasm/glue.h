@@ -11,6 +11,8 @@ const char *start(struct bruit_bytes name, const struct bruit_addr *addr, struct
 int64_t join(const struct bruit_addr *addr, struct bruit_bytes expected, bruit_time now);
 /* Pulls all outputs, and returns the next deadline. */
 bruit_time pull(uint8_t *buffer, size_t capacity, bruit_time now);
+/* Passes the stream of a message to go_frame(). Pull first. Returns 0, or an error. */
+int frame(const struct bruit_addr *to, struct bruit_bytes message, bruit_time now);
 /* Calls go_counts(). */
 void count(void);
 
@@ -33,6 +35,7 @@ bool go_wants_stream_ping(struct bruit_bytes name);
 
 void go_datagram(size_t size, const struct bruit_addr *to, struct bruit_bytes name, uint64_t token, bool wants_refusal);
 void go_stream(unsigned type, uint32_t stream, const struct bruit_addr *to, struct bruit_bytes bytes, bool is_watched);
+void go_frame(struct bruit_bytes chunk);
 void go_joined(uint32_t request, int error, struct bruit_bytes text);
 void go_spread(bool is_leave);
 

@@ -35,6 +35,8 @@ type Config struct {
 
 // Engine is one member of a cluster, without input or output.
 type Engine struct {
+	Free func() // gives the memory back; no call may follow
+
 	hooks                Hooks
 	numbers              map[string]int64
 	born                 time.Time
@@ -45,7 +47,7 @@ type Engine struct {
 	described            []Member
 	keys                 map[pointer]cipher.AEAD
 	lastKey              pointer
-	state                []byte // during Resume
+	state, frame         []byte // during Resume, and during Frame
 	counts               Counts
 }
 
@@ -54,6 +56,7 @@ func New(c Config, hooks Hooks) (*Engine, error) {
 	e := &Engine{hooks: hooks, numbers: c.Numbers, born: time.Now(), keys: map[pointer]cipher.AEAD{}}
 	e.code = wasm.New(imports{e})
 	e.memory = e.code.Xmemory().Slice()
+	e.Free = moveOffHeap(e.memory)
 	e.code.X_initialize()
 	e.packet = e.code.Xmalloc(DatagramMax + 8)
 	var cidrs []byte
@@ -64,6 +67,7 @@ func New(c Config, hooks Hooks) (*Engine, error) {
 	}
 	if why := e.code.Xstart(e.putBytes([]byte(c.Name)), e.putAddr(c.Advertise), e.putBytes(c.Meta),
 		e.putBytes([]byte(c.Label)), e.put(cidrs), int32(len(c.Allowed)), e.now()); why != 0 {
+		defer e.Free()
 		return nil, errors.New(e.stringAt(why))
 	}
 	return e, nil
@@ -146,12 +150,19 @@ func (e *Engine) Ping(to netip.AddrPort, name string, number uint16) Code {
 	return e.code.Xbruit_host_ping(e.host, e.putAddr(to), e.putBytes([]byte(name)), int32(number))
 }
 
-func (e *Engine) Deliver(to netip.AddrPort, message []byte) Code {
+// Frame returns all bytes of a stream that carries the message. It plays a connection that takes them at once, so
+// that slow peers cannot use up the few streams that the engine allows for messages.
+func (e *Engine) Frame(to netip.AddrPort, message []byte) ([]byte, Code) {
 	if len(message) > MessageMax {
-		return TooBig
+		return nil, TooBig
 	}
-	e.code.Xbruit_host_input(e.host, e.now())
-	return e.code.Xbruit_host_deliver(e.host, e.putAddr(to), e.putBytes(message), 0)
+	now := e.now() // the clock stands still, so that the engine begins nothing else meanwhile
+	e.code.Xbruit_host_input(e.host, now)
+	e.code.Xpull(e.packet, DatagramMax+8, now)
+	code := e.code.Xframe(e.putAddr(to), e.putBytes(message), now)
+	frame := e.frame
+	e.frame = nil
+	return frame, code
 }
 
 // Pack returns a datagram with the first messages and their number, or a Code in place of the number.

@@ -9,7 +9,7 @@ import (
 
 // The glue asserts that an instance starts one engine.
 func TestAFailedAssertionKeepsItsText(t *testing.T) {
-	numbers := map[string]int64{"protocol": 2, "memory_max": 1 << 24, "packet_size_max": 1400, "probe_interval": 0, "retry_interval": 0}
+	numbers := map[string]int64{"protocol": 2, "memory_max": 1 << 24, "packet_size_max": 1400, "probe_interval": 0}
 	for _, name := range regexp.MustCompile(`\w+`).FindAllString(`bind_port delegate_min delegate_max delegate_current seed
 		wall_clock streams_max stream_timeout probe_timeout indirect_checks stream_pings watch suspicion_mult
 		suspicion_max_mult awareness_max dead_reclaim gossip_interval gossip_nodes retransmit_mult gossip_to_the_dead

@@ -99,6 +99,7 @@ func (e imports) Xgo_started(engine, host pointer) { e.engine, e.host = engine, 
 func (e imports) Xgo_changed(isForgotten int32)    { e.hooks.Changed(e.members()[0], isForgotten != 0) }
 func (e imports) Xgo_conflict(claimant pointer)    { e.hooks.Conflict(e.identity(), e.addrAt(claimant)) }
 func (e imports) Xgo_admits() int32                { return Bit(e.hooks.Admits(e.identity())) }
+func (e imports) Xgo_frame(chunk pointer)          { e.frame = append(e.frame, e.bytesAt(chunk)...) }
 func (e imports) Xgo_spread(isLeave int32)         { e.hooks.Spread(isLeave != 0) }
 func (e imports) Xgo_pong(_, number int32)         { e.hooks.Pong(uint16(number)) }
 func (e imports) Xgo_export_state(out, _ pointer)  { e.setBytes(out, e.state) }

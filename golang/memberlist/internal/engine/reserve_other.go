@@ -1,0 +1,5 @@
+//go:build !unix
+
+package engine
+
+func moveOffHeap(*[]byte) (free func()) { return func() {} }

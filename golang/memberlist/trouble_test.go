@@ -1,0 +1,137 @@
+package memberlist
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/memberlist/internal/engine"
+)
+
+// oddTransport lets a test replace each connection, and delay or drop each datagram.
+type oddTransport struct {
+	Transport
+	wrap   func(net.Conn) net.Conn
+	passes func(datagram []byte) bool
+}
+
+func (o oddTransport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+	conn, err := o.Transport.DialTimeout(addr, timeout)
+	if err == nil && o.wrap != nil {
+		conn = o.wrap(conn)
+	}
+	return conn, err
+}
+
+func (o oddTransport) WriteTo(datagram []byte, addr string) (time.Time, error) {
+	if o.passes != nil && !o.passes(datagram) {
+		return time.Now(), nil
+	}
+	return o.Transport.WriteTo(datagram, addr)
+}
+
+func over(t *testing.T, o oddTransport) func(*Config, *app) {
+	o.Transport = loopbackTransport(t, 0)
+	return func(c *Config, _ *app) { c.Transport, c.EnableCompression, c.TCPTimeout = o, false, time.Hour }
+}
+
+func TestHungPeersHoldUpNoOtherMessage(t *testing.T) {
+	t.Parallel()
+	var dials atomic.Int32
+	b := start(t, "b")
+	a := start(t, "a", over(t, oddTransport{wrap: func(conn net.Conn) net.Conn {
+		if dials.Add(1) <= 70 {
+			conn.Close()
+			conn, _ = net.Pipe()
+			t.Cleanup(func() { conn.Close() })
+		}
+		return conn
+	}}))
+	for range 70 {
+		go a.SendReliable(b.LocalNode(), []byte("stuck"))
+	}
+	eventually(t, "all dials", func() bool { return dials.Load() == 70 })
+	go a.SendReliable(b.LocalNode(), []byte("healthy"))
+	b.awaits(t, "healthy")
+}
+
+type resetting struct{ net.Conn }
+
+func (r resetting) Read(buffer []byte) (int, error) {
+	size, _ := io.ReadFull(r.Conn, buffer)
+	return size, syscall.ECONNRESET
+}
+
+func TestAResetBehindTheAnswerFailsNoJoin(t *testing.T) {
+	t.Parallel()
+	must(t, start(t, "a", over(t, oddTransport{wrap: func(c net.Conn) net.Conn { return resetting{c} }})).join(start(t, "b")))
+}
+
+func TestAcksDoNotWaitBehindBroadcasts(t *testing.T) {
+	t.Parallel()
+	isStuck, release := make(chan struct{}), make(chan struct{})
+	defer close(release)
+	b, a := start(t, "b"), start(t, "a", over(t, oddTransport{passes: func(datagram []byte) bool {
+		if strings.Contains(string(datagram), "slow news") {
+			close(isStuck)
+			<-release
+		}
+		return true
+	}}))
+	must(t, a.join(b))
+	a.queue.QueueBroadcast(news("slow news"))
+	<-isStuck
+	eventually(t, "an ack", func() bool { return b.ping(a) == nil })
+}
+
+func TestALeaveTakesTheLastBroadcastsAlong(t *testing.T) {
+	t.Parallel()
+	a, b := start(t, "a", func(c *Config, _ *app) { c.GossipInterval = time.Hour }), start(t, "b")
+	must(t, a.join(b))
+	a.queue.QueueBroadcast(news("last"))
+	must(t, errors.Join(a.Leave(0), a.Shutdown()))
+	b.awaits(t, "NotifyMsg last")
+}
+
+func TestARestartWithoutJoinShowsItsVersionAndLearnsTheMembers(t *testing.T) {
+	t.Parallel()
+	version := func(number uint8, port uint16) func(*Config, *app) {
+		return func(c *Config, _ *app) {
+			c.DelegateProtocolVersion, c.DelegateProtocolMax = number, 2
+			c.Transport = oddTransport{Transport: loopbackTransport(t, int(port))}
+		}
+	}
+	a, b := start(t, "a", version(1, 0)), start(t, "b", version(1, 0))
+	must(t, errors.Join(a.join(b), b.Shutdown()))
+	start(t, "b", version(2, b.LocalNode().Port)).awaits(t, "NotifyJoin a")
+	eventually(t, "the new version", func() bool { return a.Members()[1].DCur == 2 })
+	a.has(t, 0, "NotifyUpdate")
+}
+
+func TestTheBacklogOfEventsIsBoundedAndEndsRight(t *testing.T) {
+	t.Parallel()
+	a, release := start(t, "a"), make(chan struct{})
+	a.events.add(func() { <-release })
+	report := func(name, meta string, state NodeStateType) {
+		a.turn(func() {
+			a.onChanged(engine.Member{Identity: engine.Identity{Name: name, Meta: meta}, State: int32(state)}, false)
+		})
+	}
+	for i := range 5000 {
+		report("lasting", fmt.Sprint(i), StateAlive)
+		report(fmt.Sprint("brief", i), "", StateAlive)
+		report(fmt.Sprint("brief", i), "", StateLeft)
+	}
+	if len(a.view.changes) > backlogMax+2 || len(a.events.jobs) > 3*backlogMax {
+		t.Error(len(a.view.changes), len(a.events.jobs))
+	}
+	close(release)
+	a.awaits(t, "NotifyUpdate lasting 4999")
+	a.has(t, len(a.noted("NotifyJoin brief")), "NotifyLeave brief")
+}
