@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	metrics "github.com/hashicorp/go-metrics/compat"
+	"github.com/armon/go-metrics"
 )
 
 func TestALifeOverEachTransport(t *testing.T) {
@@ -135,6 +135,7 @@ func TestAChangeOfTheKeyringHoldsAtOnce(t *testing.T) {
 	if start(t, "b", with(next)).join(a) == nil || start(t, "c").join(a) == nil {
 		t.Fatal("joined without the key")
 	}
+	a.awaits(t, "[ERR]")
 	ring := a.config.Keyring
 	must(t, errors.Join(ring.AddKey(next), ring.UseKey(next), ring.RemoveKey(old), start(t, "d", with(next)).join(a)))
 	if start(t, "e", with(old)).join(a) == nil || a.NumMembers() != 2 {

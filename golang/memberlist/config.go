@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	metrics "github.com/hashicorp/go-metrics/compat"
+	"github.com/hashicorp/memberlist/internal/metrics"
 )
 
 // The versions of the wire protocol. Members announce version 2 by default, and understand the whole range.
@@ -74,7 +74,7 @@ type Config struct {
 	Ping                    PingDelegate
 	Alive                   AliveDelegate
 
-	DNSConfigPath string // a file in the format of resolv.conf, for the names given to Join
+	DNSConfigPath string // has no effect: Join uses the resolver of the system
 
 	// Set at most one of these two. Without either, the log goes to standard error.
 	LogOutput io.Writer

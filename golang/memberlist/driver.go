@@ -133,6 +133,9 @@ func (m *Memberlist) onTrace(level int32, record, text string) {
 	if record == "member_vetoed" || (record == "misuse" && strings.Contains(text, "bruit_status_module")) {
 		return
 	}
+	if record == "packet_dropped" || record == "stream_dropped" {
+		level = 1 // an operator has no other sign of a member with the wrong label or key
+	}
 	text, _, _ = strings.Cut(text, ": sending ") // the engine's ways round a bad path do not hold for our messages
 	m.afterTurn(func() {
 		m.logf([...]string{1: "ERR", "WARN", "INFO", "DEBUG"}[level], "%s", text)

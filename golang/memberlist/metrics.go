@@ -6,9 +6,8 @@ import (
 	"slices"
 	"time"
 
-	metrics "github.com/hashicorp/go-metrics/compat"
-
 	"github.com/hashicorp/memberlist/internal/engine"
+	"github.com/hashicorp/memberlist/internal/metrics"
 )
 
 // labels have no spare capacity, because go-metrics appends to them in any goroutine.
@@ -16,20 +15,20 @@ func (m *Memberlist) labels() []metrics.Label { return slices.Clip(m.config.Metr
 
 func (m *Memberlist) count(more int, group, name string) {
 	if more > 0 {
-		metrics.IncrCounterWithLabels([]string{"memberlist", group, name}, float32(more), m.labels())
+		metrics.Count([]string{"memberlist", group, name}, float32(more), m.labels())
 	}
 }
 
 func (m *Memberlist) measure(took time.Duration, name string) {
-	metrics.MeasureSinceWithLabels([]string{"memberlist", name}, time.Now().Add(-took), m.labels())
+	metrics.MeasureSince([]string{"memberlist", name}, time.Now().Add(-took), m.labels())
 }
 
 func (m *Memberlist) gauge(value int64, group, name string, more ...metrics.Label) {
-	metrics.SetGaugeWithLabels([]string{"memberlist", group, name}, float32(value), append(m.labels(), more...))
+	metrics.Gauge([]string{"memberlist", group, name}, float32(value), append(m.labels(), more...))
 }
 
 func (m *Memberlist) sample(value int64, group, name string) {
-	metrics.AddSampleWithLabels([]string{"memberlist", group, name}, float32(value), m.labels())
+	metrics.Sample([]string{"memberlist", group, name}, float32(value), m.labels())
 }
 
 // reportCounts reports what the engine has counted since the last call.

@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	metrics "github.com/hashicorp/go-metrics/compat"
 	sockaddr "github.com/hashicorp/go-sockaddr"
+	"github.com/hashicorp/memberlist/internal/metrics"
 )
 
 // NetTransportConfig holds the settings of a [NetTransport].
@@ -116,7 +116,7 @@ func (t *NetTransport) read(socket *net.UDPConn, buffer []byte) error {
 	if err != nil || size == 0 {
 		return err
 	}
-	metrics.IncrCounterWithLabels([]string{"memberlist", "udp", "received"}, float32(size), t.config.MetricLabels)
+	metrics.Count([]string{"memberlist", "udp", "received"}, float32(size), t.config.MetricLabels)
 
 	// A socket on all interfaces reports an IPv4 sender as ::ffff:a.b.c.d.
 	from = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())

@@ -65,7 +65,7 @@ func (m *Memberlist) translateSettings() error {
 	}
 	ip, _ := netip.AddrFromSlice(raw)
 	if ip != dialable(ip) {
-		m.cannotHonour("AdvertiseAddr", "%v reaches only the caller's own host, so this member advertises %v", ip, dialable(ip))
+		m.cannotHonour("BindAddr", "advertising 127.0.0.1 in place of %v; for other hosts, set AdvertiseAddr", ip)
 	}
 	s.Advertise, s.Meta = netip.AddrPortFrom(dialable(ip), uint16(cmp.Or(port, c.BindPort))), m.ownMeta()
 	for _, network := range c.CIDRsAllowed {
@@ -85,13 +85,10 @@ func (m *Memberlist) translateSettings() error {
 	return nil
 }
 
-// dialable replaces 0.0.0.0 and ::, which the engine refuses, by the addresses that a kernel takes them for.
+// dialable replaces 0.0.0.0 and ::, which the engine refuses. Go listens for IPv4 on both, and IPv6 may be off.
 func dialable(ip netip.Addr) netip.Addr {
-	switch ip.Unmap() {
-	case netip.IPv4Unspecified():
+	if ip.Unmap().IsUnspecified() {
 		return netip.AddrFrom4([4]byte{127, 0, 0, 1})
-	case netip.IPv6Unspecified():
-		return netip.IPv6Loopback()
 	}
 	return ip
 }

@@ -135,3 +135,10 @@ func TestTheBacklogOfEventsIsBoundedAndEndsRight(t *testing.T) {
 	a.awaits(t, "NotifyUpdate lasting 4999")
 	a.has(t, len(a.noted("NotifyJoin brief")), "NotifyLeave brief")
 }
+
+func TestAnEmptyBindAddrNeedsNoIPv6(t *testing.T) {
+	a := start(t, "a", func(c *Config, _ *app) { c.BindAddr = "" })
+	if must(t, start(t, "b").join(a)); a.LocalNode().Addr.String() != "127.0.0.1" {
+		t.Fatal(a.LocalNode().Addr)
+	}
+}
