@@ -113,6 +113,20 @@ static void test_a_watcher_of_crashes_makes_no_quorum_check(void **state)
     assert_int_equal(engine->watch.roll.number, 0);
 }
 
+static void test_a_watcher_of_crashes_keeps_to_short_timers(void **state)
+{
+    (void)state;
+    w->config.watch = BRUIT_WATCH_CRASHES;
+    w->config.watch_window = 0;
+    w->config.probe_interval = 50 * MS;
+    w->config.probe_timeout = 25 * MS;
+    w->config.suspicion_mult = 2;
+    begin(1);
+    silence(subject, HANGS);
+    assert_in_range(time_until(subject, BRUIT_SUSPECT, S), 0, 200 * MS);
+    assert_in_range(time_until(subject, BRUIT_DEAD, S), 90 * MS, 150 * MS);
+}
+
 /* ---- reports ---- */
 
 static void test_the_flags_that_release_0_4_adds_to_a_report_are_skipped(void **state)
@@ -166,6 +180,7 @@ int main(void)
         TEST(test_a_watcher_of_crashes_waits_for_icmp_beyond_the_window),
         TEST(test_a_watcher_of_crashes_leaves_a_broken_link_to_the_probes),
         TEST(test_a_watcher_of_crashes_makes_no_quorum_check),
+        TEST(test_a_watcher_of_crashes_keeps_to_short_timers),
         TEST(test_the_flags_that_release_0_4_adds_to_a_report_are_skipped),
         TEST(test_a_minority_finds_the_absent_and_fails_them_whenever_memory_is_short),
     };

@@ -50,6 +50,9 @@ static bruit_time window_of(const struct bruit_config *config)
     bruit_time usual = config->profile_suspicion;
     bruit_time window = config->watch == BRUIT_WATCH_FAST ? WINDOW_FAST : br_time_max(WINDOW_MIN, usual / 6);
     bruit_time own = br_time_mul(config->probe_interval, config->suspicion_mult);
+    /* The last questions before a declaration take parts of the window, and would outlast a short suspicion. */
+    if (config->watch == BRUIT_WATCH_CRASHES && own < window)
+        return br_time_max(own, WINDOW_FAST / 3);
     return usual < 1000 || own <= usual ? window : br_time_mul(window / 1000, own / (usual / 1000));
 }
 
