@@ -53,11 +53,15 @@ func TestALifeOverEachTransport(t *testing.T) {
 
 func TestACrashNeedsNoSuspicion(t *testing.T) {
 	t.Parallel()
-	a, b := start(t, "a"), start(t, "b")
+	a, b := start(t, "a", func(c *Config, _ *app) { c.PushPullInterval = 1000 * time.Hour }), start(t, "b")
 	must(t, b.join(a))
 	eventually(t, "time for the links", func() bool { return len(a.noted("NotifyPingComplete b")) > 2 })
 	b.Shutdown()
 	a.awaits(t, "NotifyLeave b")
+
+	// The new process only pings, and refutes the failure of which the ack tells.
+	again := start(t, "b", func(c *Config, _ *app) { c.BindPort = int(b.LocalNode().Port) })
+	eventually(t, "a rejoin", func() bool { again.ping(a); return again.NumMembers() == 2 })
 }
 
 func TestLinksAreMonitoredOnlyWhereAClosedPortIsProof(t *testing.T) {

@@ -57,13 +57,17 @@ func (m *Memberlist) turn(input func()) error {
 // request is a turn whose input can fail. While a table of the engine is full, it tries again after other turns.
 func (m *Memberlist) request(input func() engine.Code) error {
 	result, err := m.lockedTurn(input)
+	m.finishTurn(result)
+	return err
+}
+
+func (m *Memberlist) finishTurn(result turnState) {
 	for _, datagram := range result.datagrams {
 		m.send(datagram)
 	}
 	for _, work := range result.later {
 		work()
 	}
-	return err
 }
 
 func (m *Memberlist) lockedTurn(input func() engine.Code) (result turnState, err error) {

@@ -116,13 +116,16 @@ func (v *view) noteFound(name string) {
 	v.lost = slices.DeleteFunc(v.lost, func(l lostMember) bool { return l.name == name })
 }
 
+// isOurTurn lets about three members of a large cluster join each target.
+func (v *view) isOurTurn(targets int) bool { return rand.IntN(len(v.live)+1) <= 3*targets }
+
 // nextLost prefers recent failures, and waits a tenth of a failure's age between its tries, so that the hosts of
-// earlier rollouts do not delay the end of a partition. In a large cluster, only about three members try.
+// earlier rollouts do not delay the end of a partition.
 func (v *view) nextLost() (lostMember, bool) {
 	v.Lock()
 	defer v.Unlock()
 	v.lost = slices.DeleteFunc(v.lost, func(l lostMember) bool { return time.Since(l.since) > lostFor })
-	isOurTurn := rand.IntN(len(v.live)+1) <= 3*len(v.lost)
+	isOurTurn := v.isOurTurn(len(v.lost))
 	for i := len(v.lost) - 1; isOurTurn && i >= 0; i-- {
 		if l := &v.lost[i]; time.Since(l.due) >= 0 {
 			l.due = time.Now().Add(time.Since(l.since) / 10)
@@ -136,9 +139,13 @@ func (m *Memberlist) reconnectInterval() time.Duration {
 	return 5 * max(time.Duration(m.settings.Numbers["probe_interval"]), 200*time.Millisecond)
 }
 
-// reconnect expects the name, because the address may belong to a member of another cluster by now.
 func (m *Memberlist) reconnect() {
 	if lost, isDue := m.view.nextLost(); isDue {
-		m.turn(func() { m.engine.Join(lost.addr, lost.name) })
+		m.rejoin(lost.addr, lost.name)
 	}
+}
+
+// rejoin expects the name, because the address may belong to a member of another cluster by now.
+func (m *Memberlist) rejoin(addr netip.AddrPort, name string) {
+	m.turn(func() { m.engine.Join(addr, name) })
 }

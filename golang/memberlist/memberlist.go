@@ -26,6 +26,7 @@ type Memberlist struct {
 	sockets   *NetTransport // nil if the transport is the application's own
 	ended     chan struct{}
 	ending    sync.Once
+	framing   sync.Mutex // large messages queue here, so that an ack waits for only one of them
 	warned    sync.Map
 	syncs     atomic.Int32 // that wait for delegates
 	view      view

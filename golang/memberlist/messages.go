@@ -55,15 +55,26 @@ func (m *Memberlist) sendOverStream(to netip.AddrPort, name string, message []by
 	if name == "" && m.config.RequireNodeNames {
 		return errNameRequired
 	}
-	var frame []byte
-	if err := m.request(func() (code engine.Code) { frame, code = m.engine.Frame(to, message); return code }); err != nil {
-		return err
-	}
 	conn, err := m.dial(Address{Addr: to.String(), Name: name})
+	dialled := time.Now()
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
+	var frame []byte
+	m.framing.Lock()
+	result, err := m.lockedTurn(func() (code engine.Code) { frame, code = m.engine.Frame(to, message); return code })
+	m.framing.Unlock()
+	if m.finishTurn(result); err != nil {
+		return err
+	}
+	// The peer drops a connection that stays idle for its timeout, and a later write would seem to succeed.
+	if time.Since(dialled) > m.streamTimeout()/10 {
+		if conn, err = m.dial(Address{Addr: to.String(), Name: name}); err != nil {
+			return err
+		}
+		defer conn.Close()
+	}
 	return m.writeStream(conn, frame)
 }
 

@@ -99,7 +99,7 @@ func TestALeaveTakesTheLastBroadcastsAlong(t *testing.T) {
 	b.awaits(t, "NotifyMsg last")
 }
 
-func TestARestartWithoutJoinShowsItsVersionAndLearnsTheMembers(t *testing.T) {
+func TestAQuickRestartShowsItsVersion(t *testing.T) {
 	t.Parallel()
 	version := func(number uint8, port uint16) func(*Config, *app) {
 		return func(c *Config, _ *app) {
@@ -109,7 +109,7 @@ func TestARestartWithoutJoinShowsItsVersionAndLearnsTheMembers(t *testing.T) {
 	}
 	a, b := start(t, "a", version(1, 0)), start(t, "b", version(1, 0))
 	must(t, errors.Join(a.join(b), b.Shutdown()))
-	start(t, "b", version(2, b.LocalNode().Port)).awaits(t, "NotifyJoin a")
+	must(t, start(t, "b", version(2, b.LocalNode().Port)).join(a))
 	eventually(t, "the new version", func() bool { return a.Members()[1].DCur == 2 })
 	a.has(t, 0, "NotifyUpdate")
 }
@@ -141,4 +141,26 @@ func TestAnEmptyBindAddrNeedsNoIPv6(t *testing.T) {
 	if must(t, start(t, "b").join(a)); a.LocalNode().Addr.String() != "127.0.0.1" {
 		t.Fatal(a.LocalNode().Addr)
 	}
+}
+
+func TestALoneMemberDoesNotJoinACallerThatItRefuses(t *testing.T) {
+	t.Parallel()
+	a, b := start(t, "a", func(_ *Config, a *app) { a.bans = "b" }), start(t, "b")
+	must(t, b.join(a))
+	eventually(t, "three seconds of probes", func() bool { return len(b.noted("NotifyPingComplete")) > 15 })
+	a.has(t, 1, "MergeRemoteState")
+}
+
+func TestAMessageOutlastsALongWaitForTheEngine(t *testing.T) {
+	t.Parallel()
+	dialled, result := make(chan net.Conn, 2), make(chan error)
+	impatient := func(c *Config, _ *app) { c.TCPTimeout = 2 * time.Second }
+	b := start(t, "b", impatient)
+	a := start(t, "a", over(t, oddTransport{wrap: func(c net.Conn) net.Conn { dialled <- c; return c }}), impatient)
+	a.framing.Lock()
+	go func() { result <- a.SendReliable(b.LocalNode(), []byte("late")) }()
+	io.Copy(io.Discard, <-dialled) // until b gives the connection up
+	a.framing.Unlock()
+	must(t, <-result)
+	b.awaits(t, "NotifyMsg late")
 }

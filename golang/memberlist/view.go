@@ -86,12 +86,12 @@ func (v *view) addressOf(addr netip.AddrPort, name string) Address {
 }
 
 // record returns the entry of the member, and what the member was before.
-func (v *view) record(member engine.Member, isForgotten bool) (e *entry, before engine.Identity) {
+func (v *view) record(member engine.Member, isForgotten bool) (e *entry, before engine.Member) {
 	if e = v.known[member.Name]; e == nil {
 		e = new(entry)
 		v.known[member.Name] = e
 	}
-	before, e.Member = e.Identity, member
+	before, e.Member = e.Member, member
 	if v.names[unmapped(before.Addr)] == member.Name && (isForgotten || before.Addr != member.Addr) {
 		delete(v.names, unmapped(before.Addr))
 	}
@@ -122,7 +122,10 @@ func (m *Memberlist) onChanged(member engine.Member, isForgotten bool) {
 			m.renewPayload()
 			m.renewStreamPing(e)
 		}
-	case isLive && before != member.Identity:
+		if NodeStateType(before.State) == StateDead && m.config.PushPullInterval > 0 && v.isOurTurn(1) {
+			m.afterTurn(func() { m.rejoin(member.Addr, member.Name) }) // it may be a new process, which knows nobody
+		}
+	case isLive && before.Identity != member.Identity:
 		if before.Meta != member.Meta {
 			m.notify(change{e.node, node})
 		}

@@ -134,6 +134,7 @@ const char *start(struct bruit_bytes name, const struct bruit_addr *addr, struct
     bruit_config_lan(&c);
     take_settings(&c);
     c.repeats_refutations = true;
+    c.retry_interval = 0;    /* the application decides whom to join */
     c.early_sync_budget = 0; /* an early sync would bring the state that NotifyMerge has just refused */
     c.name = name, c.advertise = *addr, c.meta = meta, c.label = label;
     c.cidrs = cidrs, c.cidr_count = cidr_count, c.modules = modules, c.module_count = 1;

@@ -159,6 +159,7 @@ func (e *Engine) Frame(to netip.AddrPort, message []byte) ([]byte, Code) {
 	now := e.now() // the clock stands still, so that the engine begins nothing else meanwhile
 	e.code.Xbruit_host_input(e.host, now)
 	e.code.Xpull(e.packet, DatagramMax+8, now)
+	e.frame = make([]byte, 0, len(message)+512)
 	code := e.code.Xframe(e.putAddr(to), e.putBytes(message), now)
 	frame := e.frame
 	e.frame = nil
