@@ -35,8 +35,9 @@ int br_tls_report_decode(struct br_tls_report *out, struct bruit_bytes bytes)
     out->seen = br_read_counted(&r, BR_REPORT_SEEN_SIZE);
     out->pattern = br_read_counted(&r, 1);
     out->expiries = br_reader_left(&r) > 0 ? br_read_counted(&r, BR_REPORT_EXPIRY_SIZE) : br_bytes(NULL, 0);
-    out->notice_seconds = br_reader_left(&r) >= (out->expiries.size > 0 ? 4 : 12) ? br_read_u32(&r) : 0;
-    out->token_sum = br_reader_left(&r) >= 8 ? br_read_u64(&r) : 0;
+    bool has_sum = br_reader_left(&r) >= 12;
+    out->notice_seconds = has_sum || (out->expiries.size > 0 && br_reader_left(&r) >= 4) ? br_read_u32(&r) : 0;
+    out->token_sum = has_sum ? br_read_u64(&r) : 0;
     if (r.failed || out->mode > BRUIT_TLS_REQUIRE ||
         out->authorities.size > (size_t)BRUIT_TLS_AUTHORITIES_MAX * BR_REPORT_AUTHORITY_SIZE ||
         out->seen.size > (size_t)BR_REPORT_SEEN_MAX * BR_REPORT_SEEN_SIZE)
