@@ -223,7 +223,7 @@ bool bruit_next_datagram(struct bruit_engine *engine, uint8_t *buffer, size_t ca
     const struct fake_datagram *datagram = &engine->out[engine->out_first++ % FAKE_QUEUE];
     assert_true(datagram->size <= capacity);
     memcpy(buffer, datagram->bytes, datagram->size);
-    *out = (struct bruit_datagram){datagram->size, datagram->to, datagram->token, false};
+    *out = (struct bruit_datagram){.size = datagram->size, .to = datagram->to, .token = datagram->token};
     engine->pulls++;
     return true;
 }
