@@ -206,6 +206,7 @@ _Noreturn static void lead_session(void)
     for (int fd = 0; fd < pty.line[1] || fd < FD_SETSIZE; fd++)
         if (fd != pty.line[1] && fd != pty.master)
             (void)close(fd);
+    (void)send(pty.line[1], &(pid_t){-1}, sizeof(pid_t), MSG_NOSIGNAL);
     for (struct winsize size; recv(pty.line[1], &size, sizeof size, 0) > 0;) {
         pid_t group = tcgetpgrp(pty.master);
         if (!is_open_in_command()) /* or the whole group would get SIGWINCH, at which httpd stops */
@@ -265,7 +266,10 @@ static pid_t fork_with_terminal(void)
         return 0;
     }
     (void)close(pty.line[1]);
-    (void)recv(pty.line[0], &command, sizeof command, 0);
+    /* The command sends its number, and the leader -1 when it has closed its copy of our connection. With that copy
+     * open, the agent would refuse our successor the ID. */
+    for (pid_t count = 0, number; count < 2 && recv(pty.line[0], &number, sizeof number, 0) > 0; count++)
+        command = number > 0 ? number : command;
     (void)prctl(PR_SET_CHILD_SUBREAPER, 0);
     if (first > 0 && kill(first, SIGKILL) == 0)
         (void)waitpid(first, NULL, 0);
