@@ -466,7 +466,7 @@ def test_an_intermediate_that_signs_the_crl_of_its_root_does_not_take_its_place(
     same(states(alpha), [("(CRL)", "empty")] * 2)
 
 
-@discovery()
+@discovery(long=True)
 def test_doctor_warns_before_the_table_is_full(lab: Any) -> None:
     """Bytes after a signer's certificate do not count, but take room. So 49 notes fill three quarters."""
     root = Pair(lab)
