@@ -173,7 +173,10 @@ static int create_self(struct bruit_engine *engine, const struct bruit_config *c
 
 static int init_engine(struct bruit_engine *engine, const struct bruit_config *config, const char **part)
 {
-    int status = add_keys(engine, config);
+    /* Without room for acks, a member whose memory fills before its first ping would be taken for dead. */
+    int status = br_ring_reserve(&engine->answer.sends, 1);
+    if (status == 0)
+        status = add_keys(engine, config);
     if (status == 0)
         status = add_modules(engine, config, part);
     if (status == 0)
