@@ -64,6 +64,11 @@ def mute() -> Iterator[str]:
      "     if not other.daemon and other is not threading.current_thread()]\n"
      "def with_thread(): threading.Thread(target=join_all, args=[work()]).start()\n"
      "multiprocessing.get_context('fork').Process(target=with_thread).start()", 0),
+    ("import multiprocessing.util, threading\n"  # every Python plays the order in which a worker of 3.13 ends
+     "def as_in_3_13():\n"
+     "    atexit._clear(); atexit.register(multiprocessing.util._exit_function)\n"
+     "    job = work(); threading._shutdown(); atexit._run_exitfuncs(); os._exit(0)\n"
+     "multiprocessing.get_context('fork').Process(target=as_in_3_13).start()", 0),
 ])
 def test_the_exit_flushes_and_leaves(seed: bruit.BlockingMember, text: str, code: int) -> None:
     result = run(text, seed.addr)

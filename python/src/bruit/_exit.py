@@ -29,6 +29,8 @@ def register(engine: "EngineThread") -> None:
     util = sys.modules.get("multiprocessing.util")
     if util is not None and not running and sys.modules["multiprocessing"].parent_process() is not None:
         util.Finalize(None, stop_all_in_worker, exitpriority=-1000)
+        # In Python 3.13 the worker has cleared atexit, and runs it and that finalizer only after its threads have ended.
+        atexit.register(stop_all)
     running.add(engine)
 
 
@@ -67,7 +69,7 @@ def stop_all() -> None:
 
 
 def stop_all_in_worker() -> None:
-    """A forked worker of multiprocessing skips atexit. It comes here before it waits for its other threads."""
+    """A forked worker of an older Python skips atexit. It comes here before it waits for its other threads."""
     wait_for_threads = vars(threading)["_shutdown"]
 
     def stop_after_threads() -> None:
