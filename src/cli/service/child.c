@@ -172,18 +172,18 @@ static void start_guard(pid_t group)
     if (getpid() == 1 || !open_pipe(ends, 0)) /* the end of PID 1 kills all processes */
         return;
     pid_t middle = fork();
-    if (middle == 0 && setsid() > 0 && fork() == 0) {
+    if (middle == 0) {
+        /* We wait for this. A guard that still had our connection would keep the service's ID from the next run. */
         for (int fd = 0; fd <= ends[1] || fd < FD_SETSIZE; fd++)
             if (fd != ends[0])
                 (void)close(fd);
-        if (read(ends[0], &(char){0}, 1) == 0) {
+        if (setsid() > 0 && fork() == 0 && read(ends[0], &(char){0}, 1) == 0) {
             br_unit_unlink_relay();
             (void)poll(NULL, 0, GUARD_GRACE_MS);
             (void)kill(-group, SIGKILL);
         }
-    }
-    if (middle == 0)
         _exit(0);
+    }
     if (middle > 0)
         (void)waitpid(middle, NULL, 0);
     (void)close(ends[0]);
