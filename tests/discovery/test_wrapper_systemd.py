@@ -111,6 +111,20 @@ def test_the_relay_is_abstract_without_a_writable_folder(lab: Any) -> None:
     same(manager.recv(100)[:1], b"@")
 
 
+@discovery()
+def test_a_command_behind_chroot_notifies(lab: Any) -> None:
+    """The new root has the programs, but none of the folders in which the relay could be."""
+    script = 'mount --rbind / "$0" && for d in run tmp dev/shm; do mount -t tmpfs none "$0/$d" || exit; done; exec "$@"'
+    prefix = ("unshare", "-rm", "sh", "-c", script, "/mnt", "env", "-uTMPDIR", "-uRUNTIME_DIRECTORY")
+    chroot = (program("chroot", "coreutils"), "/mnt")
+    if (trial := run("env", *prefix, *chroot, *PYTHON, ""))[0] != 0:
+        raise Skip("cannot change the root in a namespace: " + trial[1])
+    manager = open_manager(lab, path := folder(lab) + "/notify")
+    wrap(lab, Node(lab), "--", *chroot, *PYTHON, CONNECT + "manager.send(b'READY=1')",
+         prefix=(*prefix, "NOTIFY_SOCKET=" + path))
+    same(manager.recv(100), b"READY=1")
+
+
 @discovery(long=True)
 def test_puma_reports_ready(lab: Any) -> None:
     puma, address = program("puma", "tools/needs all"), lab.block.address(9)

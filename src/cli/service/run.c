@@ -440,7 +440,7 @@ static int run_command(struct wrapper *w, const sigset_t *stops)
     if (error == BRUIT_EINVAL || (error == BRUIT_EREMOTE && !is_refused_with(w, error, BR_RPC_AGENT_STOPS)))
         return br_cli_session_error(cli);
     (void)unsetenv(BR_TOKEN_FILE_VARIABLE); /* the token is ours, and not the command's; the name is valid */
-    br_unit_open_relay();
+    br_unit_open_relay(cli->words);
     w->started_at = br_clock_now();
     code = br_child_start(&w->child, cli->words, why); /* the words are the end of argv */
     if (code != 0) {

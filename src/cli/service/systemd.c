@@ -95,12 +95,25 @@ static bool bind_in_folder(const char *folder, bool must_be_open)
     return is_bound;
 }
 
-/* Puma and others can only send to a path, and an abstract name does not reach into another network namespace. */
-static bool bind_relay(void)
+static bool runs_chroot(char *const *argv)
+{
+    for (; *argv != NULL; argv++) {
+        const char *slash = strrchr(*argv, '/');
+        if (strcmp(slash == NULL ? *argv : slash + 1, "chroot") == 0)
+            return true;
+    }
+    return false;
+}
+
+/*
+ * Puma and others can only send to a path, and an abstract name does not reach into another network namespace. But
+ * a path does not reach into a chroot.
+ */
+static bool bind_relay(char *const *argv)
 {
     const char *folders[] = {getenv("RUNTIME_DIRECTORY"), getenv("TMPDIR"), "/run", "/tmp", "/dev/shm",
                              getenv("XDG_RUNTIME_DIR")};
-    for (int pass = 0; pass < 2; pass++)
+    for (int pass = 0; pass < 2 && !runs_chroot(argv); pass++)
         for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++)
             if (bind_in_folder(folders[i], pass == 0))
                 return true;
@@ -117,7 +130,7 @@ void br_unit_unlink_relay(void)
         (void)unlink(relay.own.sun_path);
 }
 
-void br_unit_open_relay(void)
+void br_unit_open_relay(char *const *argv)
 {
     const char *path = getenv("NOTIFY_SOCKET");
     if (path == NULL || (path[0] != '/' && path[0] != '@') || strlen(path) >= sizeof relay.manager.sun_path)
@@ -127,7 +140,7 @@ void br_unit_open_relay(void)
     relay.manager_size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + strlen(path));
     relay.fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     bool is_bound = relay.fd >= 0 && setsockopt(relay.fd, SOL_SOCKET, SO_PASSCRED, &(int){1}, sizeof(int)) == 0 &&
-                    bind_relay();
+                    bind_relay(argv);
     if (!is_bound || setenv("NOTIFY_SOCKET", relay.own.sun_path, 1) != 0)
         br_note("cannot relay to systemd (%s): set NotifyAccess=all in the unit", strerror(errno));
 }
@@ -215,7 +228,7 @@ void br_unit_close_relay(void)
 
 #else
 
-void br_unit_open_relay(void) {}
+void br_unit_open_relay(char *const *argv) { (void)argv; }
 void br_unit_start_relay(pid_t command) { (void)command; }
 void br_unit_unlink_relay(void) {}
 void br_unit_close_relay(void) {}

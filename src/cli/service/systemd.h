@@ -19,8 +19,8 @@ void br_unit_inherit(pid_t wrapper);
 /* Closes our copies of activated sockets, which would go on accepting clients after the server has closed its own. */
 void br_unit_close_sockets(void);
 
-/* Before the command starts: points $NOTIFY_SOCKET, if it is set, at the relay. */
-void br_unit_open_relay(void);
+/* Before the command `argv` starts: points $NOTIFY_SOCKET, if it is set, at the relay. */
+void br_unit_open_relay(char *const *argv);
 
 /* Call it while signals are blocked. A thread relays, so that a silent agent does not trip the watchdog. */
 void br_unit_start_relay(pid_t command);
