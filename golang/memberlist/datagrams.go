@@ -97,8 +97,8 @@ func (m *Memberlist) whenSent(then func()) {
 	m.afterTurn(func() { go func() { all.Wait(); then() }() })
 }
 
-// send reports only errors of our own socket to the engine, which then spares the peer. With another transport, an
-// error usually means that the peer is gone.
+// send reports only errors of our own socket to the engine, which then asks other members to probe the peer at once.
+// Another transport may fail for reasons of its own, so there the probe's timeout decides.
 func (m *Memberlist) send(d engine.Datagram) {
 	if m.sockets == nil {
 		if err := m.write(d.Bytes, m.view.addressOf(d.To, d.Name)); err != nil {

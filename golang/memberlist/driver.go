@@ -23,7 +23,6 @@ const keysMax = 63
 // driver is what the lock guards.
 type driver struct {
 	lock       sync.Mutex
-	turned     sync.Cond
 	engine     *engine.Engine // nil after Shutdown
 	timer      *time.Timer
 	due        time.Time
@@ -54,9 +53,24 @@ func (m *Memberlist) turn(input func()) error {
 	return m.request(func() engine.Code { input(); return engine.OK })
 }
 
-// request is a turn whose input can fail. While a table of the engine is full, it tries again after other turns.
+// request is a turn whose input can fail.
 func (m *Memberlist) request(input func() engine.Code) error {
 	result, err := m.lockedTurn(input)
+	m.finishTurn(result)
+	return err
+}
+
+// longRequest is for an input that may compress megabytes. These run one at a time, and a slow one leaves a pause for
+// the datagrams that have piled up. Otherwise the others would fail a member that many of them join at once.
+func (m *Memberlist) longRequest(input func() engine.Code) error {
+	m.framing.Lock()
+	began := time.Now()
+	result, err := m.lockedTurn(input)
+	if took := time.Since(began); took > 10*time.Millisecond {
+		time.AfterFunc(took/10, m.framing.Unlock)
+	} else {
+		m.framing.Unlock()
+	}
 	m.finishTurn(result)
 	return err
 }
@@ -73,21 +87,19 @@ func (m *Memberlist) finishTurn(result turnState) {
 func (m *Memberlist) lockedTurn(input func() engine.Code) (result turnState, err error) {
 	m.lock.Lock()
 	defer m.lock.Unlock()
-	for ; m.engine != nil; m.turned.Wait() {
-		if err := m.followKeyring(); err != nil {
-			return result, err
-		}
-		code := input()
-		if due := m.engine.Pull(); due != m.due {
-			m.due = due
-			m.timer.Reset(time.Until(due))
-		}
-		if code != engine.Full || len(m.streams) == 0 { // only the end of a stream makes room
-			result, m.this = m.this, turnState{}
-			return result, m.engine.Err(code)
-		}
+	if m.engine == nil {
+		return result, errShutdown
 	}
-	return result, errShutdown
+	if err := m.followKeyring(); err != nil {
+		return result, err
+	}
+	code := input()
+	if due := m.engine.Pull(); due != m.due {
+		m.due = due
+		m.timer.Reset(time.Until(due))
+	}
+	result, m.this = m.this, turnState{}
+	return result, m.engine.Err(code)
 }
 
 func (m *Memberlist) tick() {

@@ -70,17 +70,23 @@ func (m *Memberlist) joinOne(addr netip.AddrPort, name string) (err error) {
 	if name == "" && m.config.RequireNodeNames {
 		return errNameRequired
 	}
-	s, result := &stream{peer: netip.AddrPortFrom(addr.Addr().WithZone(""), addr.Port())}, make(chan error, 1)
-	if s.conn, err = m.dial(Address{Addr: addr.String(), Name: name}); err != nil {
+	to, result := Address{Addr: addr.String(), Name: name}, make(chan error, 1)
+	s := &stream{peer: netip.AddrPortFrom(addr.Addr().WithZone(""), addr.Port())}
+	if s.conn, err = m.dial(to); err != nil {
 		return err
 	}
-	if err = m.request(func() engine.Code {
-		request, code := m.engine.Join(addr, "")
-		if code == engine.OK {
-			m.joins[request], m.this.dialled = result, s
-		}
-		return code
-	}); err != nil {
+	dialled := time.Now()
+	select {
+	case m.joining <- struct{}{}:
+	case <-m.ended:
+		s.conn.Close()
+		return errShutdown
+	}
+	if s.conn, err = m.redialIfIdle(s.conn, to, dialled); err != nil {
+		<-m.joining
+		return err
+	}
+	if err = m.beginJoin(addr, "", s, result); err != nil {
 		s.conn.Close()
 		return err
 	}
@@ -92,28 +98,43 @@ func (m *Memberlist) joinOne(addr netip.AddrPort, name string) (err error) {
 	}
 }
 
+// beginJoin takes over the caller's place in m.joining. Without a dialled stream, onOpen dials.
+func (m *Memberlist) beginJoin(addr netip.AddrPort, expected string, dialled *stream, result chan error) error {
+	err := m.request(func() engine.Code {
+		request, code := m.engine.Join(addr, expected)
+		if code == engine.OK {
+			m.joins[request], m.this.dialled = result, dialled
+		}
+		return code
+	})
+	if err != nil {
+		<-m.joining
+	}
+	return err
+}
+
 func (m *Memberlist) onJoined(request int32, err error) {
 	if result := m.joins[request]; result != nil {
 		delete(m.joins, request)
+		<-m.joining
 		m.afterTurn(func() { result <- err }) // behind MergeRemoteState
 	}
 }
 
 // lostMember has failed in silence, so it may run beyond a partition. The engine forgets it after GossipToTheDeadTime.
 type lostMember struct {
-	name       string
-	addr       netip.AddrPort
+	engine.Identity
 	since, due time.Time
 }
 
 const lostMax, lostFor = 1024, 24 * time.Hour
 
 func (v *view) noteLost(id engine.Identity) {
-	v.lost = append(v.lost[max(0, len(v.lost)+1-lostMax):], lostMember{id.Name, unmapped(id.Addr), time.Now(), time.Now()})
+	v.lost = append(v.lost[max(0, len(v.lost)+1-lostMax):], lostMember{id, time.Now(), time.Now()})
 }
 
 func (v *view) noteFound(name string) {
-	v.lost = slices.DeleteFunc(v.lost, func(l lostMember) bool { return l.name == name })
+	v.lost = slices.DeleteFunc(v.lost, func(l lostMember) bool { return l.Name == name })
 }
 
 // isOurTurn lets about three members of a large cluster join each target.
@@ -139,13 +160,18 @@ func (m *Memberlist) reconnectInterval() time.Duration {
 	return 5 * max(time.Duration(m.settings.Numbers["probe_interval"]), 200*time.Millisecond)
 }
 
+// reconnect asks Config.Alive first, because a sync would exchange states also with a member that it refuses.
 func (m *Memberlist) reconnect() {
-	if lost, isDue := m.view.nextLost(); isDue {
-		m.rejoin(lost.addr, lost.name)
+	if lost, isDue := m.view.nextLost(); isDue && m.askAlive(lost.Identity) {
+		m.rejoin(unmapped(lost.Addr), lost.Name)
 	}
 }
 
 // rejoin expects the name, because the address may belong to a member of another cluster by now.
 func (m *Memberlist) rejoin(addr netip.AddrPort, name string) {
-	m.turn(func() { m.engine.Join(addr, name) })
+	select {
+	case m.joining <- struct{}{}:
+		m.beginJoin(addr, name, nil, make(chan error, 1))
+	default: // a later try or a periodic sync makes up for it
+	}
 }

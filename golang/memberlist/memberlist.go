@@ -26,7 +26,8 @@ type Memberlist struct {
 	sockets   *NetTransport // nil if the transport is the application's own
 	ended     chan struct{}
 	ending    sync.Once
-	framing   sync.Mutex // large messages queue here, so that an ack waits for only one of them
+	joining   chan struct{} // has a value for each join in the engine
+	framing   sync.Mutex    // see longRequest
 	warned    sync.Map
 	syncs     atomic.Int32 // that wait for delegates
 	view      view
@@ -42,7 +43,7 @@ type Memberlist struct {
 // Create starts a member that is alone; Join connects it with others. It keeps conf, and sets the ports in it if
 // BindPort is 0, and the Keyring if there is a SecretKey.
 func Create(conf *Config) (*Memberlist, error) {
-	m := &Memberlist{config: conf, ended: make(chan struct{})}
+	m := &Memberlist{config: conf, ended: make(chan struct{}), joining: make(chan struct{}, engine.JoinsMax)}
 	if err := m.prepare(); err != nil {
 		return nil, err
 	}
@@ -71,7 +72,6 @@ func (m *Memberlist) start() (err error) {
 	m.view.hidesSelf = !m.askAlive(m.view.self)
 	m.streams, m.senders = map[int32]*stream{}, map[netip.AddrPort]*worker{}
 	m.joins, m.pings = map[int32]chan error{}, map[uint16]chan struct{}{}
-	m.turned.L = &m.lock
 	m.engine, err = engine.New(m.settings, engine.Hooks{
 		Trace: m.onTrace, Changed: m.onChanged, Conflict: m.onConflict, Admits: m.admits,
 		WantsStreamPing: m.wantsStreamPing, AckPayload: m.ackPayload, Acked: m.onAck, Pong: m.onPong,
@@ -175,7 +175,6 @@ func (m *Memberlist) Shutdown() error {
 		}
 		m.engine.Free()
 		m.engine = nil
-		m.turned.Broadcast()
 	})
 	return nil
 }

@@ -60,21 +60,15 @@ func (m *Memberlist) sendOverStream(to netip.AddrPort, name string, message []by
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
 	var frame []byte
-	m.framing.Lock()
-	result, err := m.lockedTurn(func() (code engine.Code) { frame, code = m.engine.Frame(to, message); return code })
-	m.framing.Unlock()
-	if m.finishTurn(result); err != nil {
+	if err = m.longRequest(func() (code engine.Code) { frame, code = m.engine.Frame(to, message); return code }); err != nil {
+		conn.Close()
 		return err
 	}
-	// The peer drops a connection that stays idle for its timeout, and a later write would seem to succeed.
-	if time.Since(dialled) > m.streamTimeout()/10 {
-		if conn, err = m.dial(Address{Addr: to.String(), Name: name}); err != nil {
-			return err
-		}
-		defer conn.Close()
+	if conn, err = m.redialIfIdle(conn, Address{Addr: to.String(), Name: name}, dialled); err != nil {
+		return err
 	}
+	defer conn.Close()
 	return m.writeStream(conn, frame)
 }
 

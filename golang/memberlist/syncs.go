@@ -73,7 +73,11 @@ func (m *Memberlist) onSync(number int32, join, wantsState bool, theirs []engine
 			m.turn(func() { m.end(number, engine.TooBig) })
 			return
 		}
-		m.turn(func() { m.this.verdicts = verdicts; m.engine.Resume(number, state, refusal) })
+		m.longRequest(func() engine.Code {
+			m.this.verdicts = verdicts
+			m.engine.Resume(number, state, refusal)
+			return engine.OK
+		})
 		m.reportSync(time.Since(began), !wantsState, len(theirs) > 0)
 	})()
 }

@@ -1,11 +1,13 @@
 package memberlist
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -163,4 +165,89 @@ func TestAMessageOutlastsALongWaitForTheEngine(t *testing.T) {
 	a.framing.Unlock()
 	must(t, <-result)
 	b.awaits(t, "NotifyMsg late")
+}
+
+func TestJoinsBeyondTheEnginesPlacesWaitForSlowDelegates(t *testing.T) {
+	t.Parallel()
+	const joins = engine.JoinsMax + 4
+	var merges atomic.Int32
+	a, b := start(t, "a", over(t, oddTransport{})), start(t, "b")
+	release, results := make(chan struct{}), make(chan error)
+	inside := func(delegate string) {
+		if delegate == "NotifyMerge" {
+			merges.Add(1)
+			<-release
+		}
+	}
+	a.inside.Store(&inside)
+	join := func() { results <- a.join(b) }
+	for range engine.JoinsMax {
+		go join()
+	}
+	eventually(t, "the end of all connections", func() (isDone bool) {
+		a.turn(func() { isDone = merges.Load() == engine.JoinsMax && len(a.streams) == 0 })
+		return isDone
+	})
+	for range joins - engine.JoinsMax {
+		go join()
+	}
+	eventually(t, "the further dials", func() (isDone bool) {
+		b.turn(func() { isDone = len(b.streams) >= joins-engine.JoinsMax })
+		return isDone
+	})
+	close(release)
+	for range joins {
+		must(t, <-results)
+	}
+}
+
+func TestALostMemberThatIsRefusedByNowGetsNoSync(t *testing.T) {
+	t.Parallel()
+	a, b := start(t, "a", func(_ *Config, a *app) { a.bans = "b" }), start(t, "b")
+	a.view.Lock()
+	a.view.noteLost(b.view.self)
+	a.view.Unlock()
+	eventually(t, "two refusals", func() bool { return len(a.noted("NotifyAlive b")) > 1 })
+	a.has(t, 0, "MergeRemoteState")
+	b.has(t, 0, "MergeRemoteState")
+}
+
+// swallowing counts its first write, and passes nothing on.
+type swallowing struct {
+	net.Conn
+	first  sync.Once
+	writes *atomic.Int32
+}
+
+func (s *swallowing) Write(bytes []byte) (int, error) {
+	s.first.Do(func() { s.writes.Add(1) })
+	return len(bytes), nil
+}
+
+func TestDatagramsGetTheirTurnsBetweenLargeSyncs(t *testing.T) {
+	const syncs = 12
+	var compressed atomic.Int32
+	var ready sync.WaitGroup
+	b := start(t, "b")
+	a := start(t, "a", over(t, oddTransport{wrap: func(c net.Conn) net.Conn { return &swallowing{Conn: c, writes: &compressed} }}),
+		func(c *Config, a *app) { c.EnableCompression, a.state = true, make([]byte, 4<<20) })
+	rand.Read(a.state)
+	together := func(delegate string) {
+		if delegate == "LocalState" {
+			ready.Done()
+			ready.Wait()
+		}
+	}
+	a.inside.Store(&together)
+	ready.Add(syncs)
+	for range syncs {
+		go a.join(b)
+	}
+	eventually(t, "the first sync", func() bool { return compressed.Load() > 0 })
+	for range 2 * syncs {
+		a.turn(func() {})
+	}
+	if compressed.Load() == syncs {
+		t.Fatal("a few turns have waited for all syncs")
+	}
 }

@@ -78,8 +78,8 @@ func (v *view) addressOf(addr netip.AddrPort, name string) Address {
 		name = v.names[addr]
 	}
 	for i := len(v.lost) - 1; name == "" && i >= 0; i-- {
-		if v.lost[i].addr == addr {
-			name = v.lost[i].name
+		if unmapped(v.lost[i].Addr) == addr {
+			name = v.lost[i].Name
 		}
 	}
 	return Address{Addr: addr.String(), Name: name}

@@ -16,13 +16,16 @@ import (
 // Code is a result of <bruit/error.h>.
 type Code = int32
 
-const OK, TooBig, Full, Timeout, Refused, Unreachable, Reset, WrongKey, IO Code = 0, -6, -9, -10, -11, -12, -13, -15, -17
+const OK, TooBig, Timeout, Refused, Unreachable, Reset, WrongKey, IO Code = 0, -6, -10, -11, -12, -13, -15, -17
 
 // The values of enum bruit_watch.
 const WatchOff, WatchOn, WatchCrashes = 0, 1, 3
 
 // The largest datagram, message on a stream and state of a sync, in bytes; and the longest time.
 const DatagramMax, MessageMax, StateMax, Year = 65507, 16 << 20, 20 << 20, 365 * 24 * time.Hour
+
+// JoinsMax joins may be under way.
+const JoinsMax = 16
 
 // Config has the fields of struct bruit_config.
 type Config struct {
