@@ -40,6 +40,8 @@ CRASH = re.compile(r"\(ours\) at .*, ended with -(4|6|7|8|11),|Sanitizer|runtime
 def main(folder=HERE):
     sys.path.insert(0, folder)
     options = parse_options()
+    if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, lambda *_: None)   # under nohup, the programs that we test would ignore it too
     area = options.one.partition(":")[0] if options.one else "*"
     for path in sorted(glob.glob(os.path.join(folder, "test_%s.py" % area))):
         importlib.import_module(os.path.basename(path)[:-3])
