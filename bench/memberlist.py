@@ -66,7 +66,7 @@ def run_inside(host: int, command: str, script: str) -> None:
         subprocess.run(command.split(), input=script, text=True, check=True)
 
 
-class Cluster(contextlib.ExitStack):
+class TwoHosts(contextlib.ExitStack):
     """Five members on two hosts with a cable between them. Each has synced with each other one."""
 
     def __init__(self, column: Column, name: str, flags: Sequence[str], has_proxy: bool) -> None:
@@ -159,7 +159,7 @@ class Cluster(contextlib.ExitStack):
 class Row:
     title: str
     rounds: int
-    result: Callable[[Cluster], float]
+    result: Callable[[TwoHosts], float]
     unit: str = ""  # without one, the rounds with a true result are counted
     lost: str = ""  # the packets that an outage drops, in the words of nft
     seconds: int = 0  # of the outage
@@ -168,21 +168,21 @@ class Row:
 
 
 ROWS = {
-    "kill": Row("a process is killed, until all know", 10, Cluster.seconds_until_all_know, "s", killed="member"),
-    "silence": Row("a host falls silent, until all know", 20, Cluster.seconds_until_all_know, "s",
+    "kill": Row("a process is killed, until all know", 10, TwoHosts.seconds_until_all_know, "s", killed="member"),
+    "silence": Row("a host falls silent, until all know", 20, TwoHosts.seconds_until_all_know, "s",
                    lost="iif cable", seconds=3600),
-    "outage": Row("one host's network is gone for 4 s: rounds with a failure", 20, Cluster.has_failure,
+    "outage": Row("one host's network is gone for 4 s: rounds with a failure", 20, TwoHosts.has_failure,
                   lost="iif cable", seconds=4),
-    "blackout": Row("the whole network is gone for 4 s: rounds with a failure", 20, Cluster.has_failure,
+    "blackout": Row("the whole network is gone for 4 s: rounds with a failure", 20, TwoHosts.has_failure,
                     lost="iif { cable, lo }", seconds=4),
-    "proxy": Row("a proxy at the advertised address restarts for 2 s: rounds with a failure", 20, Cluster.has_failure,
+    "proxy": Row("a proxy at the advertised address restarts for 2 s: rounds with a failure", 20, TwoHosts.has_failure,
                  lost="iif cable ip protocol udp", seconds=2, killed="proxy"),
-    "transport": Row("the proxy of a `Transport` restarts for 2 s: rounds with a failure", 20, Cluster.has_failure,
+    "transport": Row("the proxy of a `Transport` restarts for 2 s: rounds with a failure", 20, TwoHosts.has_failure,
                      lost="iif cable ip protocol udp", seconds=2, killed="proxy", flags=["-transport"]),
-    "cpu": Row("CPU for a datagram of 400 bytes, both ends", 3, Cluster.microseconds_for_datagram, "µs"),
-    "cpu-plain": Row("the same without compression", 3, Cluster.microseconds_for_datagram, "µs",
+    "cpu": Row("CPU for a datagram of 400 bytes, both ends", 3, TwoHosts.microseconds_for_datagram, "µs"),
+    "cpu-plain": Row("the same without compression", 3, TwoHosts.microseconds_for_datagram, "µs",
                      flags=["-compress=false"]),
-    "memory": Row("resident memory after syncs of 1 MiB", 3, Cluster.mebibytes_after_syncs, "MiB",
+    "memory": Row("resident memory after syncs of 1 MiB", 3, TwoHosts.mebibytes_after_syncs, "MiB",
                   flags=[f"-state={1 << 20}"]),
 }
 
@@ -192,7 +192,7 @@ def require_before(moment: float) -> None:
         sys.exit("The machine is too busy to keep the times of the faults. Stop other work, or use --jobs=5.")
 
 
-def disturb(clusters: list[Cluster], row: Row, start: float) -> None:
+def disturb(clusters: list[TwoHosts], row: Row, start: float) -> None:
     """The order is random, so that the faults fall on all phases of the members' timers."""
     plan, moment = sched.scheduler(time.time), start
     for cluster in random.sample(clusters, len(clusters)):
@@ -220,7 +220,7 @@ def measure(name: str, columns: list[Column], rounds: int, jobs: int) -> list[li
     for first in range(0, len(trials), batch_size):
         begun = time.time()
         with contextlib.ExitStack() as stack:
-            clusters = [stack.enter_context(Cluster(column, f"{name}-column{COLUMNS.index(column)}-round{number}",
+            clusters = [stack.enter_context(TwoHosts(column, f"{name}-column{COLUMNS.index(column)}-round{number}",
                                                     row.flags, has_proxy=row.killed == "proxy"))
                         for number, column in trials[first:first + batch_size]]
             if has_fault:
