@@ -42,10 +42,10 @@ static bool covers(const struct br_grant *grant, const struct need *need, struct
     if (need->takes_any_scope || grant->scope.size == 0)
         return true;
     if (need->kind != BR_SCOPE_SERVICE)
-        return br_has_prefix(name, grant->scope) ||
-               (need == &needs[BR_BROWSE_KEYS] && br_has_prefix(grant->scope, name));
+        return br_bytes_has_prefix(name, grant->scope) ||
+               (need == &needs[BR_BROWSE_KEYS] && br_bytes_has_prefix(grant->scope, name));
     struct bruit_bytes stem = br_bytes(grant->scope.data, grant->scope.size - 1);
-    return grant->scope.data[stem.size] == '*' ? br_has_prefix(name, stem) : br_bytes_equal(name, grant->scope);
+    return grant->scope.data[stem.size] == '*' ? br_bytes_has_prefix(name, stem) : br_bytes_equal(name, grant->scope);
 }
 
 static void explain_refusal(const struct br_token *token, const struct need *need, struct bruit_bytes name, char *why)
@@ -77,7 +77,7 @@ bool br_token_allows(const struct br_token *token, enum br_right right, struct b
     const struct need *need = &needs[right];
     if ((right == BR_ANY_TOKEN && token != &br_token_retired) || (need->writes ? token->writes_all : token->reads_all))
         return true;
-    if (need->kind == BR_SCOPE_KEY && br_has_prefix(name, br_bytes_text(BR_RESERVED_KEY_PREFIX)))
+    if (need->kind == BR_SCOPE_KEY && br_bytes_has_prefix(name, br_bytes_text(BR_RESERVED_KEY_PREFIX)))
         need = &needs[need->writes ? BR_WRITE_ALL : BR_READ_ALL];
     for (size_t i = 0; i < token->grant_count; i++)
         if (covers(&token->grants[i], need, name))
@@ -98,7 +98,7 @@ bool br_token_allows_part(const struct br_token *token, const char *part, char w
 void br_token_keys_within(const struct br_token *token, struct bruit_bytes prefix, struct br_blob *out)
 {
     for (size_t i = 0; i < token->grant_count; i++) {
-        if (token->grants[i].kind == BR_SCOPE_KEY && br_has_prefix(token->grants[i].scope, prefix)) {
+        if (token->grants[i].kind == BR_SCOPE_KEY && br_bytes_has_prefix(token->grants[i].scope, prefix)) {
             br_blob_add(out, token->grants[i].scope);
             br_blob_add(out, br_bytes("", 1));
         }

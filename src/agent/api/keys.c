@@ -140,7 +140,7 @@ static bool admit_edit(struct br_http_request *request, struct bruit_bytes key, 
         br_http_fail(request, 400, "The parameter 'version' must be the Version that you read, or 0 for a new key");
     else if (key.size == 0 || key.size > BRUIT_KV_KEY_MAX)
         br_http_fail(request, 400, "A key has 1 to %d bytes", BRUIT_KV_KEY_MAX);
-    else if (br_has_prefix(key, br_bytes_text(BR_RESERVED_KEY_PREFIX)))
+    else if (br_bytes_has_prefix(key, br_bytes_text(BR_RESERVED_KEY_PREFIX)))
         br_http_fail(request, 400, "Keys that begin with " BR_RESERVED_KEY_PREFIX " are reserved");
     else if (!br_agent_is_synced(request->agent))
         br_http_fail(request, 503, "Nothing was written: %s", br_gate_why_unsynced(request->agent, why));

@@ -22,11 +22,6 @@ static inline const char *br_addr_text(size_t (*format)(const struct bruit_addr 
     return out;
 }
 
-static inline bool br_has_prefix(struct bruit_bytes text, struct bruit_bytes prefix)
-{
-    return text.size >= prefix.size && br_bytes_equal(br_bytes(text.data, prefix.size), prefix);
-}
-
 /* For qsort(): the items are C strings, or structs that begin with one. */
 static inline int br_compare_strings(const void *a, const void *b)
 {

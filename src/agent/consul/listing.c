@@ -79,8 +79,8 @@ static bool next_readable(const struct br_http_request *request, struct bruit_by
         return next_unreserved(request->agent->engine, prefix, after, out);
     for (size_t at = 0; at < filter.size; at += scope.size + 1) {
         scope = br_bytes_string((const char *)filter.data + at);
-        struct bruit_bytes narrower = br_has_prefix(scope, prefix) ? scope : prefix;
-        if (br_has_prefix(narrower, scope) && next_unreserved(request->agent->engine, narrower, after, &entry) &&
+        struct bruit_bytes narrower = br_bytes_has_prefix(scope, prefix) ? scope : prefix;
+        if (br_bytes_has_prefix(narrower, scope) && next_unreserved(request->agent->engine, narrower, after, &entry) &&
             (!is_found || br_bytes_compare(entry.key, out->key) < 0)) {
             *out = entry;
             is_found = true;
@@ -203,7 +203,7 @@ static size_t follow_key_changes(struct br_listing *listing, struct br_http_requ
             restart_walk(listing);
         if (br_kv_is_flags_key(key))
             key = br_bytes(key.data + BR_KV_FLAGS_PREFIX_SIZE, key.size - BR_KV_FLAGS_PREFIX_SIZE);
-        if (key.size == 0 || !br_has_prefix(key, br_bytes_string(request->rest)))
+        if (key.size == 0 || !br_bytes_has_prefix(key, br_bytes_string(request->rest)))
             continue;
         struct bruit_bytes name = listed_name(request, key);
         if (br_bytes_compare(name, br_bytes(listing->walked, listing->walked_size)) > 0)

@@ -165,12 +165,12 @@ static const char *execute_list(struct br_request *request)
     br_pack_map(request->out, NULL, 2);
     size_t start = br_rpc_begin(request->out, "Feeds");
     for (size_t i = 0; args->has_feeds && bruit_topic_feed_get(engine, i, &feed); i++)
-        if (br_has_prefix(feed.topic, args->prefix))
+        if (br_bytes_has_prefix(feed.topic, args->prefix))
             write_feed(request->out, engine, &feed);
     br_rpc_end_array(request->out, start);
     start = br_rpc_begin(request->out, "Topics");
     for (size_t i = 0; bruit_topic_get(engine, i, &topic); i++)
-        if (br_has_prefix(topic.name, args->prefix))
+        if (br_bytes_has_prefix(topic.name, args->prefix))
             write_topic(request->out, &topic);
     br_rpc_end_array(request->out, start);
     return NULL;

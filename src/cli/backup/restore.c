@@ -146,7 +146,7 @@ static bool lacks_owner(const struct restoring *r, const struct br_backup_record
 static int keep_ahead(struct restoring *r)
 {
     struct br_backup_record record = r->ahead;
-    if (!br_has_prefix(record.key, r->prefix))
+    if (!br_bytes_has_prefix(record.key, r->prefix))
         return 0;
     r->has_met_prefix = true;
     bool is_expired = record.lifetime == BRUIT_KV_EXPIRES && remaining_ms(r, &record) == 0;
