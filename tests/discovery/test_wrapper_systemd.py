@@ -120,7 +120,7 @@ def test_a_command_behind_chroot_notifies(lab: Any) -> None:
     if (trial := run("env", *prefix, *chroot, *PYTHON, ""))[0] != 0:
         raise Skip("cannot change the root in a namespace: " + trial[1])
     manager = open_manager(lab, path := folder(lab) + "/notify")
-    wrap(lab, Node(lab), "--", *chroot, *PYTHON, CONNECT + "manager.send(b'READY=1')",
+    wrap(lab, Node(lab), "--", "sh", "-c", shlex.join((*chroot, *PYTHON, CONNECT + "manager.send(b'READY=1')")),
          prefix=(*prefix, "NOTIFY_SOCKET=" + path))
     same(manager.recv(100), b"READY=1")
 

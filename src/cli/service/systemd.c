@@ -95,14 +95,11 @@ static bool bind_in_folder(const char *folder, bool must_be_open)
     return is_bound;
 }
 
-static bool runs_chroot(char *const *argv)
+static bool mentions_chroot(char *const *argv)
 {
-    for (; *argv != NULL; argv++) {
-        const char *slash = strrchr(*argv, '/');
-        if (strcmp(slash == NULL ? *argv : slash + 1, "chroot") == 0)
-            return true;
-    }
-    return false;
+    while (*argv != NULL && strstr(*argv, "chroot") == NULL)
+        argv++;
+    return *argv != NULL;
 }
 
 /*
@@ -113,7 +110,7 @@ static bool bind_relay(char *const *argv)
 {
     const char *folders[] = {getenv("RUNTIME_DIRECTORY"), getenv("TMPDIR"), "/run", "/tmp", "/dev/shm",
                              getenv("XDG_RUNTIME_DIR")};
-    for (int pass = 0; pass < 2 && !runs_chroot(argv); pass++)
+    for (int pass = 0; pass < 2 && !mentions_chroot(argv); pass++)
         for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++)
             if (bind_in_folder(folders[i], pass == 0))
                 return true;
