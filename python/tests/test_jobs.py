@@ -64,9 +64,17 @@ def mute() -> Iterator[str]:
      "     if not other.daemon and other is not threading.current_thread()]\n"
      "def with_thread(): threading.Thread(target=join_all, args=[work()]).start()\n"
      "multiprocessing.get_context('fork').Process(target=with_thread).start()", 0),
+    ("import multiprocessing, threading\n"
+     "def late():\n"
+     "    threading.main_thread().join(); job = work()\n"
+     "    [other.join() for other in threading.enumerate()\n"
+     "     if not other.daemon and other is not threading.current_thread()]\n"
+     "    global kept; kept = job\n"
+     "multiprocessing.get_context('fork').Process(target=lambda: threading.Thread(target=late).start()).start()", 0),
     ("import multiprocessing.util, threading\n"  # every Python plays the order in which a worker of 3.13 ends
      "def as_in_3_13():\n"
      "    atexit._clear(); atexit.register(multiprocessing.util._exit_function)\n"
+     "    atexit.register(lambda: job.kv.put('last', 'a handler of atexit still has the member'))\n"
      "    job = work(); threading._shutdown(); atexit._run_exitfuncs(); os._exit(0)\n"
      "multiprocessing.get_context('fork').Process(target=as_in_3_13).start()", 0),
 ])
@@ -76,6 +84,14 @@ def test_the_exit_flushes_and_leaves(seed: bruit.BlockingMember, text: str, code
     assert len(list(seed.kv.items("flags/"))) == 50
     wait_until(lambda: len(seed.alive) == 1)
     assert [peer.state for peer in seed.members if peer.name == "job"] == ["left"]
+
+
+def test_a_spawned_worker_has_its_member_at_exit(seed: bruit.BlockingMember) -> None:
+    work = f"import atexit, bruit; job = bruit.BlockingMember('job', bind='{HOST}:0', join=['{seed.addr}']).start()\n" \
+           "atexit.register(job.kv.put, 'last', 'word')"
+    result = run("import multiprocessing\n"
+                 f"multiprocessing.get_context('spawn').Process(target=exec, args=[{work!r}]).start()")
+    assert (result.stderr, seed.kv.get("last")) == ("", b"word")
 
 
 def test_the_exit_of_the_last_member_is_quiet() -> None:

@@ -25,12 +25,18 @@ running: "weakref.WeakSet[EngineThread]" = weakref.WeakSet()
 dropped: "set[EngineThread]" = set()  # stopping on a thread of their own
 
 
+def is_forked_worker() -> bool:
+    """A spawned worker ends like any program, and its handlers of atexit may still use a member."""
+    package = sys.modules["multiprocessing"]
+    return package.parent_process() is not None and package.get_start_method(allow_none=True) != "spawn"
+
+
 def register(engine: "EngineThread") -> None:
     util = sys.modules.get("multiprocessing.util")
-    if util is not None and not running and sys.modules["multiprocessing"].parent_process() is not None:
+    if util is not None and not running and is_forked_worker():
         util.Finalize(None, stop_all_in_worker, exitpriority=-1000)
-        # In Python 3.13 the worker has cleared atexit, and runs it and that finalizer only after its threads have ended.
-        atexit.register(stop_all)
+        if util.is_exiting():  # a thread has outlived the worker's target, and finalizers run no more
+            stop_all_from_thread()
     running.add(engine)
 
 
@@ -69,7 +75,10 @@ def stop_all() -> None:
 
 
 def stop_all_in_worker() -> None:
-    """A forked worker of an older Python skips atexit. It comes here before it waits for its other threads."""
+    """A forked worker skips our atexit. It comes here after its threads in Python 3.13, and before them in 3.11."""
+    if not threading.main_thread().is_alive():
+        stop_all()
+        return
     wait_for_threads = vars(threading)["_shutdown"]
 
     def stop_after_threads() -> None:
@@ -80,6 +89,21 @@ def stop_all_in_worker() -> None:
 
     # Those threads may still use a member. A thread of ours cannot wait for them, because one may join all others.
     vars(threading)["_shutdown"] = stop_after_threads
+
+
+def stop_all_from_thread() -> None:
+    def stop_after_others() -> None:
+        # Python goes on waiting for this thread, but one that joins all others now skips it.
+        vars(threading.current_thread())["_daemonic"] = True
+        is_hidden.set()
+        while others := [thread for thread in threading.enumerate() if not thread.daemon and thread.is_alive()]:
+            others[0].join()
+        stop_all()
+
+    is_hidden = threading.Event()
+    with contextlib.suppress(RuntimeError):  # the interpreter is ending, and starts no thread
+        threading.Thread(target=stop_after_others, daemon=False).start()
+        is_hidden.wait()
 
 
 def disown_all() -> None:
