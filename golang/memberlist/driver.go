@@ -60,9 +60,12 @@ func (m *Memberlist) request(input func() engine.Code) error {
 	return err
 }
 
-// longRequest is for an input that may compress megabytes. These run one at a time, and a slow one leaves a pause for
-// the datagrams that have piled up. Otherwise the others would fail a member that many of them join at once.
-func (m *Memberlist) longRequest(input func() engine.Code) error {
+// longRequest is for an input that compresses size bytes. Large ones run one at a time, and a slow one leaves a pause
+// for the datagrams that have piled up. Otherwise the others would fail a member that many of them join at once.
+func (m *Memberlist) longRequest(size int, input func() engine.Code) error {
+	if size <= engine.DatagramMax {
+		return m.request(input)
+	}
 	m.framing.Lock()
 	began := time.Now()
 	result, err := m.lockedTurn(input)

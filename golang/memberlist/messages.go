@@ -61,7 +61,7 @@ func (m *Memberlist) sendOverStream(to netip.AddrPort, name string, message []by
 		return err
 	}
 	var frame []byte
-	if err = m.longRequest(func() (code engine.Code) { frame, code = m.engine.Frame(to, message); return code }); err != nil {
+	if err = m.longRequest(len(message), func() (code engine.Code) { frame, code = m.engine.Frame(to, message); return code }); err != nil {
 		conn.Close()
 		return err
 	}

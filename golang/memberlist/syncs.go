@@ -73,7 +73,7 @@ func (m *Memberlist) onSync(number int32, join, wantsState bool, theirs []engine
 			m.turn(func() { m.end(number, engine.TooBig) })
 			return
 		}
-		m.longRequest(func() engine.Code {
+		m.longRequest(len(state), func() engine.Code {
 			m.this.verdicts = verdicts
 			m.engine.Resume(number, state, refusal)
 			return engine.OK

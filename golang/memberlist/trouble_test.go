@@ -160,8 +160,11 @@ func TestAMessageOutlastsALongWaitForTheEngine(t *testing.T) {
 	b := start(t, "b", impatient)
 	a := start(t, "a", over(t, oddTransport{wrap: func(c net.Conn) net.Conn { dialled <- c; return c }}), impatient)
 	a.framing.Lock()
-	go func() { result <- a.SendReliable(b.LocalNode(), []byte("late")) }()
+	go func() {
+		result <- a.SendReliable(b.LocalNode(), append([]byte("late"), make([]byte, engine.DatagramMax)...))
+	}()
 	io.Copy(io.Discard, <-dialled) // until b gives the connection up
+	must(t, b.join(a))             // a small sync waits for no large message
 	a.framing.Unlock()
 	must(t, <-result)
 	b.awaits(t, "NotifyMsg late")
