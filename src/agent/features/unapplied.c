@@ -15,6 +15,10 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#ifdef __APPLE__
+#define st_ctim st_ctimespec
+#endif
+
 #define LOOK_INTERVAL (10 * BRUIT_SECOND)
 
 /* The reload of a younger change may be on its way. */
