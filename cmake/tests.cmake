@@ -150,7 +150,8 @@ foreach(source IN LISTS fuzzers)
     if(name STREQUAL "scenario") # the simulator's
         target_link_libraries(${target} PRIVATE br-sim-tool br-sim)
     endif()
-    target_link_libraries(${target} PRIVATE bruit-test-flags br-support br-engine br-cipher)
+    # A target that uses only a module still needs the functions of the engine which that module calls.
+    target_link_libraries(${target} PRIVATE bruit-test-flags br-support br-module br-engine br-cipher)
     set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/fuzz)
     add_dependencies(fuzzers ${target})
 endforeach()
