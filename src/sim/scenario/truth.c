@@ -172,12 +172,7 @@ static void update_pair(const struct br_run *run, uint32_t observer, uint32_t su
     pair->counts |= pair->lists;
 }
 
-/*
- * Whether the subject cannot answer the observer, neither directly nor through others, and may still run as far as the
- * observer can tell. If the subject ended before their path broke, the observer may have seen that end. It then no
- * longer counts the subject, and a later partition must not put it in the minority.
- */
-static bool is_out_of_reach(const struct br_run *run, uint32_t observer, uint32_t subject)
+bool br_truth_is_out_of_reach(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
     if (br_truth_runs(run, subject))
@@ -194,7 +189,7 @@ static void update_standing(const struct br_run *run, uint32_t node)
             continue;
         if (br_run_is_member(run, i) && br_truth_known_since(run, node, i) != BRUIT_NEVER)
             reached++;
-        else if (is_out_of_reach(run, node, i) && run->nodes[i].forced_out == 0 && !run->nodes[i].is_odd)
+        else if (br_truth_is_out_of_reach(run, node, i) && run->nodes[i].forced_out == 0 && !run->nodes[i].is_odd)
             lost++;
         else
             unsure++;

@@ -161,6 +161,12 @@ bruit_time br_truth_at_peace_since(const struct br_run *run, uint32_t observer);
 /* Whether the subject's process has ended in a way that tells the observer so: a leave, SIGTERM, or a visible crash. */
 bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subject);
 /*
+ * Whether the subject cannot answer the observer, neither directly nor through others, and may still run as far as the
+ * observer can tell. If the subject ended before their path broke, the observer may have seen that end. It then no
+ * longer counts the subject, and a later partition must not put it in the minority.
+ */
+bool br_truth_is_out_of_reach(const struct br_run *run, uint32_t observer, uint32_t subject);
+/*
  * Since when the observer has had to take the subject for gone, or BRUIT_NEVER: its process has ended, or it has been
  * paused or on another side while the observer was in the majority.
  */

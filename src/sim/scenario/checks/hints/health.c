@@ -26,9 +26,8 @@ static bruit_time grace_of(const struct br_run *run, uint32_t observer, uint32_t
 {
     const struct br_run_node *process = &run->nodes[subject];
     const struct bruit_config *config = &run->limits;
-    bool was_end_in_reach = br_truth_pair(run, observer, subject)->broken_since > process->stopped;
     if (br_truth_runs(run, subject) || br_run_is_tied(run, subject) || !run->truth->nodes[subject].watches ||
-        !(process->has_announced || was_end_in_reach))
+        (!process->has_announced && br_truth_is_out_of_reach(run, observer, subject)))
         return 0;
     if (run->scenario->timeouts.service_grace != BRUIT_SERVICE_GRACE_DEFAULT)
         return run->scenario->timeouts.service_grace;
