@@ -167,6 +167,8 @@ static void test_the_child_of_a_fork_waits_for_no_thread_of_its_parent(void **st
 #ifdef __SANITIZE_THREAD__
     skip(); /* ThreadSanitizer allows no new thread in such a child */
 #endif
+    if (getenv("BRUIT_TEST_EMULATED") != NULL)
+        skip(); /* qemu 7.2 fails an assertion of its own at such a thread */
     struct rig rig;
     rig_with_disk(&rig);
     store_and_wait(&rig);
