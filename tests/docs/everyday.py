@@ -54,7 +54,9 @@ def take_backtrace(network: Lan, block: str) -> None:
 @follows("monitoring.md", "The web page")
 def show_demo(network: Lan) -> None:
     host = network.new_host()
-    log = host.start(f'cd {DOCS.parent}; BRUIT="$(command -v bruit)" ' + inline_code(MONITORING, "./demo"))
+    # On a busy host the first agent may be the last to listen, and the others need it as their seed.
+    host.run("""printf '%s\\n' '#!/bin/sh' '[ "$3" != n1 ] || sleep 1' 'exec bruit "$@"' > late; chmod +x late""")
+    log = host.start(f'export BRUIT="$PWD/late"; cd {DOCS.parent}; ' + inline_code(MONITORING, "./demo"))
     page = until(lambda: re.search(r"The page: (\S+)", log.read_text()), 2 * SECONDS, log.read_text)
     host.run(f"curl -fsS {page[1]}      # prints <html")
 
