@@ -32,6 +32,24 @@ def test_a_full_store_is_reported_to_the_writer(lab):
         raise Failure(f"a write beyond the limit: {code}, {out + err!r}")
 
 
+# 300 MB are more than an engine has by default. They reach a newcomer, and open again from its disk.
+@interop(once=True, ours_only=True, needs_serf=False)
+def test_a_raised_limit_holds_what_it_says(lab):
+    holder = lab.agent("ours", flags=["-kv-memory=320MiB"])
+    for i in range(600):
+        put(holder, b"%d" % i, 500000)
+    with tempfile.TemporaryDirectory() as folder:
+        newcomer = lab.agent("ours", flags=["-kv-memory=320MiB", "-data-dir=" + folder], join=holder)
+        until(lambda: stat(newcomer)["keys"] == 600, 120, "the newcomer has all keys")
+        put(newcomer, b"answered when all before it is on the disk", 1)
+        holder.kill()
+        newcomer.kill()
+        newcomer.start()
+        if stat(newcomer)["keys"] != 601:
+            raise Failure(f"after a restart: {stat(newcomer)}")
+        newcomer.kill()
+
+
 # 1 MB at 200 kB a second takes four seconds after the first second's allowance; without a limit it takes one at most.
 @interop(once=True, ours_only=True, needs_serf=False)
 def test_kv_rate_slows_a_transfer(lab):

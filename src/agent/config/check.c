@@ -16,6 +16,7 @@
 #include "codec/addr.h"
 #include "driver/uv/advertise.h"
 #include "driver/uv/lookup.h"
+#include "driver/uv/memory.h"
 #include "driver/uv/sock.h"
 #include "text/why.h"
 
@@ -523,6 +524,7 @@ void br_options_config(const struct br_options *options, struct bruit_config *co
     config->retry_interval =
         options->retry_interval < RETRY_INTERVAL_MAX ? options->retry_interval : RETRY_INTERVAL_MAX;
     config->start_empty = options->start_empty;
+    br_uv_fit_memory(config, options->kv_memory_bytes, options->topic_memory_bytes, (uint32_t)options->topic_feeds);
     if (options->has_datacenter)
         config->datacenter = br_bytes_string(options->datacenter);
     if (options->label != NULL)

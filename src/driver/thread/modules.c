@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/phrases.h"
+#include "driver/uv/memory.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -11,9 +12,6 @@
 #define KV_BYTES_PER_KEY 64 /* as the agent's kv_memory */
 /* Above this, memory_max could overflow. */
 #define MEMORY_LIMIT_MAX (SIZE_MAX / 16)
-/* A store of small keys takes 3.4 times its limit, and topics use at most a quarter of memory_max. */
-#define MEMORY_PER_BYTE 4
-#define MEMORY_PER_FEED 1024
 
 /* ---- limits ---- */
 
@@ -39,25 +37,10 @@ const char *br_thread_check_limits(const struct bruit_thread_options *options)
     return NULL;
 }
 
-static size_t excess_of(uint64_t limit, uint64_t standard)
-{
-    return limit > standard ? (size_t)(limit - standard) : 0;
-}
-
 void br_thread_fit_memory(struct bruit_config *config, const struct bruit_thread_options *options)
 {
     BR_ASSERT(br_thread_check_limits(options) == NULL);
-    struct bruit_config profile;
-    struct bruit_kv_options state;
-    struct bruit_topic_options topics;
-    bruit_config_lan(&profile);
-    bruit_kv_options_default(&state);
-    bruit_topic_options_default(&topics);
-    if (config->memory_max != profile.memory_max)
-        return;
-    config->memory_max += MEMORY_PER_BYTE * excess_of(options->kv_memory, state.bytes_max) +
-                          MEMORY_PER_BYTE * excess_of(options->topic_memory, topics.keep_bytes) +
-                          MEMORY_PER_FEED * excess_of(options->topic_feeds, topics.feeds_max);
+    br_uv_fit_memory(config, options->kv_memory, options->topic_memory, (uint32_t)options->topic_feeds);
 }
 
 /* ---- settings: each bruit_..._configure() fails only if its module is absent ---- */

@@ -14,7 +14,7 @@
 /* NULL, or a static sentence about the first limit that is out of its range. */
 const char *br_thread_check_limits(const struct bruit_thread_options *options);
 
-/* Raises config->memory_max by what the limits need beyond their defaults, unless the program has changed it. */
+/* br_uv_fit_memory() for these options, which must have passed the check. */
 void br_thread_fit_memory(struct bruit_config *config, const struct bruit_thread_options *options);
 
 /* Configures those modules that a new engine has. The limits must have passed the check. */

@@ -282,6 +282,28 @@ static void test_each_option_without_effect_is_told_once_and_kept_for_the_doctor
     }
 }
 
+static size_t memory_max_of(char **words)
+{
+    struct bruit_config config;
+    struct bruit_bytes keys[BR_KEYRING_KEYS_MAX];
+    assert_int_equal(check(words), 0);
+    br_options_config(&options, &config, keys);
+    return config.memory_max;
+}
+
+/* An operator raises a limit, and has no flag for memory_max. That must not stop the agent first. */
+static void test_the_engines_memory_grows_with_the_limits(void **state)
+{
+    (void)state;
+    const size_t usual = 256u << 20;
+    assert_int_equal(memory_max_of(WORDS("-node=n")), usual);
+    assert_int_equal(memory_max_of(WORDS("-node=n", "-kv-memory=1MiB", "-topic-memory=1MiB")), usual);
+    assert_true(memory_max_of(WORDS("-node=n", "-kv-memory=512MiB")) / 4 >= 512u << 20);
+    assert_true(memory_max_of(WORDS("-node=n", "-profile=wan", "-topic-memory=256MiB")) / 4 >= 256u << 20);
+    assert_true(memory_max_of(WORDS("-node=n", "-topic-feeds=1048576")) >= 1u << 30);
+    assert_true(memory_max_of(WORDS("-node=n", "-kv-memory=64GiB")) >= UINT32_MAX); /* also with 32 bits */
+}
+
 /* How heartbeats go is said in the names that the library has; what is none, or in the wrong unit, is told. */
 static void test_heartbeats_go_as_they_are_told(void **state)
 {
@@ -489,6 +511,7 @@ int main(void)
         cmocka_unit_test(test_options_without_effect_are_told),
         cmocka_unit_test(test_a_zero_is_taken_or_told),
         cmocka_unit_test(test_each_option_without_effect_is_told_once_and_kept_for_the_doctor),
+        cmocka_unit_test(test_the_engines_memory_grows_with_the_limits),
         cmocka_unit_test(test_heartbeats_go_as_they_are_told),
         cmocka_unit_test(test_advertising_nowhere_is_refused),
         cmocka_unit_test(test_keys_of_16_24_and_32_bytes_are_taken),
