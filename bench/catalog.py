@@ -167,7 +167,7 @@ def main() -> None:
     parser.add_argument("bruit")
     parser.add_argument("feeder")
     parser.add_argument("--instances", type=int, default=170000, help="at least 10000")
-    parser.add_argument("--seconds", type=float, default=15, help="of each watch")
+    parser.add_argument("--seconds", type=float, default=15, help="of each watch; 0 leaves out all large answers")
     parser.add_argument("--rest", type=float, default=70, help="seconds for the agent to free the memory of its sync")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
@@ -186,14 +186,15 @@ def main() -> None:
         measure_first_read(agent)
         print_memory("with the catalogue")
         measure_small_answers(agent)
-        for path in "health/state/any", "catalog/services", "health/service/tenth":
-            measure_watch(agent, path, options.seconds)
-        measure_large_answers(agent)
-        print_memory("at its peak", "VmHWM")
+        if options.seconds > 0:
+            for path in "health/state/any", "catalog/services", "health/service/tenth":
+                measure_watch(agent, path, options.seconds)
+            measure_large_answers(agent)
+            print_memory("at its peak", "VmHWM")
         newcomer = Reader(stack, options.bruit, "127.0.0.3", "-data-dir=" + folder)
         newcomer.put("kv/last", "is answered when all before it is on the disk")
         print(f"newcomer: {newcomer.counter('io', 'write_bytes') / 1e6:.0f} MB written for a state.db of "
-              f"{Path(folder, 'state.db').stat().st_size / 1e6:.0f} MB")
+              f"{Path(folder, 'state.db').stat().st_size / 1e6:.0f} MB, in {newcomer.cpu():.0f} s of CPU")
 
 
 if __name__ == "__main__":
