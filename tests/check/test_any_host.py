@@ -76,8 +76,8 @@ class WithoutApt(Case):
             self.assertRegex(said, command)
         self.assertNotIn("Look for", said)
 
-    def test_the_demo_asks_only_for_what_it_uses(self) -> None:
-        for module in "libuv", "libcurl", "jansson":
+    def test_the_demo_asks_for_nothing_that_only_the_tests_use(self) -> None:
+        for module in "libuv", "libcurl", "jansson", "libmicrohttpd":
             (self.scratch / f"{module}.pc").write_text(f"Name: {module}\nDescription: present\nVersion: 1\n")
         self.assertEqual(self.needs("demo", "cc", "cmake", "ninja", "pkg-config", "python3", code=0), "")
 
