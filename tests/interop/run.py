@@ -31,8 +31,9 @@ import support  # noqa: E402  (the path above comes first)
 from rig.linux import HasThreads  # noqa: E402
 
 SKIPPED = 77        # the exit code of a test process that cannot run here, as automake has it
+LATE = 75           # that of one whose agents were late; EX_TEMPFAIL
 LOG_LINES = 20      # of each agent, in the output of a failure
-AGAIN_MAX = 6       # of some 240, that many failures may be chance; more are not, nor is a crash or a loss of ours
+AGAIN_MAX = 6       # that many late tests may be chance; more are not, nor is a crash of ours
 AGAIN_PATIENCE = 2  # and deadlines are that much longer then: the machine may be slow as well as busy
 CRASH = re.compile(r"\(ours\) at .*, ended with -(4|6|7|8|11),|Sanitizer|runtime error")
 
@@ -109,7 +110,7 @@ def matches(test, options):
 # --------------------------------------------------------------------------------------- one test, in its process
 
 def run_one(options):
-    """Runs one test and ends the process: 0, 77 when it cannot run here, 1 when it failed."""
+    """Runs one test and ends the process: 0, SKIPPED, LATE, or 1 when it failed in any other way."""
     support.die_with_parent()
     test = next(test for test in support.TESTS if test.name == options.one)
     lab = None
@@ -132,13 +133,13 @@ def run_one(options):
         code = SKIPPED
     except support.Failure as failure:
         print("\n%s: %s" % (where(failure), failure))
-        code = 1
+        code = LATE if isinstance(failure, support.Late) else 1
     except Exception:
         traceback.print_exc(file=sys.stdout)
         code = 1
     if lab:
         lab.close()
-        if code == 1:
+        if code in (1, LATE):
             lab.last_words(LOG_LINES)
     sys.stdout.flush()
     os._exit(code)
@@ -206,7 +207,7 @@ class Runner:
         self.options, self.tests = options, tests
         self.selector = selectors.DefaultSelector()
         self.jobs = []
-        self.again = []         # those that failed once
+        self.again = []         # those that were late once
         self.passed_late = []   # the names of those that passed then
         self.is_second_time = False
         self.passed = self.failed = self.skipped = 0
@@ -308,7 +309,7 @@ class Runner:
             if self.is_second_time:
                 self.passed_late.append(test.name)
             return "ok"
-        is_chance = len(self.again) < AGAIN_MAX and not test.is_once and not CRASH.search(text)
+        is_chance = code == LATE and len(self.again) < AGAIN_MAX and not test.is_once and not CRASH.search(text)
         if is_chance and not self.is_second_time:
             self.again.append(test)
             return "again"

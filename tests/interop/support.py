@@ -29,7 +29,7 @@ from rig.agent import GOSSIP_PORT, RPC_PORT  # noqa: E402
 from rig.linux import (LIBC, PR_SET_PDEATHSIG, become_root_of_own_namespace, die_with_parent, enter,  # noqa: E402,F401
                        inside, new_namespace)
 from rig.rpc import Member, Rpc, RpcError, plain_address  # noqa: E402,F401
-from rig.waiting import PATIENCE, Failure, Skip, now, until  # noqa: E402
+from rig.waiting import PATIENCE, Failure, Late, Skip, now, until  # noqa: E402
 
 # What gossip has lost, only the periodic sync of a real agent repairs: every 30 s with a peer drawn by lot, so that one
 # missed join took up to 87 s. Tests about something else than speed wait this long for agreement.
@@ -60,7 +60,7 @@ def interop(cases=None, **options):
     """Registers a test, once per case. A case's value is the dict of keyword arguments it is called with.
 
     long: only with --long; or the cases that are. alone: never beside another test; or the cases that are.
-    once: no second try when it failed: what was lost is no matter of time.
+    once: no second try, not even if its agents were late (rig.waiting.Late).
     ours_only: says nothing when serf plays our part.
     needs_serf=False: runs without the real program. seconds_max: killed after that.
     talk: what real agents log in this test at [WARN] and [ERR] besides USUAL_TALK, as regular expressions.
@@ -433,7 +433,7 @@ class Lab:
             flags = our_flags if kind == "ours" else real_flags
             agent = self.agent(kind, flags=flags, join=first, **options)
             first = first or agent
-        self.agree(what="all joined")
+        self.agree(what="all joined", at_deadline=Late)
         return self.of("real"), self.of("ours")
 
     def of(self, kind):
@@ -445,7 +445,7 @@ class Lab:
 
     # ---- agreement
 
-    def agree(self, seconds=SYNC_SECONDS, what="agreement", among=None):
+    def agree(self, seconds=SYNC_SECONDS, what="agreement", among=None, at_deadline=Failure):
         """Waits until every running agent sees every agent as it should be: status, tags, address, and nobody else."""
         started = now()
         differences = []
@@ -453,7 +453,7 @@ class Lab:
         def all_agree():
             differences[:] = [text for agent in among or self.speaking() for text in self.differences(agent)]
             return not differences
-        until(all_agree, seconds, lambda: what + ":\n    " + "\n    ".join(differences))
+        until(all_agree, seconds, lambda: what + ":\n    " + "\n    ".join(differences), at_deadline)
         took = now() - started
         step("%s: agreed after %.1f s" % (what, took))
         return took

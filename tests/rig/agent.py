@@ -9,7 +9,7 @@ from typing import Any
 from .http_client import HttpClient
 from .linux import die_with_parent, inside
 from .rpc import Member, Rpc
-from .waiting import PATIENCE, Failure, until
+from .waiting import PATIENCE, Failure, Late, until
 
 GOSSIP_PORT = 7946
 RPC_PORT = 7373
@@ -78,7 +78,7 @@ class Agent(HttpClient):
                 return True
             except OSError:
                 return False
-        until(answers, seconds, f"{self} answers at {self.rpc_text}")
+        until(answers, seconds, f"{self} answers at {self.rpc_text}", Late)
 
     def stop(self, how: signal.Signals, seconds: float = 120) -> int:
         """Sends the signal, waits for the end, and returns the exit code."""

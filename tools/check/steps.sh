@@ -63,19 +63,8 @@ build() { step "build $1" build_preset "$@"; }
 # tests_with STATUS XML: the names of the tests that have this status in a report of ctest.
 tests_with() { sed -n "s/.*<testcase name=\"\([^\"]*\)\".*status=\"$1\".*/\1/p" "$2" 2>/dev/null; }
 
-# has_finding LOG: a program crashed, or a sanitizer found something. cmocka reports a crash as an exception.
-has_finding() { grep -qE '\*\*\*Exception|failed with exception|Sanitizer|runtime error|cannot happen' "$1"; }
-
-# retry_realtime PRESET: runs up to three failed real-time tests again, except those that look for lost writes.
-retry_realtime() {
-    again=$(tests_with fail "$units_xml" | grep -vE 'disk|kv|store' | paste -s -d '|' -)
-    if [ -z "$again" ] || [ "$units_bad" -gt 3 ] || has_finding "$units_log"; then return; fi
-    at_fixed_addresses ctest --test-dir "build/$1" --output-on-failure --output-junit "$units_xml.again" \
-        -L realtime -R "^($again)\$" >>"$units_log" 2>&1 </dev/null
-    units_bad=$((units_bad - $(tests_with run "$units_xml.again" | tee -a "$logs/second-try.txt" | wc -l)))
-}
-
-# units NAME PRESET [CTEST ARGUMENT...]: counts as many tests as ctest ran.
+# units NAME PRESET [CTEST ARGUMENT...]: counts as many tests as ctest ran. None gets a second try, because
+# an exit code does not tell an expired deadline from a wrong answer.
 units() {
     units_name="$1, $2" units_preset=$2 units_start=$(date +%s)
     shift 2
@@ -88,7 +77,6 @@ units() {
     units_ran=$(tests_with '[a-z]*' "$units_xml" | wc -l)
     units_bad=$((units_ran - $(tests_with run "$units_xml" | wc -l)))
     if [ $units_rc != 0 ] && [ $units_bad = 0 ]; then units_bad=1 units_ran=$((units_ran + 1)); fi
-    retry_realtime "$units_preset"
     failed=$((failed + units_bad)) passed=$((passed + units_ran - units_bad))
     if [ $units_bad = 0 ]; then
         report ok "$units_name" "$(seconds_since "$units_start")" "$units_ran programs"
