@@ -50,7 +50,7 @@ def main(folder=HERE):
         run_one(options)
     tests = [test for test in support.TESTS if matches(test, options)]
     if options.short:
-        tests = short_set(tests)
+        tests = short_set(tests, "short-" + os.path.basename(folder))
     if options.list:
         for test in tests:
             print(test.name + (" (long)" if test.is_long else "") + (" (alone)" if test.is_alone else ""))
@@ -92,12 +92,12 @@ def find_program(name):
     return found
 
 
-def short_set(tests):
-    with open(os.path.join(HERE, "..", "sets", "short-interop"), encoding="utf-8") as file:
+def short_set(tests, name):
+    with open(os.path.join(HERE, "..", "sets", name), encoding="utf-8") as file:
         prefixes = tuple(line.strip() for line in file if line.strip() and not line.startswith("#"))
     for prefix in prefixes:
         if not any(test.name.startswith(prefix) for test in support.TESTS):
-            sys.exit("tests/sets/short-interop: no test's name begins with '%s'; --list names them" % prefix)
+            sys.exit("tests/sets/%s: no test's name begins with '%s'; --list names them" % (name, prefix))
     return [test for test in tests if test.name.startswith(prefixes)]
 
 
