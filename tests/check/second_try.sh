@@ -48,7 +48,7 @@ def test_it(lab):
         $1
 END
     expect 'agent_tests sample tests' "$1" "$2"
-    [ -e ran ] || { cat logs/sample.log; exit 1; }
+    [ -e ran ] || { cat logs/tests.log; exit 1; }
 }
 
 expect_among_agents 'cluster(lab, 2)' 'any: test_it|1 passed, 0 failed|0'

@@ -91,7 +91,7 @@ units() {
 
 # agent_tests FOLDER NAME [ARGUMENT...]: counts as many tests as tests/FOLDER/run.py ran.
 agent_tests() {
-    interop_folder=$1 interop_name=$2 interop_log=$logs/$1.log interop_start=$(date +%s)
+    interop_folder=$1 interop_name=$2 interop_log=$(log_of "$2") interop_start=$(date +%s)
     shift 2
     [ $is_ci = no ] || set -- "$@" --require-serf
     busy "$interop_name"
