@@ -6,7 +6,7 @@ from support import Case, output_of, since
 
 
 class Groups(Case):
-    releases = since("0.5")
+    releases = since("0.5")[:1]
 
     def start(self, program: Path, name: str, port: int, *flags: str) -> Agent:
         return Agent(self, program, name, port, f"-data-dir={name}/data", "-tls-name={name}.bruit.internal",

@@ -203,6 +203,27 @@ class Backup(Stored):
         self.assertEqual(agent.read("kv/flagged")[0]["Flags"], 42)
 
 
+class External(Stored):
+    releases = having("stored/expected-external.json")
+
+    def assert_service(self, agent: Agent) -> None:
+        wait_until(lambda: "managed" in agent.read("catalog/services"))
+        shown, expected = agent.read("catalog/service/managed"), self.recorded("expected-external.json")
+        self.assert_has(*({each["ServiceID"]: each for each in listed} for listed in (shown, expected)),
+                        "CreateIndex", "ModifyIndex")
+
+    def test_external_service_opens_whole_and_survives_another_crash(self) -> None:
+        for _ in range(2):
+            agent = self.start("stored-a", 17001, "-data-dir=data-dir", "-http-addr", address(17201))
+            self.assert_service(agent)
+            agent.kill()
+
+    def test_backup_restores_the_external_service(self) -> None:
+        agent = self.start("new", 17001, "-http-addr", address(17201))
+        self.restore(agent)
+        self.assert_service(agent)
+
+
 class Sealed(Stored):
     """stored-a ran with certificates, and had revoked the member `stolen`. The clock of `start` keeps them valid."""
 
@@ -237,8 +258,43 @@ class SealedBackup(Stored):
         self.assert_revocations(self.start("stored-a", 17001, *TLS_OF_STORED_A, "-tls-notes-file=revocations.pem"))
 
 
-class Invited(Stored):
-    releases = having("stored/invited")
+class TokenRecords(Stored):
+    """stored-a had signed the tokens `shop` and `gone`, and had then removed `gone`."""
+
+    releases = having("stored/sealed/shop.token")
+    folder = "stored/sealed"
+
+    def secret(self, name: str) -> str:
+        return (self.scratch / f"{name}.token").read_text().strip()
+
+    def start_with_tokens(self, *flags: str) -> Agent:
+        """The file admits `gone`, so only the record of its removal can refuse it."""
+        (self.scratch / "tokens").write_text(f"write {self.secret('gone')}\n")
+        return self.start("stored-a", 17001, *TLS_OF_STORED_A, "-http-token-file=tokens", "-http-addr", address(17201),
+                          *flags)
+
+    def assert_records(self, agent: Agent) -> None:
+        for name, method, path, body, status in (
+                ("shop", "PUT", "kv/shop/a", "1", 200), ("shop", "PUT", "kv/other", "1", 403),
+                ("shop", "GET", "agent/members", None, 200), ("gone", "GET", "agent/members", None, 403)):
+            answer = agent.request(method, path, body, {"X-Consul-Token": self.secret(name)})
+            self.assertEqual(answer.status, status, (name, method, path, body))
+
+    def test_token_and_removal_open_and_survive_another_crash(self) -> None:
+        for _ in range(2):
+            agent = self.start_with_tokens("-data-dir=data-dir")
+            self.assert_records(agent)
+            self.assertIn("sealed", agent.entries())
+            agent.kill()
+
+    def test_backup_restores_the_token_and_the_removal(self) -> None:
+        agent = self.start_with_tokens()
+        self.assertEqual(agent.request("GET", "agent/members?token=" + self.secret("gone")).status, 200)
+        self.restore(agent)
+        self.assert_records(agent)
+
+
+class Invitations(Stored):
     folder = "stored/invited"
 
     def accept_and_start(self, name: str, port: int, invitation: str, *flags: str) -> Agent:
@@ -248,7 +304,11 @@ class Invited(Stored):
         self.assertEqual(settings["retry_join"], self.recorded("bruit-ca/cluster.json")["seeds"])
         tls = [f"-{key.replace('_', '-')}={value}" for key, value in settings.items() if key.startswith("tls_")]
         self.assertIn("-tls-mode=require", tls)
-        return self.start(name, port, *tls, *flags)
+        return self.start(settings["node_name"], port, *tls, *flags)
+
+
+class Invited(Invitations):
+    releases = having("stored/invited")
 
     def test_old_invitation_and_new_one_of_the_old_ca_make_a_cluster(self) -> None:
         first = self.accept_and_start("stored-b", 17001, "invitation.txt")
@@ -271,6 +331,25 @@ class Invited(Stored):
                 ("shop", "PUT", "agent/service/register", {"Name": "db"}, 403)):
             answer = agent.request(method, path, body, {"X-Consul-Token": f"sample-{name}-token"})
             self.assertEqual(answer.status, status, (name, method, path, body))
+
+
+class InvitedGroup(Invitations):
+    releases = having("stored/invited/group-invitation.txt")
+
+    def test_host_of_the_group_joins_an_invited_host(self) -> None:
+        first = self.accept_and_start("stored-b", 17001, "invitation.txt")
+        self.accept_and_start("new", 17002, "group-invitation.txt", "-join", address(17001))
+        first.wait("-node=new.worker")
+
+
+class HashedToken(Stored):
+    releases = since("0.6")
+    folder = "stored/invited"
+
+    def test_hash_admits_its_token_within_its_scope(self) -> None:
+        agent = self.start("stored-a", 17001, "-http-token-file=tokens", "-http-addr", address(17201))
+        self.assertEqual([agent.request("PUT", f"kv/{key}?token=sample-pay-token-0123456789", "1").status
+                          for key in ("pay/a", "shop/a")], [200, 403])
 
 
 class Migration(Stored):

@@ -43,6 +43,7 @@ RELEASES = [
     Release("0.3", "4d32ae8", "BRUIT_RELEASED_0_3", "2026-12-26T19:55"),
     Release("0.4", "566faf6", "BRUIT_RELEASED_0_4", "2027-01-01T13:19"),
     Release("0.5", "cf2d820", "BRUIT_RELEASED_0_5", "2027-01-02T16:18"),
+    Release("0.6", "fc7c1bd", "BRUIT_RELEASED_0_6", "2027-01-04T04:38"),
 ]
 FIRST = RELEASES[0]
 

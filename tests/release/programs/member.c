@@ -1,5 +1,5 @@
 /*
- * A program for releases 0.3 to 0.5, whichever headers it gets: member RELEASE NAME ADDRESS SEED... See ../ordinary.py
+ * A program for releases 0.3 to 0.6, whichever headers it gets: member RELEASE NAME ADDRESS SEED... See ../ordinary.py
  * for its commands.
  */
 #include <bruit/thread.h>

@@ -1,6 +1,6 @@
 //go:build ignore
 
-// A program for releases 0.3 to 0.5: member RELEASE NAME ADDRESS SEED... See ../ordinary.py for its commands.
+// A program for releases 0.3 to 0.6: member RELEASE NAME ADDRESS SEED... See ../ordinary.py for its commands.
 package main
 
 import (

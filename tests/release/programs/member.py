@@ -1,4 +1,4 @@
-"""A program for releases 0.3 to 0.5: member.py RELEASE NAME ADDRESS SEED... See ../ordinary.py for its commands."""
+"""A program for releases 0.3 to 0.6: member.py RELEASE NAME ADDRESS SEED... See ../ordinary.py for its commands."""
 import asyncio
 import sys
 

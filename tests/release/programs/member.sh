@@ -1,5 +1,5 @@
 #!/bin/sh
-# A script for releases 0.3 to 0.5, whose program is $BRUIT: member.sh RELEASE NAME ADDRESS SEED...
+# A script for releases 0.3 to 0.6, whose program is $BRUIT: member.sh RELEASE NAME ADDRESS SEED...
 # See ../ordinary.py for its commands.
 set -eu
 name=$2 address=$3
