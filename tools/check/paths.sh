@@ -35,7 +35,8 @@ part_paths() {
                 return ;;
         units) BRUIT_TEST_RUNS=10 units "tests of the files" release -I "$plan_tests" ;;
         discovery | interop)
-            INTEROP_PATIENCE=4 agent_tests "$plan_kind" "$plan_kind tests of the files" --only "$plan_tests" --jobs 10 ;;
+            INTEROP_PATIENCE=4 agent_tests "$plan_kind" "$plan_kind tests of the files" \
+                --only "$plan_tests" --jobs 10 ;;
         suite) "suite_$plan_tests" ;;
         esac
     done <"$logs/plan"
