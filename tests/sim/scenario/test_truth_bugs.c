@@ -54,6 +54,7 @@ enum bug {
     NEVER_REVEALS,       /* a hidden value stays so when its owner is back */
     FORGETS_EARLY,       /* a hidden value is deleted long before reconnect_timeout */
     SUCCESSOR_DELETES,   /* a new process deletes what its name owns, although all readers filter */
+    PROLONGS_FIRST_SYNC, /* each comparison counts as the first sync, and ends the values that it brings */
     OPENING_USES_UP,     /* a process uses an announced restart up before it serves */
     ONLY_SYNC_USES_UP,   /* or not yet when it writes a value that it owns */
     KEEPS_EARLIER_LIFE,  /* a new process keeps the values that its crashed predecessor has owned */
@@ -260,6 +261,18 @@ PLANT(void, br_kv_ephemeral_on_serving, struct br_kv *kv)
         __real_br_kv_ephemeral_on_serving(kv);
 }
 
+PLANT(void, br_kv_ephemeral_on_compared, struct br_kv *kv)
+{
+    if (planted_bug != PROLONGS_FIRST_SYNC)
+        __real_br_kv_ephemeral_on_compared(kv);
+}
+
+PLANT(void, br_kv_ephemeral_on_separation, struct br_kv *kv)
+{
+    if (planted_bug != PROLONGS_FIRST_SYNC)
+        __real_br_kv_ephemeral_on_separation(kv);
+}
+
 PLANT(int, br_native_kv_get, const struct bruit_engine *engine, struct bruit_bytes key, uint32_t sibling,
       struct bruit_kv_entry *out)
 {
@@ -396,6 +409,9 @@ static const struct proof proofs[] = {
     {KEEPS_EARLIER_LIFE, "lifetimes", "node n2 like 0.2\nat 5s put n2 lease x owned by n1\nat 12s restart n1 alone"},
     {KEEPS_EARLIER_LIFE, "lifetimes", "node n2 like 0.2\nat 5s put n2 lease x owned by n1\n"
                                       "at 12s restart n1 without state"},
+    /* An owner that has long been in touch with other stores has no first sync left to excuse it. */
+    {PROLONGS_FIRST_SYNC, "lifetimes", "node n0 watch off\nat 100s partition n0 for 20s\n"
+                                       "at 101s put n1 lease x owned by n0"},
     {IGNORES_ITS_NOTE, "lifetimes", "at 5s put n1 lease x owned\nat 12s stop n1\nat 14s restart n1"},
     {STALE_IS_CRITICAL, "answers", "at 12s partition n0 for 30s"},
     {TRUSTS_OLD_RECORDS, "outage", "at 12s kill n0\nat 80s partition n1 for 30s"},

@@ -74,10 +74,27 @@ static bool knows_no_life(const struct br_run *run, uint32_t writer, uint32_t ow
     return !run->truth->nodes[owner].watches || br_scenario_release(run->scenario, writer) != BR_RELEASE_CURRENT;
 }
 
-/* The first sync is over when the process has compared its store with another, even if it was synced at once. */
-static bool has_compared(const struct br_run *run, uint32_t node)
+static bool has_had_time_to_compare(const struct br_run *run, uint32_t node)
 {
-    return has_store(run, node) && br_kv_of(bruit_sim_engine(run->sim, node))->owned.has_compared;
+    if (!br_truth_has_lasted(run, br_truth_at_peace_since(run, node), REPAIR_MAX))
+        return false;
+    for (uint32_t other = 0; other < run->count; other++)
+        if (other != node && has_store(run, other) &&
+            br_truth_has_lasted(run, br_truth_met_since(run, node, other), REPAIR_MAX))
+            return true;
+    return false;
+}
+
+/*
+ * The first sync is over when the process has compared its store with another, even if it was synced at once. The
+ * history says when that must have happened, so an engine cannot prolong this excuse. It can only give it up earlier,
+ * which most do within a second: without that, the check would spare the first minutes of each process.
+ */
+static bool may_be_in_first_sync(const struct br_run *run, const struct ledger *ledger, uint32_t node)
+{
+    if (!has_store(run, node))
+        return true;
+    return !ledger->must_have_compared[node] && !br_kv_of(bruit_sim_engine(run->sim, node))->owned.has_compared;
 }
 
 static void note_serving(struct ledger *ledger, uint32_t node, enum serving serving)
@@ -119,7 +136,7 @@ static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owne
         value->names_no_life = !value->is_after_leave && knows_no_life(run, node, owner);
         /* The life that it names may be one that has left, or that of a clone. */
         value->may_end = (value->may_be_outlived && ledger->has_ever_left[owner]) || run->nodes[owner].is_odd;
-        value->may_be_outlived |= value->names_no_life && !has_compared(run, owner);
+        value->may_be_outlived |= value->names_no_life && may_be_in_first_sync(run, ledger, owner);
     }
     ledger->values[ledger->count++] = value;
 }
@@ -174,7 +191,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
     struct ledger *ledger = state;
     if (ledger == NULL)
         return;
-    ledger->has_stopped[node] = ledger->has_owned_up[node] = false;
+    ledger->has_stopped[node] = ledger->has_owned_up[node] = ledger->must_have_compared[node] = false;
     ledger->serving[node] = SERVING_UNSEEN;
     ledger->has_run_unwatched[node] |= !br_core_watches(&bruit_sim_engine(run->sim, node)->core);
     ledger->stop_began[node] = br_run_now(run);
@@ -475,6 +492,8 @@ static void look(struct br_run *run, void *state)
             note_serving(ledger, node, is_synced ? SERVING_STORED : SERVING_NOT);
             if (!is_synced)
                 ledger->unsynced_at[node] = br_run_now(run);
+            if (!ledger->must_have_compared[node])
+                ledger->must_have_compared[node] = has_had_time_to_compare(run, node);
         }
     for (uint32_t node = 0; node < run->count; node++)
         if (bruit_sim_engine(run->sim, node) != NULL && !bruit_is_stopping(bruit_sim_engine(run->sim, node)))

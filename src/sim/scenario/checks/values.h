@@ -69,6 +69,7 @@ struct ledger {
     bool keeps_its_values[BR_TRUTH_NODES_MAX]; /* its disk has an announced restart */
     bool was_stopping[BR_TRUTH_NODES_MAX];     /* or may have: a process ended in or after a SIGTERM */
     enum serving serving[BR_TRUTH_NODES_MAX];
+    bool must_have_compared[BR_TRUTH_NODES_MAX]; /* its process has been in touch with another store for long enough */
     bool has_owned_up[BR_TRUTH_NODES_MAX];     /* its stop has logged its keys */
     bool has_stopped[BR_TRUTH_NODES_MAX];      /* its stop is done, though the process may linger */
     bruit_time stop_began[BR_TRUTH_NODES_MAX]; /* or shortly before: when it was last seen not to stop */

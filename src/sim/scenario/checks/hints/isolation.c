@@ -25,8 +25,9 @@ static bruit_time time_to_notice(const struct br_run *run, uint32_t node)
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     if (engine->core.config.detector == BRUIT_DETECTOR_HEARTBEAT)
         return br_run_detection_max(run);
-    const struct br_watch *watch = &engine->watch;
-    bruit_time roll_call = br_watch_is_on(watch) ? watch->window + watch->window / 2 : 0;
+    /* This is the window of the settings. An engine that had wrongly widened its own would otherwise get more time. */
+    bruit_time window = br_watch_is_on(&engine->watch) ? engine->watch.window_min : 0;
+    bruit_time roll_call = window + window / 2;
     return roll_call + 3 * (bruit_time)run->capacity * (config->awareness_max + 1) * config->probe_interval +
            br_run_suspicion_max(run);
 }
