@@ -3,6 +3,7 @@
 #include "module/kv/core.h"
 #include "module/partition/remembered.h"
 #include "module/serf/unseen_events.h"
+#include "support/kv.h"
 #include "support/planted.h"
 #include "support/world.h"
 
@@ -1066,6 +1067,35 @@ static void test_member_that_is_alone_logs_what_its_disk_has_lost(void **state)
     }
 }
 
+/*
+ * A member that nobody watches ends at once, unless its disk lacks the announcement of the restart. Here memory is out
+ * for the first 50 ms of the stop, and the next process must still take the ephemeral key for its own.
+ */
+static void test_lone_restart_waits_for_a_disk_that_lacks_the_announcement(void **state)
+{
+    struct bruit_kv_write owned = {.struct_size = sizeof owned, .lifetime = BRUIT_KV_OWNED};
+    struct world *w = world_new(12);
+    w->config = ((struct world *)*state)->config;
+    w->config.has_store = w->has_disks = true;
+    world_cluster(w, 1);
+    assert_int_equal(kv_put_how(w, 0, "k", "v", &owned, NULL), 0);
+    world_run(w, 5 * S);
+
+    struct test_memory *memory = &w->nodes[0].memory;
+    memory->fail_one_in = 1;
+    begin(w, 0, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    world_run(w, 50 * MS);
+    assert_null(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE));
+    memory->fail_one_in = 0;
+    assert_int_equal(await_end(w, 0, S), 0);
+
+    world_kill(w, 0);
+    kv_restart(w, 0, 0);
+    world_run(w, S);
+    assert_true(kv_has(w, 0, "k", "v"));
+    world_free(w);
+}
+
 /* Both disks fail, and both members stop. Each sees the key, or its delete, at the other, which loses it too. */
 static void test_failed_disk_relies_on_no_member_that_stops_too(void **state)
 {
@@ -1186,6 +1216,7 @@ int main(void)
         TEST(test_answer_fails_a_stop_only_if_its_asker_may_run),
         TEST(test_leave_does_not_end_a_cut),
         TEST(test_member_that_is_alone_logs_what_its_disk_has_lost),
+        TEST(test_lone_restart_waits_for_a_disk_that_lacks_the_announcement),
         TEST(test_failed_disk_relies_on_no_member_that_stops_too),
         TEST(test_member_that_fell_silent_before_a_restart_may_stay),
         TEST(test_newcomer_leaves_while_its_only_peer_is_paused),

@@ -1,5 +1,6 @@
 /* How long the engine waits in a stop, and what it reports. The test decides what n0's one module says. */
 #include "codec/life.h"
+#include "engine/stream.h"
 #include "member/cause.h"
 #include "support/peer.h"
 #include "support/puppet.h"
@@ -493,6 +494,44 @@ static void test_a_stop_waits_up_to_a_second_for_a_long_message_that_nobody_conf
     }
 }
 
+static bruit_time take_a_second(uint32_t from, uint32_t to, size_t size)
+{
+    (void)to, (void)size;
+    return from == 0 ? S : 0;
+}
+
+/*
+ * The module reports no progress while a thin line carries its message, one chunk a second. Those bytes count as its
+ * progress. Bytes that it sends without any progress do not, or a peer that fetches in vain would prolong the stop.
+ */
+static void test_the_bytes_that_a_module_had_sent_at_its_last_progress_count_while_they_leave(void **state)
+{
+    static const uint8_t message[12 * BR_STREAM_CHUNK];
+    (void)state;
+    w->config.stream_timeout = w->nodes[0].config.stream_timeout = 60 * S;
+    w->queues = take_a_second;
+    assert_int_equal(world_start(w, world_add(w)), 0);
+    for (unsigned is_late = 0; is_late <= 1; is_late++) {
+        start();
+        meet("a", 1);
+        if (is_late)
+            stop(BRUIT_STOP_RESTART, 30 * S);
+        world_run(w, 100 * MS);
+        bruit_host_input(host, w->now);
+        assert_int_equal(bruit_host_send_stream(host, &w->nodes[1].addr, br_bytes(message, sizeof message)), 0);
+        world_settle(w, 0);
+        if (is_late) {
+            expect_end(8 * S, BRUIT_EUNSENT);
+            continue;
+        }
+        stop(BRUIT_STOP_RESTART, 30 * S);
+        world_run(w, 18 * S);
+        assert_null(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE));
+        world_run(w, 5 * S);
+        assert_non_null(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE));
+    }
+}
+
 static void ignore_link_message(void *self, bruit_node from, struct bruit_bytes message)
 {
     (void)self, (void)from, (void)message;
@@ -554,6 +593,7 @@ int main(void)
         TEST(test_silent_members_are_dialled_32_at_a_time),
         TEST(test_a_silent_member_that_cannot_be_dialled_for_lack_of_memory_may_stay),
         TEST(test_a_stop_waits_up_to_a_second_for_a_long_message_that_nobody_confirms),
+        TEST(test_the_bytes_that_a_module_had_sent_at_its_last_progress_count_while_they_leave),
         TEST(test_the_engine_answers_for_the_links_of_a_module_without_the_hook),
         TEST(test_a_member_of_which_only_serf_has_told_is_out_of_reach_and_is_waited_for),
         TEST(test_a_minority_counts_the_silence_of_the_others_from_when_it_knew_of_the_partition),

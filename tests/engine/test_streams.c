@@ -535,6 +535,22 @@ static void test_a_plain_stream_gets_a_sealed_refusal(void **state)
     end(&s);
 }
 
+/* Anybody can announce a frame of 16 MiB, so we reserve memory only for what has come, and half as much again. */
+static void test_an_announced_frame_takes_memory_only_as_it_arrives(void **state)
+{
+    static const uint8_t head[] = {BR_ENCRYPT, 1, 0, 0, 0}, piece[8192];
+    struct scene s = scene_with(78, with_key);
+    (void)state;
+    uint64_t before = world_stats(s.w, 0).memory;
+    int line = world_dial(s.w, 0, &s.p->addr);
+    world_line_write(s.w, &s.w->lines[line], br_bytes(head, sizeof head));
+    for (size_t sent = sizeof piece; sent <= 16 * sizeof piece; sent += sizeof piece) {
+        world_line_write(s.w, &s.w->lines[line], br_bytes(piece, sizeof piece));
+        assert_in_range(world_stats(s.w, 0).memory - before, sent, sent + sent / 2 + 8192);
+    }
+    end(&s);
+}
+
 /* Label, compression and key together: a join is understood and answered in kind, without a label of its own. */
 static void test_all_layers_of_a_stream_at_once(void **state)
 {
@@ -828,6 +844,7 @@ int main(void)
         cmocka_unit_test(test_a_user_datagram_is_delivered),
         cmocka_unit_test(test_other_types_close_the_stream),
         cmocka_unit_test(test_a_plain_stream_gets_a_sealed_refusal),
+        cmocka_unit_test(test_an_announced_frame_takes_memory_only_as_it_arrives),
         cmocka_unit_test(test_all_layers_of_a_stream_at_once),
         cmocka_unit_test(test_a_wrong_label_closes_silently),
         cmocka_unit_test(test_our_join_merges_the_answer),

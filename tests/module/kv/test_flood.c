@@ -134,6 +134,36 @@ static void test_others_serve_a_leaf_that_its_parent_cannot_reach(void **state)
     world_free(w);
 }
 
+/* Both ends learn at once that their connection is gone, and what was on its way is lost. */
+static void reset_connections(struct world *w, uint32_t a, uint32_t b)
+{
+    for (struct world_line *line = w->lines; line < w->lines + w->line_count; line++) {
+        bool is_theirs = (line->node[0] == a && line->node[1] == b) || (line->node[0] == b && line->node[1] == a);
+        for (int side = 0; side < 2 && is_theirs; side++) {
+            if (line->is_open[side])
+                (void)bruit_stream_closed(w->nodes[line->node[side]].engine, line->stream[side], BRUIT_ERESET, w->now);
+            line->is_open[side] = false;
+        }
+    }
+    world_settle(w, a);
+    world_settle(w, b);
+}
+
+/* No receipt can come for that batch. A parent that waited for one would hold up all later writes for 10 s. */
+static void test_a_batch_that_a_broken_link_has_lost_is_sent_again_at_once(void **state)
+{
+    (void)state;
+    struct world *w = loaded_cluster(7);
+    uint32_t parent, leaf = member_of_degree(w, 1, &parent);
+    write_for(w, 100 * MS, leaf);
+    world_forget_lines(w, leaf, true, false);
+    write_for(w, 100 * MS, leaf);
+    reset_connections(w, parent, leaf);
+    write_for(w, 2 * S, leaf);
+    expect_all_writes(w, NOBODY);
+    world_free(w);
+}
+
 static void test_a_full_store_passes_writes_on(void **state)
 {
     (void)state;
@@ -216,6 +246,7 @@ int main(void)
         cmocka_unit_test(test_writes_go_round_a_paused_member),
         cmocka_unit_test(test_a_crash_takes_no_writes_of_others_along),
         cmocka_unit_test(test_others_serve_a_leaf_that_its_parent_cannot_reach),
+        cmocka_unit_test(test_a_batch_that_a_broken_link_has_lost_is_sent_again_at_once),
         cmocka_unit_test(test_a_full_store_passes_writes_on),
         cmocka_unit_test(test_fewer_but_larger_writes_begin_a_flood_too),
         cmocka_unit_test(test_no_load_is_too_high_for_gossip_and_too_low_for_a_flood),
