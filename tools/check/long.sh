@@ -68,11 +68,12 @@ under_valgrind() {
     echo "clean"
 }
 
-# The largest worlds take some twenty minutes each. The exit code 4 says that none ended in time, which is no fault.
+# Each world takes some two minutes of CPU. With --minutes, the simulator would pass if only one of them ended.
 largest_worlds() {
-    build/release/bruit-sim state --nodes 1000 --keys 10000 --writes 1000 --seeds 5 --minutes 25
+    timeout --foreground 1800 build/release/bruit-sim state --nodes 1000 --keys 1000 --writes 200 --seeds 4
     largest_rc=$?
-    if [ $largest_rc = 4 ]; then return 77; else return $largest_rc; fi
+    [ $largest_rc != 124 ] || echo "the worlds did not end within 30 minutes"
+    return $largest_rc
 }
 
 part_packages() {
