@@ -143,6 +143,7 @@ struct br_stop {
     uint64_t remains;  /* the sum of the modules' counts at the last look */
     uint64_t progress; /* likewise */
     uint32_t notes;    /* of TLS, among `remains` */
+    uint32_t flushed;  /* in bruit_flush(): by bit, the modules that have held nothing at some look */
     uint64_t sent_bytes;
     uint64_t backlog; /* what is left of the bytes that waited at the last progress of a module */
     bruit_time began_at;
@@ -152,6 +153,13 @@ struct br_stop {
     struct br_dials dials;
     struct br_ports ports;
     bruit_node answerer; /* see br_host_answerer() */
+};
+
+/* stop/flush.c. Flushes are numbered from 1. */
+struct br_flushes {
+    uint32_t begun;
+    uint32_t ended;
+    bruit_time next_limit_at; /* of the requests that wait for the next flush; 0: none does */
 };
 
 struct bruit_host {
@@ -166,6 +174,7 @@ struct bruit_host {
     void (*on_reached)(void *self, bruit_node node); /* or NULL */
     void (*on_force_leave)(void *self, struct bruit_bytes name); /* or NULL */
     void (*on_dismissal)(void *self, struct bruit_bytes name);   /* or NULL */
+    void (*on_founding)(void *self);                             /* or NULL */
     bool (*is_sole_keeper)(const void *self, bool has_dialled);  /* or NULL */
     bool delays_leave;                  /* until its bruit_host_leave_ready() */
     struct bruit_handover handover;     /* at the last look */
@@ -193,6 +202,8 @@ struct br_untold {
     bool has_generation;
     bool has_left;
     int leave_error;
+    uint32_t flush; /* its number; 0: none */
+    int flush_error;
 };
 
 struct bruit_engine {
@@ -279,6 +290,7 @@ struct bruit_engine {
     size_t ticks_to_verify; /* with BRUIT_SLOW_CHECKS only */
 
     enum br_leave_stage leave_stage;
+    struct br_flushes flushes;
     enum br_last_lookup last_lookup;
     struct br_stop stop;
     struct br_absent absent;
@@ -575,8 +587,19 @@ void br_stop_told(struct bruit_engine *engine, br_ticket ticket);
 /* Goes on to the next stage, if it is time. */
 void br_stop_progress(struct bruit_engine *engine);
 
+/* ---- stop/flush.c ---- */
+
+/* Takes the next look at the modules for bruit_flush(), and begins the next flush when this one has ended. */
+void br_flush_go_on(struct bruit_engine *engine);
+/* A stop begins, and does the work of all requests that wait. br_flush_report() ends them after its hand-over. */
+void br_flush_yield(struct bruit_engine *engine);
+void br_flush_report(struct bruit_engine *engine);
+
 /* ---- stop/handover.c ---- */
 
+#define BR_REMAINS_TEXT_MAX 400
+/* bruit_stop_remains(), in `buffer`. */
+struct bruit_bytes br_handover_remains(const struct bruit_engine *engine, char buffer[BR_REMAINS_TEXT_MAX]);
 void br_handover_begin(struct bruit_engine *engine);
 /* Asks the modules how far they are. Returns whether the hand-over goes on, and then sets the next look. */
 bool br_handover_look(struct bruit_engine *engine);
@@ -623,6 +646,8 @@ void br_dials_looked(struct bruit_engine *engine, const struct br_look *look, in
 bool br_is_unjoined(const struct bruit_engine *engine);
 /* Begins the last attempt to join, unless it has begun. */
 void br_unjoined_ask_seeds(struct bruit_engine *engine);
+/* A member that knows nobody else joins us. Calls the hooks of br_host_set_on_founding() if we have met nobody. */
+void br_unjoined_found_cluster(struct bruit_engine *engine);
 /* Would the stop fail for want of a join, if it ended with the modules' last counts? */
 bool br_unjoined_would_fail(const struct bruit_engine *engine);
 

@@ -52,6 +52,10 @@ void br_event_end(struct bruit_engine *engine, const struct bruit_event *event)
         untold->has_left = true;
         untold->leave_error = event->error;
         break;
+    case BRUIT_EVENT_FLUSH_DONE:
+        untold->flush = event->request;
+        untold->flush_error = event->error;
+        break;
     }
 }
 
@@ -131,6 +135,10 @@ static bool next_untold(struct bruit_engine *engine, struct bruit_event *out)
         joined->is_untold = false;
         *out = br_join_event(joined);
         ((struct br_queued_event *)br_ring_push(&engine->spent))->event = *out;
+    } else if (untold->flush != 0) {
+        *out = (struct bruit_event){
+            .type = BRUIT_EVENT_FLUSH_DONE, .request = untold->flush, .error = untold->flush_error};
+        untold->flush = 0;
     } else if (untold->has_left) {
         untold->has_left = false;
         *out = (struct bruit_event){.type = BRUIT_EVENT_LEAVE_DONE, .error = untold->leave_error};

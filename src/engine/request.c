@@ -180,7 +180,7 @@ int bruit_set_meta(struct bruit_engine *engine, struct bruit_bytes meta, bruit_t
 void br_requests_progress(struct bruit_engine *engine)
 {
     br_ticket ticket;
-    if (engine->meta_ticket == 0 && engine->leave_stage == BR_LEAVE_NOT &&
+    if (engine->meta_ticket == 0 && engine->leave_stage == BR_LEAVE_NOT && engine->stop.deadline == BRUIT_NEVER &&
         br_ring_count(&engine->gossip.done) == 0)
         return; /* as for nearly every datagram */
     while ((ticket = engine->detector->next_told(engine)) != 0) {

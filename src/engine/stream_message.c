@@ -434,6 +434,8 @@ static void exchange_state(struct bruit_engine *engine, struct br_stream *stream
         return;
     }
     if (!is_ours) {
+        if (state->join && stream->pushpull.header.nodes <= 1 && !stream->own.is_listed)
+            br_unjoined_found_cluster(engine);
         br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
         int status = send_state(engine, stream, state->join);
         if (status != 0) {

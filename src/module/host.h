@@ -169,7 +169,7 @@ void br_host_cancel_in_order(struct bruit_host *host, uint32_t order, bruit_hand
 int br_host_send_datagram(struct bruit_host *host, const struct bruit_addr *to, struct bruit_bytes message);
 
 /*
- * During a stop: this member is out of reach, so the stop dials it if it finds no taker. `silent_since` is BRUIT_NEVER
+ * During a hand-over: this member is out of reach, so we dial it if we find no taker. `silent_since` is BRUIT_NEVER
  * if we have seen its end, and 0 if we have never reached it.
  */
 void br_host_note_failed(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr,
@@ -178,8 +178,10 @@ void br_host_note_failed(struct bruit_host *host, struct bruit_bytes name, const
 void br_host_note_giver(struct bruit_host *host);
 /* Does this member have seeds, and has it never met another member? */
 bool br_host_is_unjoined(const struct bruit_host *host);
-/* Has this member met nobody, while its first attempt to join or the last one of its stop is under way? */
+/* Has this member met nobody, while its first attempt to join is under way? */
 bool br_host_is_about_to_join(const struct bruit_host *host);
+/* `on_founding` is called when such a member proves to be the first of its cluster, before it answers the newcomer. */
+void br_host_set_on_founding(struct bruit_host *host, void (*on_founding)(void *self));
 /* For hand_over(): `has_unreached` means only that this member has not joined its seeds yet (H28). */
 bool br_host_lacks_only_seeds(const struct bruit_host *host);
 /* For hand_over() of a restart, or in that case: our disk keeps what the module counts, so that fails no stop. */

@@ -44,6 +44,7 @@ package engine
 // #include "engine/stop/absent.c"
 // #include "engine/stop/claimant.c"
 // #include "engine/stop/dials.c"
+// #include "engine/stop/flush.c"
 // #include "engine/stop/handover.c"
 // #include "engine/stop/ports.c"
 // #include "engine/stop/stages.c"

@@ -1,4 +1,4 @@
-/* The blocking calls about membership: join, wait, list and leave. */
+/* The blocking calls about membership: join, wait, list, flush and leave. */
 #include "base/check.h"
 #include "base/time.h"
 #include "driver/thread/call.h"
@@ -295,6 +295,60 @@ int bruit_thread_stop(struct bruit_thread *thread, enum bruit_stop_kind kind, br
     int error = br_thread_call_run(thread, &call);
     if (why != NULL && error == BRUIT_EUNSENT)
         (void)snprintf(why, why_size, "%s (%s)", bruit_strerror(error), stopping.remains);
+    else if (why != NULL)
+        (void)snprintf(why, why_size, "%s", error == 0 ? "" : bruit_strerror(error));
+    return error;
+}
+
+struct flushing {
+    struct bruit_thread *thread;
+    bruit_time timeout;
+    uint32_t request;
+    char remains[256];
+};
+
+static int start_flush(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    struct flushing *flushing = context;
+    int error = bruit_flush(engine, flushing->timeout, &flushing->request, now);
+    return error != 0 ? error : BR_THREAD_WAITS;
+}
+
+static int check_flushed(void *context, struct bruit_engine *engine, const struct bruit_event *event)
+{
+    struct flushing *flushing = context;
+    (void)engine;
+    if (event->type != BRUIT_EVENT_FLUSH_DONE || event->request < flushing->request)
+        return BR_THREAD_WAITS;
+    if (event->data.size > 0)
+        (void)snprintf(flushing->remains, sizeof flushing->remains, "%.*s", (int)event->data.size, event->data.data);
+    return event->error;
+}
+
+static void note_remains(void *context)
+{
+    struct flushing *flushing = context;
+    if (flushing->remains[0] == '\0')
+        (void)bruit_stop_remains(bruit_uv_engine(flushing->thread->uv), flushing->remains, sizeof flushing->remains);
+}
+
+/* The engine ends the flush at our timeout, unless it works for another caller who has more time. */
+#define FLUSH_GRACE (20 * BRUIT_MILLISECOND)
+
+int bruit_thread_flush(struct bruit_thread *thread, bruit_time timeout, char *why, size_t why_size)
+{
+    struct flushing flushing = {.thread = thread, .timeout = timeout};
+    struct br_thread_call call = {.start = start_flush,
+                                  .on_event = check_flushed,
+                                  .on_end = note_remains,
+                                  .context = &flushing,
+                                  .may_wait = true,
+                                  .timeout = br_time_add(timeout, FLUSH_GRACE)};
+    int error = br_thread_call_run(thread, &call);
+    error = error == BRUIT_ETIMEOUT ? BRUIT_EUNSENT : error;
+    if (why != NULL && error == BRUIT_EUNSENT)
+        (void)snprintf(why, why_size, "no other member has confirmed all that this member has accepted%s%s",
+                       flushing.remains[0] != '\0' ? "; it still holds " : "", flushing.remains);
     else if (why != NULL)
         (void)snprintf(why, why_size, "%s", error == 0 ? "" : bruit_strerror(error));
     return error;

@@ -252,13 +252,13 @@ int br_uv_streams_init(struct bruit_uv *uv, int fd, bruit_time linger_max)
 /* ------------------------------------------------------------------ what the engine asks for */
 
 /*
- * A stop takes a refusal for proof that a member is down, which that of a firewall is not. At other times both count
+ * A flush takes a refusal for proof that a member is down, which that of a firewall is not. At other times both count
  * alike, because Kubernetes rejects so for a service without pods, and a first agent must take that seed for down.
  */
 static bool is_false_refusal(const struct br_uv_stream *stream, int status)
 {
     uv_os_fd_t fd;
-    return status == UV_ECONNREFUSED && bruit_is_stopping(stream->uv->engine) &&
+    return status == UV_ECONNREFUSED && bruit_is_flushing(stream->uv->engine) &&
            uv_fileno((const uv_handle_t *)&stream->tcp, &fd) == 0 && br_socket_was_rejected(fd);
 }
 

@@ -77,7 +77,7 @@ void br_absent_review(struct bruit_engine *engine, uint32_t slot)
 
 void br_absent_tell_stop(struct bruit_engine *engine)
 {
-    BR_ASSERT(bruit_is_stopping(engine));
+    BR_ASSERT(bruit_is_flushing(engine));
     const struct br_absent *absent = &engine->absent;
     if (absent->dropped_at != 0)
         engine->stop.unreached_at = absent->dropped_at;

@@ -32,7 +32,7 @@ void br_claimant_review(struct bruit_engine *engine, uint32_t slot)
 /* The claimant may lack anything, so it counts as silent from the beginning of time. */
 void br_claimant_call(struct bruit_engine *engine)
 {
-    BR_ASSERT(bruit_is_stopping(engine));
+    BR_ASSERT(bruit_is_flushing(engine));
     const struct br_core *core = &engine->core;
     struct br_claimant *claim = &engine->claimant;
     if (claim->slot == 0 || claim->is_called || br_time_since(claim->heard_at, core->now) > CLAIM_LASTS)

@@ -48,7 +48,7 @@ static struct br_dial *find_dial(const struct br_dials *dials, const struct brui
 static struct br_dial *plan_dial(struct bruit_engine *engine, const struct bruit_addr *addr,
                                  struct br_identity expected)
 {
-    BR_ASSERT(bruit_is_stopping(engine));
+    BR_ASSERT(bruit_is_flushing(engine));
     struct br_dials *dials = &engine->stop.dials;
     struct br_dial *known = find_dial(dials, addr, expected.name);
     if (known != NULL)
@@ -101,7 +101,7 @@ void br_dials_add_seeds(struct bruit_engine *engine)
 void br_dials_review(struct bruit_engine *engine, uint32_t slot)
 {
     struct bruit_member member;
-    if (engine->leave_stage != BR_LEAVE_HANDOVER || bruit_member_get(engine, slot, &member) != 0 || member.is_self ||
+    if (!bruit_is_flushing(engine) || bruit_member_get(engine, slot, &member) != 0 || member.is_self ||
         member.state == BRUIT_SUSPECT)
         return;
     struct br_identity identity = br_identity_of(member.name, &member.addr);
@@ -159,7 +159,7 @@ static bool may_bring_members(const struct br_stream *stream)
 
 bool br_dials_go_on(struct bruit_engine *engine, uint64_t *progress)
 {
-    BR_ASSERT(engine->leave_stage == BR_LEAVE_HANDOVER);
+    BR_ASSERT(bruit_is_flushing(engine));
     bruit_time until = engine->stop.dials.listed_by;
     bool is_under_way = br_is_unjoined(engine) && engine->last_lookup == BR_LAST_LOOKUP_ASKED;
     if (is_under_way)
@@ -189,7 +189,9 @@ void br_dials_looked(struct bruit_engine *engine, const struct br_look *look, in
     if (error == BRUIT_EREFUSED)
         dial->silent_since = BRUIT_NEVER;
     dials->is_own_seed |= error == 0 && dial->is_seed && !look->has_news && is_our_addr(engine, &look->answerer.addr);
-    if (error != 0 || !look->has_news || engine->leave_stage != BR_LEAVE_HANDOVER)
+    if (error != 0 || !look->has_news || !bruit_is_flushing(engine))
+        return;
+    if (!bruit_is_stopping(engine) && br_is_unjoined(engine)) /* only the program's join has the flags that it wants */
         return;
     (void)br_stream_sync(engine, &dial->addr); /* without memory, the log says what we hold */
     dials->listed_by = br_time_add(engine->core.now, DIAL_ANSWER_TIME);

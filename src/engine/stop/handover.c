@@ -1,6 +1,7 @@
 /*
- * The hand-over, with which every orderly stop begins. Modules do the work, and say at each look how much would stay
- * behind if the process ended now. This file decides how long they get, and keeps what they said last for the report.
+ * The hand-over, with which every orderly stop begins, and which is all of a flush (flush.c). Modules do the work, and
+ * say at each look how much would stay behind if the process ended now. This file decides how long they get, and keeps
+ * what they said last for the report.
  *
  * All modules follow one rule (docs/spec/shutdown.md). A thing is handed over when a member that is not stopping
  * confirms it during the stop. Without that it is logged. It fails the stop only while a live member should take it,
@@ -30,7 +31,6 @@
 /* A cut may have begun so long before the first failure that it causes, or longer: see spread_until(). */
 #define HANDOVER_CUT_UNNOTICED (60 * BRUIT_SECOND)
 #define HANDOVER_TRACE_EVERY (2 * BRUIT_SECOND)
-#define HANDOVER_TEXT_MAX 400
 
 bool bruit_host_is_staying(const struct bruit_host *host, bruit_node node)
 {
@@ -52,14 +52,14 @@ bool bruit_host_owes_others(const struct bruit_host *host)
 
 void bruit_host_note_held(struct bruit_host *host, uint64_t count, const char *what)
 {
-    BR_ASSERT(bruit_is_stopping(host->engine));
+    BR_ASSERT(bruit_is_stopping(host->engine) || bruit_is_flushing(host->engine));
     host->held = count;
     host->held_what = what != NULL ? what : host->module->name;
 }
 
 void br_host_note_kept(struct bruit_host *host)
 {
-    BR_ASSERT(host->engine->stop.kind == BRUIT_STOP_RESTART || br_is_unjoined(host->engine));
+    BR_ASSERT(host->engine->stop.kind != BRUIT_STOP_LEAVE || br_is_unjoined(host->engine));
     host->is_kept = true;
 }
 
@@ -88,7 +88,7 @@ bool br_host_does_anybody_stay(const struct bruit_host *host)
 
 int br_host_ask_heir(struct bruit_host *host, bruit_node node)
 {
-    BR_ASSERT(bruit_is_stopping(host->engine));
+    BR_ASSERT(bruit_is_flushing(host->engine));
     BR_ASSERT(bruit_host_is_staying(host, node));
     return br_stream_sync_with_heir(host->engine, node);
 }
@@ -159,9 +159,13 @@ void br_handover_begin(struct bruit_engine *engine)
     br_absent_tell_stop(engine);
     for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
         br_life_meet(engine, node);
-    for (size_t i = 0; i < engine->host_count; i++)
-        if (engine->hosts[i].hooks.on_stop != NULL)
-            engine->hosts[i].hooks.on_stop(engine->hosts[i].state, stop->kind);
+    for (size_t i = 0; i < engine->host_count; i++) {
+        const struct bruit_host *host = &engine->hosts[i];
+        if (bruit_is_stopping(engine) && host->hooks.on_stop != NULL)
+            host->hooks.on_stop(host->state, stop->kind);
+        else if (!bruit_is_stopping(engine) && host->hooks.on_flush != NULL)
+            host->hooks.on_flush(host->state);
+    }
 }
 
 /* ---- one look ---- */
@@ -245,10 +249,25 @@ static bool has_backlog_moved(struct bruit_engine *engine)
     return has_moved && backlog > 0;
 }
 
-static struct bruit_bytes remains_text(const struct bruit_engine *engine, char buffer[HANDOVER_TEXT_MAX])
+struct bruit_bytes br_handover_remains(const struct bruit_engine *engine, char buffer[BR_REMAINS_TEXT_MAX])
 {
-    (void)bruit_stop_remains(engine, buffer, HANDOVER_TEXT_MAX);
+    (void)bruit_stop_remains(engine, buffer, BR_REMAINS_TEXT_MAX);
     return br_bytes_string(buffer);
+}
+
+/* A flush does not ask again once a module has held nothing, or a program that keeps sending would never see its end. */
+static void ask_module(struct bruit_engine *engine, unsigned index)
+{
+    struct bruit_host *host = &engine->hosts[index];
+    bool is_stopping = bruit_is_stopping(engine);
+    if (engine->stop.flushed >> index & 1)
+        return;
+    if (host->hooks.hand_over != NULL && (is_stopping || host->hooks.on_flush != NULL))
+        host->hooks.hand_over(host->state, &host->handover);
+    else
+        answer_for_module(engine, index, &host->handover);
+    if (!is_stopping && !host->handover.is_waiting && host->handover.count + host->held == 0)
+        engine->stop.flushed |= UINT32_C(1) << index;
 }
 
 /* Returns whether a module waits. `*held` is what they hold without a receipt, whether it can fail the stop or not. */
@@ -270,10 +289,7 @@ static bool ask_modules(struct bruit_engine *engine, uint64_t *held, uint64_t *p
                                                  .has_unreached = unreached_at != BRUIT_NEVER,
                                                  .spread_until = spread_until(engine, silent_at),
                                                  .away_since = BRUIT_NEVER};
-        if (host->hooks.hand_over != NULL)
-            host->hooks.hand_over(host->state, &host->handover);
-        else
-            answer_for_module(engine, i, &host->handover);
+        ask_module(engine, i);
         stop->remains += host->handover.count;
         *held += host->handover.count + host->held;
         *progress += host->handover.progress;
@@ -284,17 +300,18 @@ static bool ask_modules(struct bruit_engine *engine, uint64_t *held, uint64_t *p
 
 bool br_handover_look(struct bruit_engine *engine)
 {
-    BR_ASSERT(engine->leave_stage == BR_LEAVE_HANDOVER);
+    BR_ASSERT(bruit_is_flushing(engine));
     struct br_stop *stop = &engine->stop;
     bruit_time now = engine->core.now;
     bool stands_still = br_time_since(stop->progress_at, now) >= HANDOVER_STANDSTILL;
     uint64_t held, progress = engine->seeds.had_company; /* a late join leaves the flush all its patience */
-    if (!does_anybody_stay(engine))
+    if (bruit_is_stopping(engine) && !does_anybody_stay(engine))
         br_claimant_call(engine);
     bool is_waiting = ask_modules(engine, &held, &progress);
+    bool awaits_join = !bruit_is_stopping(engine) && held > 0 && br_is_unjoined(engine);
     is_waiting |= held > 0 && does_unmet_member_stay(engine);
     is_waiting |= has_unsent_messages(engine, &progress);
-    if (br_is_unjoined(engine) && stop->remains > 0)
+    if (awaits_join || (br_is_unjoined(engine) && stop->remains > 0))
         br_unjoined_ask_seeds(engine);
     bool needs_others = !is_waiting || stands_still;
     if (needs_others && held > 0)
@@ -311,12 +328,14 @@ bool br_handover_look(struct bruit_engine *engine)
     bool is_at_stake = lacks_join || (stop->remains > 0 && !is_alone_at_stop(engine));
     bruit_time since = lacks_join ? stop->began_at : stop->progress_at;
     bruit_time patience = is_at_stake ? HANDOVER_PATIENCE : HANDOVER_SHORT_PATIENCE;
-    if (!is_waiting || now >= stop->limit_at || br_time_since(since, now) >= patience)
+    is_waiting &= br_time_since(since, now) < patience;
+    is_waiting |= awaits_join && !stop->dials.is_own_seed;
+    if (!is_waiting || now >= stop->limit_at)
         return false;
     if (stop->remains > 0 && br_time_since(stop->traced_at, now) >= HANDOVER_TRACE_EVERY) {
         stop->traced_at = now;
         BR_TRACE(&engine->core.tracer, handing_over,
-                 .what = remains_text(engine, (char[HANDOVER_TEXT_MAX]){0}));
+                 .what = br_handover_remains(engine, (char[BR_REMAINS_TEXT_MAX]){0}));
     }
     stop->deadline = br_time_min(br_time_add(now, HANDOVER_LOOK_EVERY), stop->limit_at);
     return true;
@@ -342,7 +361,7 @@ static void write_remains(struct br_text *t, const struct bruit_host *host)
 /* Whatever we believe of the others may be wrong, so this is logged also when the stop succeeds. */
 static void log_held(struct bruit_engine *engine)
 {
-    char buffer[HANDOVER_TEXT_MAX];
+    char buffer[BR_REMAINS_TEXT_MAX];
     struct br_text t;
     br_text_init(&t, buffer, sizeof buffer);
     for (size_t i = 0; i < engine->host_count; i++) {
@@ -362,8 +381,9 @@ void br_handover_end(struct bruit_engine *engine)
 {
     struct br_stop *stop = &engine->stop;
     bool is_alone = is_alone_at_stop(engine), lacks_join = br_unjoined_would_fail(engine);
-    log_held(engine);
-    if (is_alone || (stop->notes > 0 && stop->kind == BRUIT_STOP_RESTART && br_tls_are_notes_on_disk(engine->tls)))
+    if (bruit_is_stopping(engine))
+        log_held(engine);
+    if (is_alone || (stop->notes > 0 && stop->kind != BRUIT_STOP_LEAVE && br_tls_are_notes_on_disk(engine->tls)))
         stop->notes = 0;
     stop->remains = stop->notes;
     for (size_t i = 0; i < engine->host_count; i++) {
@@ -372,9 +392,9 @@ void br_handover_end(struct bruit_engine *engine)
             host->handover.count = 0;
         stop->remains += host->handover.count;
     }
-    if (stop->remains > 0)
+    if (stop->remains > 0 && bruit_is_stopping(engine))
         BR_TRACE(&engine->core.tracer, stays_behind,
-                 .what = remains_text(engine, (char[HANDOVER_TEXT_MAX]){0}),
+                 .what = br_handover_remains(engine, (char[BR_REMAINS_TEXT_MAX]){0}),
                  .why = engine->core.now >= stop->limit_at ? "the time for the stop is up"
                                                            : "no member that stays has taken it");
 }

@@ -84,7 +84,7 @@ static void begin_port_round(struct bruit_engine *engine)
 
 bool br_ports_go_on(struct bruit_engine *engine)
 {
-    BR_ASSERT(engine->leave_stage == BR_LEAVE_HANDOVER);
+    BR_ASSERT(bruit_is_flushing(engine));
     const struct br_ports *ports = &engine->stop.ports;
     bool has_refusal = ports->capacity > 0 && memchr(ports->states, PORT_REFUSED, ports->capacity) != NULL;
     if (engine->core.now >= ports->round_at)

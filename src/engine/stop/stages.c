@@ -1,9 +1,10 @@
 /*
  * The orderly stop (docs/internals/decisions/0075-orderly-stop.md). It begins with the hand-over (handover.c), which is
- * the same for both kinds.
+ * the same for all kinds.
  *
  *     a leave      HANDOVER -> MODULES -> MEMBER -> DONE        docs/spec/wire/memberlist.md 6.9
  *     a restart    HANDOVER -> ANNOUNCED -> DONE
+ *     a failure    HANDOVER -> DONE
  *
  * Timer: one deadline, for the next look of the hand-over or for the end of a later stage.
  */
@@ -107,10 +108,13 @@ static void end_handover(struct bruit_engine *engine)
 {
     BR_ASSERT(engine->leave_stage == BR_LEAVE_HANDOVER);
     br_handover_end(engine);
+    br_flush_report(engine);
     if (engine->stop.kind == BRUIT_STOP_LEAVE)
         begin_goodbye(engine);
-    else
+    else if (engine->stop.kind == BRUIT_STOP_RESTART)
         begin_announcement(engine);
+    else
+        end_stop(engine, 0);
 }
 
 void br_stop_told(struct bruit_engine *engine, br_ticket ticket)
@@ -126,7 +130,9 @@ void br_stop_progress(struct bruit_engine *engine)
         end_leave(engine, 0);
     if (engine->stop.deadline > engine->core.now)
         return;
-    if (engine->leave_stage == BR_LEAVE_MODULES)
+    if (engine->leave_stage == BR_LEAVE_NOT)
+        br_flush_go_on(engine);
+    else if (engine->leave_stage == BR_LEAVE_MODULES)
         leave_member(engine);
     else if (engine->leave_stage == BR_LEAVE_MEMBER)
         end_leave(engine, BRUIT_ETIMEOUT);
@@ -144,6 +150,7 @@ static int begin_stop(struct bruit_engine *engine, struct br_stop stop)
         return engine->leave_stage == BR_LEAVE_DONE ? BRUIT_ECLOSED : BRUIT_EBUSY;
     if (stop.kind == BRUIT_STOP_LEAVE)
         br_misuse_check_leave(engine);
+    br_flush_yield(engine);
     engine->leave_stage = BR_LEAVE_HANDOVER;
     engine->stop = stop;
     br_handover_begin(engine);
@@ -156,7 +163,7 @@ int bruit_stop(struct bruit_engine *engine, enum bruit_stop_kind kind, bruit_tim
                bruit_time now)
 {
     br_engine_input(engine, now);
-    if (kind != BRUIT_STOP_LEAVE && kind != BRUIT_STOP_RESTART)
+    if (kind != BRUIT_STOP_LEAVE && kind != BRUIT_STOP_RESTART && kind != BRUIT_STOP_FAIL)
         return BRUIT_EINVAL;
     return begin_stop(engine, (struct br_stop){.kind = kind,
                                                .limit_at = br_time_add(engine->core.now, limit),

@@ -32,9 +32,8 @@ struct br_kv_flush {
     uint8_t *marks; /* owned; by node, the bits of enum handover_mark */
     uint32_t mark_capacity;
 
-    /* During a stop. */
-    bool is_on;
-    bool is_restart;
+    /* During a stop, or a flush that the program has asked for. */
+    bool is_restart; /* or another stop after which a next process may load our disk */
     bool is_done;
     bool owes_archive;      /* our archive was not empty when the stop began */
     uint64_t disk_test;     /* the operation that shows whether our disk still works, or 0 */
@@ -57,8 +56,9 @@ struct br_kv_flush {
 
 void br_kv_flush_fini(struct br_kv *kv);
 
-/* The hooks on_stop and hand_over. */
+/* The hooks on_stop, on_flush and hand_over. */
 void br_kv_on_stop(void *self, enum bruit_stop_kind kind);
+void br_kv_on_flush(void *self);
 void br_kv_hand_over(void *self, struct bruit_handover *out);
 
 /* The program has written. */

@@ -355,6 +355,7 @@ static int kv_init(void *self, struct bruit_host *host)
                                 .on_process = kv_on_process,
                                 .on_stall = kv_on_stall,
                                 .on_stop = kv_on_stop,
+                                .on_flush = br_kv_on_flush,
                                 .hand_over = br_kv_hand_over};
     br_kv_link_hooks(&hooks);
     int status = kv->seen == NULL ? BRUIT_ENOMEM : br_kv_catchup_init(kv);

@@ -139,7 +139,6 @@ static void verify_kv_limits(const struct br_kv *kv)
 static void verify_kv_handover(const struct br_kv *kv)
 {
     const struct br_kv_flush *h = &kv->handover;
-    BR_ASSERT(h->is_on == kv->is_leaving);
     BR_ASSERT(h->unconfirmed == 0 || h->unsettled_at != 0);
 }
 

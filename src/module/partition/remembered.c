@@ -44,7 +44,7 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
     br_lamport_witness(&s->clock, remembered->status_time); /* or our own force-leave would be too old */
     br_reach_note_loss(s, entry, br_time_max(remembered->age, remembered->loss_age));
     s->roll.entries[entry].is_settled = remembered->fate.is_discounted;
-    if (bruit_is_stopping(s->roll.engine)) /* our first sync may come only now */
+    if (bruit_is_flushing(s->roll.engine)) /* our first sync may come only now */
         br_status_tell_stop(s, entry);
     br_reach_review_soon(s);
     br_status_arm_timers(s);

@@ -1,4 +1,4 @@
-/* Tells a graceful shutdown which members may run although we do not reach them. */
+/* Tells a graceful shutdown or a flush which members may run although we do not reach them. */
 #include "base/check.h"
 #include "module/partition/core.h"
 
@@ -37,11 +37,10 @@ void br_status_tell_stop(struct br_status *s, uint32_t entry)
 
 /* We also report the remembered members that are not in the table yet, because the shutdown may end before they
  * are. */
-void br_status_on_stop(void *self, enum bruit_stop_kind kind)
+void br_status_on_flush(void *self)
 {
     struct br_status *s = self;
     struct br_remembered member;
-    (void)kind;
     for (uint32_t entry = 0; entry < s->roll.used; entry++)
         if (s->roll.entries[entry].used)
             br_status_tell_stop(s, entry);
@@ -49,4 +48,10 @@ void br_status_on_stop(void *self, enum bruit_stop_kind kind)
         if (br_roll_find(&s->roll, member.name) == BR_ROLL_NONE)
             br_host_note_failed(s->host, member.name, &member.addr,
                                 member.has_failed && member.fate.cause == BRUIT_CAUSE_CRASHED ? BRUIT_NEVER : 0);
+}
+
+void br_status_on_stop(void *self, enum bruit_stop_kind kind)
+{
+    (void)kind;
+    br_status_on_flush(self);
 }

@@ -8,6 +8,10 @@
  *
  * Our own events pass through the outbox (outbox.h), which has the only timer. Events are remembered in the form in
  * which they are written into an exchange.
+ *
+ * Before the join our clock is at its start. The cluster would refuse an event with such a time as too old, or take it
+ * for a copy of the same event of the program's last run. So an *early* event goes only to our own program. It gets
+ * its time for the others after the join, or when we prove to be the first member.
  */
 #include "base/bytes.h"
 #include "base/check.h"
@@ -32,11 +36,14 @@
 /* What the encoding of an event adds at most: type byte, four keys, a time of 9 bytes, two headers of 5. */
 #define OVERHEAD_MAX 64
 
-/* So many events of the largest size fit into the outbox. */
-#define POSTPONED_MAX 24
+/* The default for the remembered events, and the limit for the early ones. */
+#define EVENT_MEMORY_MAX (1 << 20)
 
-/* When there was no memory to send a held event. Nothing special about the number. */
+/* When a held event has found no memory, or no room among the early ones. Nothing special about the number. */
 #define SEND_AGAIN (100 * BRUIT_MILLISECOND)
+
+/* If we learn of the first peer by gossip, early events wait so long for the sync that brings the cluster's clock. */
+#define FIRST_SYNC_TIME BRUIT_SECOND
 
 /* Broadcasts are grouped by the clock at which they were queued, a quarter of the remembered times in each group. */
 #define AGE_SPAN (BR_RECALL_TIMES / 4)
@@ -49,16 +56,17 @@ struct events {
     struct br_recall recall;
     struct br_told told;
     struct br_outbox outbox;
+    struct br_outbox early; /* only holds; its events go before those of `outbox` */
     struct age_group {
         uint64_t number;   /* the clock divided by AGE_SPAN */
         bruit_handle last; /* 0: none */
     } ages[AGE_GROUPS];
     bruit_time release_at; /* of held events */
     uint64_t min_time; /* events before it are old, whatever the ring says */
-    uint64_t unjoined_below; /* we sent the events before this time unjoined; 0 after the first sync */
     uint32_t size_limit;
 
-    /* For a stop. */
+    /* For a stop or a flush. */
+    uint64_t later_count; /* the events that the program has sent since the flush began */
     uint64_t unheard;     /* our events since a sync last showed a clock as high as ours */
     bruit_time newest_at; /* when we last got an event, ours or another's; 0: never */
     bruit_time spread_until;
@@ -69,6 +77,11 @@ struct events {
 static struct events *events_of(const struct bruit_engine *engine)
 {
     return bruit_engine_module(engine, &bruit_event_module);
+}
+
+static bool is_stopping(const struct events *e)
+{
+    return bruit_is_stopping(bruit_host_engine(e->host));
 }
 
 /* ------------------------------------------------------------------ telling the program */
@@ -162,7 +175,7 @@ static bruit_handle broadcast_event(struct events *e, uint64_t ltime, uint32_t i
     return handle;
 }
 
-static int remember(struct events *e, const struct br_serf_event *event)
+static int remember(struct events *e, const struct br_serf_event *event, bruit_time at)
 {
     size_t size = event->name.size + event->payload.size + OVERHEAD_MAX;
     uint8_t *item = bruit_host_resize(e->host, NULL, 0, size);
@@ -172,8 +185,8 @@ static int remember(struct events *e, const struct br_serf_event *event)
     br_writer_init(&w, item, size);
     br_serf_state_write_slot_event(&w, event->name, event->payload);
     BR_ASSERT(!w.failed);
-    if (e->heir.clock == 0) /* we need not flush events that come after the flush has begun */
-        e->recall.mark = bruit_host_now(e->host);
+    if (e->heir.clock == 0 || !is_stopping(e)) /* a stop does not owe events that come after its first sync */
+        e->recall.mark = at;
     int status = br_recall_add(&e->recall, event->ltime, br_writer_bytes(&w));
     (void)bruit_host_resize(e->host, item, size, 0);
     return status;
@@ -200,7 +213,7 @@ static void take_user_event(struct events *e, const struct br_serf_event *event,
             (void)br_told_hear(&e->told, e->host, event->ltime, known); /* no effect if our broadcast is over */
         return;
     }
-    int status = remember(e, event);
+    int status = remember(e, event, bruit_host_now(e->host));
     if (status != 0) {
         BR_TRACE(e->tracer, event_refused, .name = event->name, .ltime = event->ltime,
                  .why = bruit_strerror(status));
@@ -283,39 +296,29 @@ static bool is_alone(const struct events *e)
     return bruit_member_alive_count(bruit_host_engine(e->host)) < 2;
 }
 
-/* Before the join our clock is at its start. The cluster would refuse an event with that time as too old, or take it
- * for a copy of the same event of the program's last run. */
-static bool postpone_for_join(struct events *e)
-{
-    if (!br_host_is_about_to_join(e->host))
-        return false;
-    e->release_at = br_time_add(bruit_host_now(e->host), 10 * BRUIT_MILLISECOND);
-    return true;
-}
-
-/* Gives the event our time. If there is no memory to broadcast it, it still spreads with state exchanges. */
-static int send_event(struct events *e, struct br_serf_event *event)
+/*
+ * Gives the event our time, and passes it to the other members. The clock tells whether it has been taken: if there is
+ * only no memory to broadcast it, it still spreads with state exchanges.
+ */
+static int spread_event(struct events *e, struct br_serf_event *event, bruit_time sent_at)
 {
     uint8_t buffer[BRUIT_USER_EVENT_SIZE_MAX + OVERHEAD_MAX];
     struct br_writer w;
+    event->ltime = e->clock.time;
     if (e->clock.time == UINT64_MAX)
         return BRUIT_EFULL;
-    event->ltime = e->clock.time;
     br_writer_init(&w, buffer, sizeof buffer);
     br_serf_event_encode(&w, event);
     BR_ASSERT(!w.failed);
     int status = br_unseen_reserve(&e->unseen, br_host_alloc(e->host));
     if (status == 0)
-        status = remember(e, event);
+        status = remember(e, event, sent_at);
     if (status != 0)
         return status;
     br_lamport_increment(&e->clock);
-    br_unseen_add(&e->unseen, e->host, event->ltime);
-    tell(e, event, false);
-    e->newest_at = bruit_host_now(e->host);
+    br_unseen_add(&e->unseen, e->host, event->ltime, sent_at);
+    e->newest_at = sent_at;
     e->unheard++;
-    if (br_host_is_unjoined(e->host))
-        e->unjoined_below = e->clock.time;
     /* If we are alone a broadcast would wait for ever. Whoever joins gets the event with the first exchange. */
     if (is_alone(e))
         return 0;
@@ -324,6 +327,50 @@ static int send_event(struct events *e, struct br_serf_event *event)
         return BRUIT_ENOMEM;
     br_outbox_sent(&e->outbox, handle, event->ltime, br_writer_size(&w), bruit_host_now(e->host));
     return 0;
+}
+
+/* If there is no room, the sender waits for our first attempt to join. After that the oldest event gives way, because
+ * the seeds may be down for hours. */
+static int keep_early(struct events *e, struct br_serf_event *event)
+{
+    int status;
+    event->ltime = e->clock.time;
+    while ((status = br_outbox_hold(&e->early, event)) == BRUIT_EBUSY && !br_host_is_about_to_join(e->host)) {
+        br_outbox_pop(&e->early);
+        e->unseen.lost++;
+        e->unseen.lost_unlogged++;
+    }
+    if (status == BRUIT_EBUSY)
+        e->release_at = br_time_add(bruit_host_now(e->host), SEND_AGAIN);
+    if (status != 0)
+        return status;
+    br_lamport_increment(&e->clock);
+    e->newest_at = bruit_host_now(e->host);
+    return 0;
+}
+
+/* Returns BRUIT_EBUSY if the event has to be held. Our program gets it as soon as it has a time. */
+static int send_event(struct events *e, struct br_serf_event *event)
+{
+    bool is_early = br_host_is_unjoined(e->host) && e->clock.time != UINT64_MAX;
+    if (!is_early && (br_outbox_held(&e->early) > 0 || !br_outbox_is_open(&e->outbox, e->clock.time)))
+        return BRUIT_EBUSY;
+    int status = is_early ? keep_early(e, event) : spread_event(e, event, bruit_host_now(e->host));
+    if (e->clock.time != event->ltime)
+        tell(e, event, false);
+    return status;
+}
+
+static uint32_t count_held_events(const struct events *e)
+{
+    return br_outbox_held(&e->early) + br_outbox_held(&e->outbox);
+}
+
+/* The timer does the work, because the hooks that call this must not queue broadcasts or change members. */
+static void release_soon(struct events *e)
+{
+    if (count_held_events(e) > 0 && br_outbox_is_open(&e->outbox, e->clock.time))
+        e->release_at = bruit_host_now(e->host);
 }
 
 int bruit_user_event(struct bruit_engine *engine, struct bruit_bytes name, struct bruit_bytes payload,
@@ -340,37 +387,62 @@ int bruit_user_event(struct bruit_engine *engine, struct bruit_bytes name, struc
     if (bruit_tls_is_revoked(engine))
         return BRUIT_EREVOKED;
     struct br_serf_event event = {.name = name, .payload = payload, .coalesce = coalesce};
-    if (br_outbox_held(&e->outbox) == 0 && br_outbox_is_open(&e->outbox, e->clock.time) && !postpone_for_join(e))
-        return send_event(e, &event);
-    return br_outbox_hold(&e->outbox, &event);
+    status = br_outbox_held(&e->outbox) > 0 ? BRUIT_EBUSY : send_event(e, &event);
+    if (status == BRUIT_EBUSY) {
+        status = br_outbox_hold(&e->outbox, &event);
+        if (e->release_at == BRUIT_NEVER) /* early events have no timer if the program has withdrawn its seeds */
+            release_soon(e);
+    }
+    e->later_count += status == 0;
+    return status;
 }
 
 /* ------------------------------------------------------------------ held events */
 
-static void release_held(struct events *e)
+/* Takes the first event out of `from` after an attempt to send it at `ltime`, unless it needs another attempt. */
+static bool conclude_attempt(struct events *e, struct br_outbox *from, struct bruit_bytes name, uint64_t ltime,
+                             int status)
+{
+    bool is_taken = e->clock.time != ltime;
+    if (!is_taken && status == BRUIT_ENOMEM)
+        e->release_at = br_time_add(bruit_host_now(e->host), SEND_AGAIN);
+    if (!is_taken && (status == BRUIT_ENOMEM || status == BRUIT_EBUSY))
+        return false;
+    if (!is_taken) {
+        BR_TRACE(e->tracer, event_refused, .name = name, .ltime = ltime, .why = bruit_strerror(status));
+        bruit_host_drop(e->host, BRUIT_DROP_EVENT_FULL);
+    }
+    br_outbox_pop(from);
+    return true;
+}
+
+static void release_early(struct events *e, bruit_time sent_at)
 {
     struct br_serf_event event;
-    while (br_outbox_is_open(&e->outbox, e->clock.time) && br_outbox_first(&e->outbox, &event) &&
-           !postpone_for_join(e)) {
-        uint64_t ltime = e->clock.time;
-        int status = send_event(e, &event);
-        if (status == BRUIT_ENOMEM && e->clock.time == ltime) {
-            e->release_at = br_time_add(bruit_host_now(e->host), SEND_AGAIN);
+    while (br_outbox_is_open(&e->outbox, e->clock.time) && br_outbox_first(&e->early, &event)) {
+        int status = spread_event(e, &event, sent_at);
+        if (!conclude_attempt(e, &e->early, event.name, event.ltime, status))
             return;
-        }
-        if (e->clock.time == ltime) {
-            BR_TRACE(e->tracer, event_refused, .name = event.name, .ltime = ltime, .why = bruit_strerror(status));
-            bruit_host_drop(e->host, BRUIT_DROP_EVENT_FULL);
-        }
-        br_outbox_pop(&e->outbox);
     }
 }
 
-/* The timer does the work, because the hooks that call this must not queue broadcasts or change members. */
-static void release_soon(struct events *e)
+static void release_held(struct events *e)
 {
-    if (br_outbox_held(&e->outbox) > 0 && br_outbox_is_open(&e->outbox, e->clock.time))
-        e->release_at = bruit_host_now(e->host);
+    struct br_serf_event event;
+    if (!br_host_is_unjoined(e->host))
+        release_early(e, bruit_host_now(e->host));
+    while (br_outbox_first(&e->outbox, &event)) {
+        uint64_t ltime = e->clock.time;
+        if (!conclude_attempt(e, &e->outbox, event.name, ltime, send_event(e, &event)))
+            return;
+    }
+}
+
+/* Our answer to the newcomer lists the early events as old ones, which it runs only if it asks for a replay. */
+static void event_on_founding(void *self)
+{
+    struct events *e = self;
+    release_early(e, e->newest_at);
 }
 
 static void event_on_broadcast_done(void *self, bruit_handle handle, int status)
@@ -385,29 +457,54 @@ static void event_on_member(void *self, bruit_node node, uint32_t changes)
 {
     struct events *e = self;
     (void)node;
-    if (!(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
-        return;
-    if (is_alone(e)) { /* no broadcast ends while nobody can receive it */
-        br_outbox_expire(&e->outbox, BRUIT_NEVER);
+    if (changes & BRUIT_CHANGE_JOINED && br_outbox_held(&e->early) > 0)
+        e->release_at = br_time_min(e->release_at, br_time_add(bruit_host_now(e->host), FIRST_SYNC_TIME));
+    if (changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT) && is_alone(e)) {
+        br_outbox_expire(&e->outbox, BRUIT_NEVER); /* no broadcast ends while nobody can receive it */
         release_soon(e);
     }
 }
 
-/* ------------------------------------------------------------------ stopping */
+/* ------------------------------------------------------------------ stopping and flushing */
 
-/* The flush is done when gossip has finished sending our events, and a member that stays has listed all that we
- * hold. */
+static void event_on_flush(void *self)
+{
+    struct events *e = self;
+    e->heir = (struct br_flush_search){0};
+    e->later_count = 0;
+}
+
+static void event_on_stop(void *self, enum bruit_stop_kind kind)
+{
+    (void)kind;
+    event_on_flush(self);
+}
+
+/* Our events with a time below this are owed. bruit_flush() does not wait for those that the program sends later. */
+static uint64_t owed_below(const struct events *e)
+{
+    return is_stopping(e) || e->heir.clock == 0 ? UINT64_MAX : e->heir.clock;
+}
+
+/*
+ * The flush is done when gossip has finished sending our events, and a member that stays has listed all that we
+ * hold. For bruit_flush() it is enough that some member has shown each of our own.
+ */
 static void event_hand_over(void *self, struct bruit_handover *out)
 {
     struct events *e = self;
-    uint64_t unsent = br_outbox_count(&e->outbox), unconfirmed = 0;
-    bool is_owed = e->newest_at > out->spread_until && !e->heir.is_found;
-    bool has_hope = is_owed && br_flush_is_possible(&e->heir, e->host);
-    if (is_owed)
-        unconfirmed = e->unheard > 0 ? e->unheard : has_hope || (out->has_unreached && bruit_host_owes_others(e->host));
+    uint64_t held = count_held_events(e) > e->later_count ? count_held_events(e) - e->later_count : 0;
+    if (!is_stopping(e) && held == 0 && e->heir.clock == 0)
+        e->heir.clock = e->clock.time;
     br_unseen_excuse(&e->unseen, out->spread_until, e->recall.oldest);
-    if (unconfirmed < e->unseen.count + e->unseen.lost)
-        unconfirmed = e->unseen.count + e->unseen.lost;
+    uint64_t unsent = held + br_outbox_count_below(&e->outbox, owed_below(e)), unconfirmed = 0;
+    uint64_t unseen = br_unseen_count_below(&e->unseen, owed_below(e));
+    bool is_owed = !e->heir.is_found && (is_stopping(e) ? e->newest_at > out->spread_until : unseen > 0);
+    bool has_hope = is_owed && br_flush_is_possible(&e->heir, e->host);
+    if (is_owed && is_stopping(e))
+        unconfirmed = e->unheard > 0 ? e->unheard : has_hope || (out->has_unreached && bruit_host_owes_others(e->host));
+    if (unconfirmed < unseen + e->unseen.lost)
+        unconfirmed = unseen + e->unseen.lost;
     e->spread_until = out->spread_until;
     out->what = "user events";
     unconfirmed = unsent > unconfirmed ? unsent : unconfirmed;
@@ -416,7 +513,7 @@ static void event_hand_over(void *self, struct bruit_handover *out)
         out->count = unconfirmed;
     out->progress = unsent + e->heir.passed_count;
     out->is_waiting = unsent > 0 && br_host_does_anybody_stay(e->host);
-    if (has_hope && br_outbox_held(&e->outbox) == 0)
+    if (has_hope && held == 0)
         out->is_waiting |= br_flush_seek(&e->heir, e->host, e->clock.time);
 }
 
@@ -486,29 +583,14 @@ static int event_export_section(void *self, struct bruit_document *document, con
     return br_lamport_export(&e->clock, document);
 }
 
-/*
- * The first peer wrote its list before it had ours. If that list has one of our events, an earlier job has sent an
- * equal one at the same Lamport time, and the cluster takes ours for a copy. So we send it again.
- */
-static void repeat_if_mistaken(struct events *e, const struct br_serf_event *event)
-{
-    if (event->ltime >= e->unjoined_below || find_known(e, event) != 0)
-        return;
-    e->unseen.lost += br_outbox_hold(&e->outbox, event) != 0;
-    release_soon(e);
-}
-
 static void note_listed(struct events *e, struct br_mp_list times)
 {
     struct br_serf_slot slot;
     while (e->unseen.count > 0 && br_serf_next_slot(&times, &slot)) {
         struct br_serf_event event = {.ltime = slot.ltime};
-        while (br_serf_next_slot_event(&slot.events, &event.name, &event.payload)) {
-            repeat_if_mistaken(e, &event);
+        while (br_serf_next_slot_event(&slot.events, &event.name, &event.payload))
             note_seen(e, &event);
-        }
     }
-    e->unjoined_below = 0;
 }
 
 /* How many events of this time the receiving peer must list. Those of other senders count too, because a sender
@@ -525,7 +607,7 @@ static bool lacks_owed_events(const struct events *e, struct br_mp_list times)
 {
     struct br_serf_slot slot;
     uint64_t owed = 0, shown = 0;
-    if (e->heir.clock == 0)
+    if (e->heir.clock == 0 || !is_stopping(e))
         return false;
     for (uint64_t age = 1; age <= BR_RECALL_TIMES && age <= e->heir.clock; age++)
         owed += count_owed_events(e, e->heir.clock - age);
@@ -549,9 +631,12 @@ static void event_merge_sections(void *self, const struct bruit_document *docume
     note_listed(e, times); /* first, or our events might count as lost although the peer lists them */
     br_unseen_advance(&e->unseen, e->host, e->clock.time);
     br_unseen_on_sync(&e->unseen, e->host);
-    br_flush_merge(&e->heir, e->host, document, theirs, e->unseen.count > 0 || lacks_owed_events(e, times));
-    if (theirs >= e->clock.time || e->heir.is_found)
+    bool lacks = br_unseen_count_below(&e->unseen, owed_below(e)) > 0 || lacks_owed_events(e, times);
+    br_flush_merge(&e->heir, e->host, document, theirs, lacks);
+    if (theirs >= e->clock.time || (e->heir.is_found && is_stopping(e)))
         e->unheard = 0;
+    if (br_outbox_held(&e->early) > 0)
+        release_soon(e);
     while (br_serf_next_slot(&times, &slot)) {
         struct br_serf_event event = {.ltime = slot.ltime};
         while (br_serf_next_slot_event(&slot.events, &event.name, &event.payload))
@@ -564,7 +649,7 @@ static void event_merge_sections(void *self, const struct bruit_document *docume
 void bruit_event_options_default(struct bruit_event_options *options)
 {
     *options = (struct bruit_event_options){
-        .struct_size = sizeof *options, .size_limit = BRUIT_USER_EVENT_SIZE_LIMIT, .memory_max = 1 << 20};
+        .struct_size = sizeof *options, .size_limit = BRUIT_USER_EVENT_SIZE_LIMIT, .memory_max = EVENT_MEMORY_MAX};
 }
 
 int bruit_event_configure(struct bruit_engine *engine, const struct bruit_event_options *options)
@@ -588,17 +673,22 @@ static int event_init(void *self, struct bruit_host *host)
     e->tracer = br_host_tracer(host);
     e->size_limit = options.size_limit;
     e->release_at = BRUIT_NEVER;
-    br_outbox_init(&e->outbox, br_host_alloc(host));
+    br_outbox_init(&e->outbox, br_host_alloc(host), BR_OUTBOX_HELD_BYTES_MAX);
+    br_outbox_init(&e->early, br_host_alloc(host), EVENT_MEMORY_MAX);
+    br_host_set_on_founding(host, event_on_founding);
     br_lamport_init(&e->clock);
     br_recall_init(&e->recall, br_host_alloc(host), options.memory_max);
-    return bruit_host_hooks(
-        host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks), .hand_over = event_hand_over});
+    return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
+                                                        .on_stop = event_on_stop,
+                                                        .on_flush = event_on_flush,
+                                                        .hand_over = event_hand_over});
 }
 
 static void event_fini(void *self)
 {
     struct events *e = self;
     br_outbox_fini(&e->outbox);
+    br_outbox_fini(&e->early);
     br_recall_fini(&e->recall);
     br_unseen_fini(&e->unseen, br_host_alloc(e->host));
 }
@@ -649,9 +739,7 @@ size_t bruit_event_queued(const struct bruit_engine *engine)
 size_t bruit_event_held(const struct bruit_engine *engine)
 {
     const struct events *e = events_of(engine);
-    size_t held = e == NULL ? 0 : br_outbox_held(&e->outbox);
-    /* Senders pause while this is above 0. Events that only wait for the join need not stop them yet. */
-    return held > 0 && held < POSTPONED_MAX && br_host_is_about_to_join(e->host) ? 0 : held;
+    return e == NULL ? 0 : br_outbox_held(&e->outbox);
 }
 
 void bruit_event_witness(struct bruit_engine *engine, uint64_t seen)

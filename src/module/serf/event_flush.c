@@ -63,7 +63,7 @@ void br_flush_merge(struct br_flush_search *search, struct bruit_host *host, con
     br_reader_init(&r, bruit_document_find(document, "Stopping"));
     if (br_reader_left(&r) > 0)
         br_host_note_giver(host);
-    if (!bruit_is_stopping(engine))
+    if (!bruit_is_stopping(engine) && !bruit_is_flushing(engine))
         return;
     if (br_reader_left(&r) == 0) {
         bruit_node node = br_host_answerer(host);

@@ -19,9 +19,9 @@ struct sent_event {
     size_t size;
 };
 
-void br_outbox_init(struct br_outbox *outbox, struct br_alloc *alloc)
+void br_outbox_init(struct br_outbox *outbox, struct br_alloc *alloc, size_t held_bytes_max)
 {
-    *outbox = (struct br_outbox){.alloc = alloc};
+    *outbox = (struct br_outbox){.alloc = alloc, .held_bytes_max = held_bytes_max};
     br_ring_init(&outbox->held, alloc, sizeof(struct held_event), BR_OUTBOX_HELD_MAX);
     br_ring_init(&outbox->window, alloc, sizeof(struct sent_event), BR_OUTBOX_WINDOW);
 }
@@ -39,7 +39,7 @@ void br_outbox_fini(struct br_outbox *outbox)
 int br_outbox_hold(struct br_outbox *outbox, const struct br_serf_event *event)
 {
     size_t size = event->name.size + event->payload.size;
-    if (br_ring_is_full(&outbox->held) || outbox->held_bytes + size > BR_OUTBOX_HELD_BYTES_MAX)
+    if (br_ring_is_full(&outbox->held) || outbox->held_bytes + size > outbox->held_bytes_max)
         return BRUIT_EBUSY;
     struct br_buf *text = br_ring_reserve(&outbox->held, 1) == 0 ? br_buf_space(outbox->alloc, size) : NULL;
     if (text == NULL)
@@ -112,6 +112,14 @@ void br_outbox_done(struct br_outbox *outbox, bruit_handle handle)
             sent->handle = 0;
     }
     br_outbox_expire(outbox, 0);
+}
+
+uint32_t br_outbox_count_below(const struct br_outbox *outbox, uint64_t ltime)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < br_ring_count(&outbox->window); i++)
+        count += ((const struct sent_event *)br_ring_at(&outbox->window, i))->ltime < ltime;
+    return count;
 }
 
 bruit_time br_outbox_deadline(const struct br_outbox *outbox)

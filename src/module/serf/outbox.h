@@ -31,10 +31,11 @@ struct br_outbox {
     struct br_ring held;
     struct br_ring window;
     size_t held_bytes;
+    size_t held_bytes_max;
     size_t window_bytes;
 };
 
-void br_outbox_init(struct br_outbox *outbox, struct br_alloc *alloc);
+void br_outbox_init(struct br_outbox *outbox, struct br_alloc *alloc, size_t held_bytes_max);
 void br_outbox_fini(struct br_outbox *outbox);
 
 /* Copies an event, without its time, to the end: 0, BRUIT_EBUSY at a limit, or BRUIT_ENOMEM. */
@@ -50,6 +51,9 @@ void br_outbox_sent(struct br_outbox *outbox, bruit_handle handle, uint64_t ltim
 /* Gossip has finished a broadcast, which may be anybody's. */
 void br_outbox_done(struct br_outbox *outbox, bruit_handle handle);
 
+/* The events in gossip whose time is below `ltime`. */
+uint32_t br_outbox_count_below(const struct br_outbox *outbox, uint64_t ltime);
+
 /* When the oldest event leaves the window at the latest. br_outbox_expire() with BRUIT_NEVER empties the window. */
 bruit_time br_outbox_deadline(const struct br_outbox *outbox);
 void br_outbox_expire(struct br_outbox *outbox, bruit_time now);
@@ -57,12 +61,6 @@ void br_outbox_expire(struct br_outbox *outbox, bruit_time now);
 static inline uint32_t br_outbox_held(const struct br_outbox *outbox)
 {
     return br_ring_count(&outbox->held);
-}
-
-/* The events that are held or in gossip. */
-static inline uint32_t br_outbox_count(const struct br_outbox *outbox)
-{
-    return br_ring_count(&outbox->held) + br_ring_count(&outbox->window);
 }
 
 #endif

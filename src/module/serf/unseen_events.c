@@ -30,13 +30,22 @@ static uint64_t window_start(uint64_t clock)
     return clock > BR_RECALL_TIMES ? clock - BR_RECALL_TIMES : 0;
 }
 
-void br_unseen_add(struct br_unseen *unseen, struct bruit_host *host, uint64_t ltime)
+void br_unseen_add(struct br_unseen *unseen, struct bruit_host *host, uint64_t ltime, bruit_time sent_at)
 {
     BR_ASSERT(unseen->sent_at != NULL);
     br_unseen_advance(unseen, host, ltime + 1);
     BR_ASSERT(unseen->sent_at[ltime % BR_RECALL_TIMES] == 0);
-    unseen->sent_at[ltime % BR_RECALL_TIMES] = br_time_max(bruit_host_now(host), 1);
+    unseen->sent_at[ltime % BR_RECALL_TIMES] = br_time_max(sent_at, 1);
     unseen->count++;
+}
+
+uint32_t br_unseen_count_below(const struct br_unseen *unseen, uint64_t ltime)
+{
+    uint32_t count = unseen->count;
+    ltime = ltime > window_start(unseen->clock) ? ltime : window_start(unseen->clock);
+    for (; count > 0 && ltime < unseen->clock; ltime++)
+        count -= unseen->sent_at[ltime % BR_RECALL_TIMES] != 0;
+    return count;
 }
 
 void br_unseen_remove(struct br_unseen *unseen, uint64_t ltime)

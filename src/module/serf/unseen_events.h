@@ -28,8 +28,11 @@ struct br_unseen {
 int br_unseen_reserve(struct br_unseen *unseen, struct br_alloc *alloc);
 void br_unseen_fini(struct br_unseen *unseen, struct br_alloc *alloc);
 
-/* We have sent an event, and our clock is now `ltime` + 1. */
-void br_unseen_add(struct br_unseen *unseen, struct bruit_host *host, uint64_t ltime);
+/* We have given an event its time, and our clock is now `ltime` + 1. The program has sent it at `sent_at`. */
+void br_unseen_add(struct br_unseen *unseen, struct bruit_host *host, uint64_t ltime, bruit_time sent_at);
+
+/* The unseen events whose time is below `ltime`. */
+uint32_t br_unseen_count_below(const struct br_unseen *unseen, uint64_t ltime);
 
 /* Another member holds our event of this time, if we have one. */
 void br_unseen_remove(struct br_unseen *unseen, uint64_t ltime);

@@ -226,6 +226,7 @@ static int topic_init(void *self, struct bruit_host *host)
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
                                                         .on_link_message = topic_on_link_message,
                                                         .on_stop = br_topic_on_stop,
+                                                        .on_flush = br_topic_on_flush,
                                                         .hand_over = br_topic_hand_over,
                                                         .on_stall = br_topic_on_stall,
                                                         .on_process = br_topic_on_process,

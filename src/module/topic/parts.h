@@ -169,6 +169,7 @@ void br_topic_set_lacks(struct br_topic *t, bruit_node node, bool lacks);
 
 /* The hooks. */
 void br_topic_on_stop(void *self, enum bruit_stop_kind kind);
+void br_topic_on_flush(void *self);
 void br_topic_hand_over(void *self, struct bruit_handover *out);
 /* Remembers how much of the feed this neighbour has, beyond the end of its session. */
 void br_topic_note_held(const struct br_topic *t, struct br_topic_feed *feed, uint8_t peer);

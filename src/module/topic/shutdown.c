@@ -7,6 +7,8 @@
  * of it. Neighbours that stop too are stepped over like members without the module, so the rings lead on to
  * somebody who stays.
  *
+ * In bruit_flush() we owe only our own feeds, and send no hello. Any neighbour that does not stop is then an heir.
+ *
  * stopped_peers.c has the neighbours' side.
  */
 #include "base/check.h"
@@ -52,7 +54,7 @@ void br_topic_note_held(const struct br_topic *t, struct br_topic_feed *feed, ui
 static bool is_heir(const struct br_topic *t, const struct br_topic_peer *peer)
 {
     /* A member of 0.3 cannot say that it is an heir, so we count it as one unless it has announced a restart. */
-    return peer->is_open && !peer->is_stopping && (peer->says_heir || !peer->hands_over) &&
+    return peer->is_open && !peer->is_stopping && (peer->says_heir || !peer->hands_over || !t->stop.is_on) &&
            bruit_host_is_staying(t->host, peer->node);
 }
 
@@ -81,7 +83,8 @@ static uint64_t messages_at_heirs(const struct br_topic *t, const struct br_topi
  */
 bool br_topic_is_last_holder(const struct br_topic *t, const struct br_topic_feed *feed)
 {
-    return feed->owed > 0 && (feed->is_own || feed->kept.count == 0 || br_topic_feed_is_ended(t, feed));
+    return t->stop.is_on && feed->owed > 0 &&
+           (feed->is_own || feed->kept.count == 0 || br_topic_feed_is_ended(t, feed));
 }
 
 bool br_topic_may_lack_heir(const struct br_topic *t, const struct br_topic_feed *feed)
@@ -109,6 +112,25 @@ static void seek_heir(struct br_topic *t, struct br_topic_feed *feed)
     br_topic_ask_all(t, feed);
 }
 
+static void begin_feed_flush(struct br_topic *t, struct br_topic_feed *feed)
+{
+    for (uint8_t peer = 0; peer < t->peer_end; peer++)
+        br_topic_note_held(t, feed, peer);
+    feed->owed = 0;
+    feed->is_handed_over = feed->has_sought_heir = false;
+}
+
+void br_topic_on_flush(void *self)
+{
+    struct br_topic *t = self;
+    for (uint32_t i = 0; i < t->feeds.count; i++) {
+        struct br_topic_feed *feed = br_topic_feed_at(t, i);
+        begin_feed_flush(t, feed);
+        if (feed->is_own && feed->held < feed->head)
+            feed->owed = feed->head;
+    }
+}
+
 void br_topic_on_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_topic *t = self;
@@ -120,8 +142,7 @@ void br_topic_on_stop(void *self, enum bruit_stop_kind kind)
         t->peers[i].owes_hello |= t->peers[i].is_open;
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
-        for (uint8_t peer = 0; peer < t->peer_end; peer++)
-            br_topic_note_held(t, feed, peer);
+        begin_feed_flush(t, feed);
         bool is_recent =
             feed->kept.count > 0 && (!is_feed_settled(t, feed) || br_topic_now(t) < t->relied_until);
         if (is_recent || (feed->held < feed->head && (feed->is_own || feed->kept.count > 0)))
@@ -278,8 +299,8 @@ static uint64_t count_unjudged(const struct br_topic *t, const struct br_topic_f
 void br_topic_hand_over(void *self, struct bruit_handover *out)
 {
     struct br_topic *t = self;
-    BR_ASSERT(t->stop.is_on);
-    step_over_restarts(t);
+    if (t->stop.is_on)
+        step_over_restarts(t);
     bool has_hope = may_find_heir(t), may_anybody_stay = has_hope || out->has_unreached;
     bool has_taken_over = t->relied_until != 0 && may_be_unspread(t, t->relied_until, out);
     bool owes_others = has_hope || (out->has_unreached && (has_taken_over || bruit_host_owes_others(t->host)));
@@ -288,6 +309,8 @@ void br_topic_hand_over(void *self, struct bruit_handover *out)
     out->what = "messages on topics";
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
+        if (!t->stop.is_on && feed->owed == 0)
+            continue;
         out->count += owes_others ? count_unjudged(t, feed) : 0;
         held += count_unjudged(t, feed);
         review_debt(t, feed);
@@ -300,11 +323,15 @@ void br_topic_hand_over(void *self, struct bruit_handover *out)
         out->progress += sent_position(t, feed) + messages_at_heirs(t, feed, false);
         out->is_waiting |= has_hope;
     }
+    bruit_host_note_held(t->host, held, out->what);
+    if (!t->stop.is_on) {
+        br_topic_flush(t);
+        return;
+    }
     if (t->has_horizon && !t->stop.had_heir && may_anybody_stay && may_be_unspread(t, t->horizon.born, out)) {
         out->count++; /* we do not know the messages of forgotten feeds, so all of them count as one */
         out->is_waiting |= has_hope;
     }
-    bruit_host_note_held(t->host, held, out->what);
     br_topic_send_counts(t);
     share_uplink(t, out->progress);
     out->progress += t->stop.passed_over + t->stop.refusals;

@@ -175,7 +175,7 @@ struct br_topic_feed {
 
     uint64_t skipped; /* the head behind our last gap */
     uint64_t held;    /* the messages that some neighbour is known to have had */
-    uint64_t owed;    /* we stop, and no heir has the messages up to this one; or 0 */
+    uint64_t owed;    /* we flush, and no heir has the messages up to this one; or 0 */
     uint32_t counted; /* by bit, the peers whom a datagram has told that we may hold the only copy */
     struct br_topic_last last;
 
@@ -186,8 +186,8 @@ struct br_topic_feed {
     bool follows_gap;  /* we took the parent at a gap, and have not caught up since */
     bool has_readers;  /* readers have had a message or a gap of it */
     bool is_last_told; /* we have told a neighbour that nobody else may have all of it */
-    bool has_sought_heir; /* we stop, and have asked all neighbours to say when they have all of it */
-    bool is_handed_over;  /* we stop, and an heir has had all of it */
+    bool has_sought_heir; /* we flush, and have asked all neighbours to say when they have all of it */
+    bool is_handed_over;  /* we flush, and an heir has had all of it */
     bool has_refetched; /* we have asked a sender of the rejected message for it again */
     struct br_topic_edge edges[BR_TOPIC_PEERS_MAX];
 };

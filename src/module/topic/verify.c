@@ -82,7 +82,7 @@ static void verify_topic_feed(const struct br_topic *t, const struct br_topic_fe
     BR_ASSERT(feed->skipped <= feed->head - feed->kept.count);
     BR_ASSERT(feed->evicted <= t->evicted);
     BR_ASSERT(feed->born <= feed->publisher->born);
-    BR_ASSERT(feed->owed == 0 || t->stop.is_on);
+    BR_ASSERT(feed->owed == 0 || t->stop.is_on || feed->is_own);
     BR_ASSERT(feed->parent == BR_TOPIC_NO_PARENT || (feed->parent < t->peer_end && !feed->is_own));
     BR_ASSERT(feed->pieces < (feed->partial == NULL ? 1 : br_topic_piece_count(feed->partial->size)));
     BR_ASSERT(feed->last.number <= feed->head || has_topic_timer(t, BR_TOPIC_TIMER_LAST));

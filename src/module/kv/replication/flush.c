@@ -15,6 +15,8 @@
  *
  * We owe our archive too, and the heir's may hold writes that we list. So if the two differ, we also compare with the
  * heir. Archives merge by union, and are equal afterwards.
+ *
+ * bruit_flush() does the same, but only if some write of the program is unconfirmed.
  */
 #include "base/array.h"
 #include "base/check.h"
@@ -130,10 +132,15 @@ void br_kv_flush_on_newcomer(struct br_kv *kv)
         unsettle_store(kv);
 }
 
-void br_kv_flush_on_question(struct br_kv *kv, bool is_stopping, uint64_t context)
+static void note_peer_digest(struct br_kv *kv, uint64_t context)
 {
     if (context == br_kv_context_digest(&kv->store.context) && !doubts_receipts(kv))
         kv->handover.unconfirmed = 0;
+}
+
+void br_kv_flush_on_question(struct br_kv *kv, bool is_stopping, uint64_t context)
+{
+    note_peer_digest(kv, context);
     if (!is_stopping || kv->is_leaving)
         return;
     br_host_note_giver(kv->host);
@@ -149,26 +156,49 @@ static bool may_disk_be_unspread(const struct br_kv *kv)
     return kv->is_loaded && kv->sync.equal_at == 0 && may_hold_writes_of_programs(kv);
 }
 
-void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
+/* Forgets an earlier flush. Our questions get new numbers, because its late answers show nothing about this one. */
+static void begin_kv_flush(struct br_kv *kv)
 {
-    struct br_kv *kv = self;
     struct br_kv_flush *h = &kv->handover;
     const struct br_kv_context *context = &kv->store.context;
-    kv->is_leaving = h->is_on = true;
-    h->is_restart = kind == BRUIT_STOP_RESTART;
-    if (!h->is_restart && may_disk_be_unspread(kv)) /* after a leave, no next start spreads the disk */
-        unsettle_store(kv);
+    for (uint32_t node = 0; node < h->mark_capacity; node++)
+        h->marks[node] &= HANDOVER_IS_AWAY;
     h->owes_archive = context->archive.count > 0;
-    h->is_done = !has_seen_writes(kv);
+    h->is_done = false;
     h->missing = UINT64_MAX;
-    h->first_id = h->next_id = kv->sync.id ^ UINT32_C(0x80000000); /* or we would mistake the answers of a comparison */
+    h->heir = 0;
+    h->disk_test = h->newcomer_until = h->ask_at = 0;
+    if (h->next_id == 0) /* far from the numbers of comparisons, whose answers we must not take */
+        h->next_id = kv->sync.id ^ UINT32_C(0x80000000);
+    h->first_id = h->next_id;
     h->pause = HANDOVER_PAUSE_MIN;
+    br_alloc_free(kv->alloc, h->owed, h->owed_count * sizeof *h->owed);
     h->owed = context->actor_count == 0 ? NULL : br_alloc_array(kv->alloc, context->actor_count, sizeof *h->owed);
     h->owed_count = h->owed == NULL ? 0 : context->actor_count;
     for (uint32_t i = 0; i < h->owed_count; i++) {
         const struct br_kv_actor *actor = &context->actors[context->order[i]];
         h->owed[i] = (struct br_kv_dot){.actor = actor->id, .counter = br_kv_actor_last(actor)};
     }
+}
+
+void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
+{
+    struct br_kv *kv = self;
+    struct br_kv_flush *h = &kv->handover;
+    kv->is_leaving = true;
+    h->is_restart = kind != BRUIT_STOP_LEAVE;
+    if (!h->is_restart && may_disk_be_unspread(kv)) /* after a leave, no next start spreads the disk */
+        unsettle_store(kv);
+    begin_kv_flush(kv);
+    h->is_done = !has_seen_writes(kv);
+}
+
+void br_kv_on_flush(void *self)
+{
+    struct br_kv *kv = self;
+    kv->handover.is_done = kv->handover.unconfirmed == 0;
+    if (!kv->handover.is_done)
+        begin_kv_flush(kv);
 }
 
 /* The dots of an actor (or NULL) as ascending runs, of which its base is the first. That one may be empty. */
@@ -383,7 +413,7 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
     bool has_disk = kv->disk.state == BR_KV_DISK_WORKING;
     bruit_node peer = 0;
     out->what = describe_writes(kv);
-    out->is_waiting = kv->requests.count > 0; /* their writers wait for an answer */
+    out->is_waiting = kv->is_leaving && kv->requests.count > 0; /* their writers wait for an answer */
     out->progress = h->progress;
     if (h->is_restart && has_disk && br_kv_ephemeral_is_disk_behind(kv)) {
         out->is_waiting = true;
@@ -425,6 +455,8 @@ static bool read_missing(struct br_kv *kv, enum br_kv_kind kind, bruit_node from
     if (kind == BR_KV_DIGEST) {
         struct br_kv_trailer trailer = br_kv_read_trailer(kv, from, r);
         theirs->archive = trailer.archive;
+        if (!r->failed && !kv->is_leaving)
+            note_peer_digest(kv, theirs->digest.context);
         return !r->failed && theirs->digest.context == br_kv_context_digest(&s->context) &&
                (!trailer.has_archive || shares_archive(kv, theirs));
     }
@@ -434,6 +466,8 @@ static bool read_missing(struct br_kv *kv, enum br_kv_kind kind, bruit_node from
     bool is_read = !r->failed && br_kv_context_decode(&theirs->listed, br_reader_rest(r), NULL) == 0;
     if (is_read)
         *missing = count_unseen(kv, theirs);
+    if (is_read && !kv->is_leaving) /* so that the next flush returns at once */
+        br_kv_flush_on_context(kv, &theirs->listed);
     if (is_read && kv->handover.removal.counter > 0)
         theirs->lacks_removal = count_unseen_of(kv, theirs, kv->handover.removal) > 0;
     br_kv_context_fini(&theirs->listed);
@@ -502,7 +536,7 @@ static void let_fetch(struct br_kv *kv, bruit_node peer, const struct peer_conte
 static bool awaits_newcomer(struct br_kv *kv, const struct peer_context *theirs)
 {
     struct br_kv_flush *h = &kv->handover;
-    if (!theirs->is_incomplete || br_kv_catchup_flags(kv) & BR_KV_UNSYNCED)
+    if (!kv->is_leaving || !theirs->is_incomplete || br_kv_catchup_flags(kv) & BR_KV_UNSYNCED)
         return false;
     if (h->newcomer_until == 0)
         h->newcomer_until = br_time_add(br_kv_now(kv), HANDOVER_NEWCOMER_TIME);
@@ -515,10 +549,10 @@ bool br_kv_flush_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struc
     struct br_kv_flush *h = &kv->handover;
     struct peer_context theirs = {.is_incomplete = session->flags & BR_KV_UNSYNCED};
     uint64_t missing;
-    if (!h->is_on || (kind != BR_KV_DIGEST && kind != BR_KV_CONTEXT) ||
+    if ((kind != BR_KV_DIGEST && kind != BR_KV_CONTEXT) ||
         (uint32_t)session->id - h->first_id >= h->next_id - h->first_id)
         return false;
-    if (h->is_done)
+    if (h->is_done || (!kv->is_leaving && !bruit_is_flushing(bruit_host_engine(kv->host))))
         return true;
     bool stays = session->flags & BR_KV_LAST && may_inherit(kv, from);
     if (!stays)
@@ -526,6 +560,8 @@ bool br_kv_flush_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struc
     if (!read_missing(kv, kind, from, r, &theirs, &missing) || !stays)
         return true;
     missing = missing > 0 ? missing : theirs.lacks_removal;
+    if (!kv->is_leaving && h->unconfirmed == 0) /* the peer lacks only writes of others, which bruit_flush() spares */
+        missing = 0;
     h->progress += missing < h->missing;
     h->missing = missing < h->missing ? missing : h->missing;
     h->is_done = missing == 0 && !awaits_newcomer(kv, &theirs);

@@ -624,7 +624,8 @@ static int status_init(void *self, struct bruit_host *host)
         s->removals[i].deadline = BRUIT_NEVER;
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
                                                         .on_process = br_status_on_process,
-                                                        .on_stop = br_status_on_stop});
+                                                        .on_stop = br_status_on_stop,
+                                                        .on_flush = br_status_on_flush});
 }
 
 static void status_fini(void *self)

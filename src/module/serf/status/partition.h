@@ -108,5 +108,6 @@ void br_stored_save(struct br_status *s);
 /* Hooks of the module. */
 void br_status_on_process(void *self, bruit_node node);
 void br_status_on_stop(void *self, enum bruit_stop_kind kind);
+void br_status_on_flush(void *self);
 
 #endif
