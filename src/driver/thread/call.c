@@ -80,11 +80,20 @@ static bool start_or_wait(struct br_thread_call *call, bruit_time now)
     return true;
 }
 
+static bool may_borrow(const struct br_thread_call *call)
+{
+    return call->access == BR_THREAD_READS || (call->access == BR_THREAD_PUBLISHES && !call->thread->has_input_hooks);
+}
+
 static void on_posted(struct bruit_uv *uv, void *context)
 {
     struct br_thread_call *call = context;
     BR_ASSERT(uv != NULL); /* else bruit_thread_free() was called during this call */
-    if (!start_or_wait(call, bruit_uv_now(uv)))
+    if (start_or_wait(call, bruit_uv_now(uv)))
+        return;
+    if (may_borrow(call)) /* only after the message has left, because its publisher may exit at once */
+        br_thread_loop_finish(&call->thread->lender, &call->waiter);
+    else
         uv_sem_post(&call->waiter.done);
 }
 
@@ -138,8 +147,7 @@ static int pass_call(struct bruit_thread *thread, struct br_thread_call *call)
         return call->may_wait ? BRUIT_EBUSY : start_call(call, bruit_uv_now(thread->uv));
     if (uv_sem_init(&call->waiter.done, 0) != 0)
         return BRUIT_ENOMEM;
-    bool borrows = call->access == BR_THREAD_READS || (call->access == BR_THREAD_PUBLISHES && !thread->has_input_hooks);
-    int result = borrows ? borrow_for_call(thread, call) : post_call(thread, call);
+    int result = may_borrow(call) ? borrow_for_call(thread, call) : post_call(thread, call);
     uv_sem_destroy(&call->waiter.done);
     return result;
 }

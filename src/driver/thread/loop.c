@@ -7,7 +7,9 @@
 #include "driver/uv/post.h"
 
 #include <poll.h>
+#include <stdatomic.h>
 #include <stdlib.h>
+#include <time.h>
 
 /*
  * So many inputs between two turns show a burst. Its next inputs then wait for up to a millisecond, and share their
@@ -18,6 +20,10 @@
 
 /* A busy machine delays a thread by some milliseconds. The engine's threshold for a stall is far above. */
 #define LATE (10 * BRUIT_MILLISECOND)
+
+/* A process that exits waits a second at most for the members' threads, whose callbacks may be stuck. */
+#define EXIT_PAUSE_NS 200000
+#define EXIT_PAUSES_MAX 5000
 
 struct kept_record {
     struct br_list link;
@@ -51,6 +57,36 @@ static void relay_trace(void *context, const struct bruit_trace_record *record)
     br_list_push_back(&loop->records, &kept->link);
     loop->must_wake = true;
 }
+
+/* ---- the exit of the process ---- */
+
+static atomic_uint unsent_loops; /* the loops with an input_count */
+static atomic_bool is_exiting;
+
+/*
+ * A publish returns before the member's thread has sent the message, so exit() must give that thread its turn. This
+ * takes no lock: the program may exit in a callback, or in a signal handler that has interrupted a borrower.
+ */
+static void await_last_turns(void)
+{
+    unsigned stuck = selected != NULL && selected->input_count > 0; /* we hold that loop's lock */
+    is_exiting = true;
+    for (int i = 0; i < EXIT_PAUSES_MAX && unsent_loops > stuck; i++)
+        (void)nanosleep(&(struct timespec){.tv_nsec = EXIT_PAUSE_NS}, NULL);
+}
+
+static void forget_parents_loops(void)
+{
+    unsent_loops = 0;
+}
+
+static void prepare_exit(void)
+{
+    if (pthread_atfork(NULL, NULL, forget_parents_loops) != 0 || atexit(await_last_turns) != 0)
+        is_exiting = true; /* without memory for the handlers, no publish may return early */
+}
+
+/* ---- start and end ---- */
 
 void br_thread_loop_init(struct br_thread_loop *loop, struct bruit_env *env)
 {
@@ -107,8 +143,13 @@ static void ask_for_turn(struct br_thread_loop *loop, bruit_time now)
 
 void br_thread_loop_note_input(struct br_thread_loop *loop, bruit_time now)
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
     BR_ASSERT(loop->is_lent);
-    if (loop->input_count++ == 0 && !loop->is_gathering)
+    if (loop->input_count++ > 0)
+        return;
+    (void)pthread_once(&once, prepare_exit); /* late, so that we run before the handlers of OpenSSL and the program */
+    unsent_loops++;
+    if (!loop->is_gathering)
         ask_for_turn(loop, now);
 }
 
@@ -121,7 +162,7 @@ void br_thread_loop_note_wait(struct br_thread_loop *loop, bruit_time timeout, b
 
 bool br_thread_loop_is_late(const struct br_thread_loop *loop, bruit_time now)
 {
-    return br_time_since(loop->wakes_at, now) > LATE;
+    return is_exiting || br_time_since(loop->wakes_at, now) > LATE;
 }
 
 /* ---- the member's thread ---- */
@@ -143,6 +184,7 @@ static void follow_up_borrowers(struct br_thread_loop *loop, uv_loop_t *events)
     if (loop->input_count > 0) {
         uv_update_time(events);
         bruit_uv_kick(loop->uv);
+        unsent_loops--;
     }
     loop->is_gathering = loop->input_count >= BURST_INPUTS;
     loop->input_count = 0;

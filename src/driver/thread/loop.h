@@ -65,7 +65,10 @@ void br_thread_loop_note_input(struct br_thread_loop *loop, bruit_time now);
 /* The borrower has started a timer for `timeout`, and will sleep. That also ends its burst. */
 void br_thread_loop_note_wait(struct br_thread_loop *loop, bruit_time timeout, bruit_time now);
 
-/* Whether the member's thread is so late that an input may make the engine handle a stall, which calls hooks. */
+/*
+ * Whether a borrower's input would come too late: the process exits, or the member's thread is so far behind that the
+ * input may make the engine handle a stall, which calls hooks.
+ */
 bool br_thread_loop_is_late(const struct br_thread_loop *loop, bruit_time now);
 
 #endif
