@@ -255,7 +255,7 @@ struct bruit_bytes br_handover_remains(const struct bruit_engine *engine, char b
     return br_bytes_string(buffer);
 }
 
-/* A flush does not ask again once a module has held nothing, or a program that keeps sending would never see its end. */
+/* A flush does not ask again once a module has held nothing, or it would never end while the program keeps sending. */
 static void ask_module(struct bruit_engine *engine, unsigned index)
 {
     struct bruit_host *host = &engine->hosts[index];
