@@ -4,6 +4,7 @@ import statistics
 from typing import Any, NamedTuple
 
 Results = dict[str, Any]
+CONSUL = "Consul 1.7.3"     # what tools/clients installs; the results name only Debian's packages
 README_BLOCK = re.compile(r"(<!-- bench/render.py writes this table\. -->\n\n)(?:\|.*\n)+")
 
 
@@ -26,10 +27,17 @@ def duration(seconds: float) -> str:
     return f"{rounded(seconds * 1e3)} ms" if seconds < 1 else f"{rounded(seconds)} s"
 
 
+def peer(results: Results, part: str, name: str, package: str) -> str:
+    """The name with the version that this part has measured, without Debian's additions to the number."""
+    version = re.search(rf"\b{package} (?:\d+:)?(\d[\d.]*)", results[part]["machine"]["peers"])
+    return f"{name} {version[1]}" if version else name
+
+
 def failure(results: Results, fault: str, what: str) -> Headline:
     ours, theirs = (duration(results[f"detect-{fault}"]["figures"][f"{fault}, 50 of {kind}"]["median"])
                     for kind in ("bruit", "serf"))
-    return Headline(what, ours, f"Serf: {theirs}", "agents-that-fail", True)
+    serf = peer(results, f"detect-{fault}", "Serf", "serf")
+    return Headline(what, ours, f"{serf}: {theirs}", "agents-that-fail", True)
 
 
 def beside_consul(results: Results, part: str, row_pattern: str) -> tuple[float, float]:
@@ -50,37 +58,41 @@ def dead_host(results: Results) -> Headline:
 def crashed_agent_in_discovery(results: Results) -> Headline:
     ours, theirs = beside_consul(results, "discovery-large", r"50 nodes: kill -9 to the last client, s")
     return Headline("an agent of 50 is killed, until no client is sent to its services", duration(ours),
-                    f"Consul: {duration(theirs)}", "service-discovery", True)
+                    f"{CONSUL}: {duration(theirs)}", "service-discovery", True)
 
 
 def crashed_service(results: Results) -> Headline:
     ours, theirs = beside_consul(results, "processes-crash", r"kill -9 of a service .*, ms; checks every 10s")
     return Headline("a service under `bruit service run` is killed, until no client is sent to it",
-                    duration(ours / 1e3), f"Consul, with a check every 10 s: {duration(theirs / 1e3)}",
+                    duration(ours / 1e3), f"{CONSUL}, with a check every 10 s: {duration(theirs / 1e3)}",
                     "service-discovery", True)
 
 
 def user_event(results: Results) -> Headline:
     ours, theirs = (duration(results["events-50"]["kinds"][kind]["all_s"]["median"]) for kind in ("bruit", "serf"))
-    return Headline("a user event, until all 50 agents have it", ours, f"Serf: {theirs}", "a-user-event", True)
+    serf = peer(results, "events-50", "Serf", "serf")
+    return Headline("a user event, until all 50 agents have it", ours, f"{serf}: {theirs}", "a-user-event", True)
 
 
 def topic_message(results: Results) -> Headline:
     systems = results["topics"]["systems"]
     ours, theirs = (duration(statistics.median(systems[kind]["200 B: ms to the last receiver"]) / 1e3)
                     for kind in ("bruit", "nats"))
-    return Headline("a message of 200 bytes on a topic, until 49 receivers have it", ours, f"NATS: {theirs}", "topics")
+    nats = peer(results, "topics", "NATS", "nats-server")
+    return Headline("a message of 200 bytes on a topic, until 49 receivers have it", ours, f"{nats}: {theirs}",
+                    "topics")
 
 
 def packet(results: Results) -> Headline:
     cases = {(case["case"], case["variant"]): case["us"] for case in results["packets"]["cases"]}
     ours, theirs = (duration(cases["ping", "plain"][kind]["median"] / 1e6) for kind in ("bruit", "memberlist"))
-    return Headline("CPU time of the library to answer a ping", ours, f"memberlist: {theirs}", "one-packet")
+    memberlist = peer(results, "packets", "memberlist", "memberlist")
+    return Headline("CPU time of the library to answer a ping", ours, f"{memberlist}: {theirs}", "one-packet")
 
 
 def lookups(results: Results) -> Headline:
     ours, theirs = beside_consul(results, "discovery-rate", r"DNS A: requests a second")
-    return Headline("DNS answers a second on one core", rounded(ours), f"Consul: {rounded(theirs)}",
+    return Headline("DNS answers a second on one core", rounded(ours), f"{CONSUL}: {rounded(theirs)}",
                     "service-discovery")
 
 
@@ -92,13 +104,15 @@ def at_rest(results: Results, key: str, scale: float) -> list[str]:
 
 def idle_memory(results: Results) -> Headline:
     ours, theirs = at_rest(results, "rss_kib", 1 / 1024)
+    serf = peer(results, "idle-50", "Serf", "serf")
     return Headline("resident memory of an idle agent among 50, without HTTP and DNS", f"{ours} MiB",
-                    f"Serf: {theirs} MiB", "agents-at-rest", True)
+                    f"{serf}: {theirs} MiB", "agents-at-rest", True)
 
 
 def idle_cpu(results: Results) -> Headline:
     ours, theirs = at_rest(results, "cpu", 100)
-    return Headline("its share of one core", f"{ours} %", f"Serf: {theirs} %", "agents-at-rest")
+    serf = peer(results, "idle-50", "Serf", "serf")
+    return Headline("its share of one core", f"{ours} %", f"{serf}: {theirs} %", "agents-at-rest")
 
 
 def headlines(results: Results) -> list[Headline]:

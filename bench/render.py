@@ -390,7 +390,7 @@ def _beside_consul(results, *parts):
     if not names:
         return "The comparison with Consul was not measured."
     rows = [_discovery_row(row) for name in names for row in results[name]["rows"] if not _is_mostly_zero(row)]
-    return table(["what", "Consul 1.7.3", "bruit", "ratio", "n"], rows) + source(results, *names)
+    return table(["what", headlines.CONSUL, "bruit", "ratio", "n"], rows) + source(results, *names)
 
 
 def discovery_rest(results):
