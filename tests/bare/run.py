@@ -13,11 +13,14 @@ import tempfile
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1]))
+TESTS = Path(__file__).resolve().parents[1]
+sys.path += [str(TESTS), str(TESTS / "docs")]
 
+from pages import PAGES, Reader  # noqa: E402
 from rig.linux import die_with_parent  # noqa: E402
 from rig.waiting import Failure, Skip  # noqa: E402
 from system import ROOT, boot, make_base, output_of  # noqa: E402
+from terminal import ADD_USER  # noqa: E402
 
 CANNOT_RUN = 77
 INTERRUPTED = 130
@@ -29,6 +32,10 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--isolated", action="store_true", help=argparse.SUPPRESS)
     trials = parser.add_subparsers(dest="trial", required=True)
     trials.add_parser("demo", help="runs ./demo as root in Debian 12")
+    documents = trials.add_parser("documents", help="follows the README and the first examples, as a user with sudo")
+    documents.add_argument("suite", choices=["bookworm", "trixie"])
+    documents.add_argument("--only", action="append", choices=PAGES, help="follow only this page; may be repeated")
+    documents.add_argument("--without-check", action="store_true", help="leave out the README's ./check")
     return parser.parse_args()
 
 
@@ -61,13 +68,34 @@ def run_demo() -> None:
     print("the demo works in a bare bookworm")
 
 
+def run_documents(suite: str, pages: list[str], runs_check: bool) -> None:
+    print(f"Making a bare {suite} ...", flush=True)
+    with boot(make_base(suite, "sudo", "passwd")) as system:
+        system.run_as_root(ADD_USER)
+    reader = Reader(system.layers, runs_check)
+    failures = []
+    for page in pages:
+        print(f"== {page}", flush=True)
+        try:
+            PAGES[page](reader)
+        except AssertionError as failure:   # a Failure, or a page that lacks what the test looks for
+            print(failure, flush=True)
+            failures.append(f"{page}: {str(failure).strip().splitlines()[-1]}")
+    if failures:
+        raise Failure("\n".join([f"== What failed in a bare {suite}", *failures]))
+    print(f"followed {', '.join(pages)}")
+
+
 def main() -> int:
     options = parse_arguments()
     try:
         if not options.isolated:
             return run_isolated()
         keep_files_in_memory()
-        run_demo()
+        if options.trial == "demo":
+            run_demo()
+        else:
+            run_documents(options.suite, options.only or list(PAGES), not options.without_check)
     except Skip as reason:
         print(reason)
         return CANNOT_RUN if os.environ.get("CI", "") in ("", "false", "0") else 1

@@ -125,3 +125,8 @@ def boot(layers: Layers) -> Iterator[System]:
             started(["sh", "-c", f"exec slirp4netns --configure --disable-host-loopback --mtu=65520 --ready-fd=3 {pid} "
                                  "eth0 3>&1 >&2"], folder):
         yield System(pid, (folder / "changes", *layers))
+
+
+def discard(system: System) -> None:
+    """Frees the memory of what a system that has ended wrote."""
+    shutil.rmtree(system.layers[0], ignore_errors=True)

@@ -94,6 +94,12 @@ part_packages() {
     step "rotation of backups" sh tests/packaging/run.sh backups
 }
 
+part_documents() {
+    for suite in bookworm trixie; do
+        step "documents in a bare $suite" python3 tests/bare/run.py documents $suite
+    done
+}
+
 part_surroundings() {
     step "kubernetes manifests" python3 tests/surroundings/run.py manifests
     sh tools/needs surroundings
