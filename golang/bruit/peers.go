@@ -235,6 +235,7 @@ func (m *Member) RoundTrip(from, to string) (estimate time.Duration, err error) 
 
 // Owners returns up to count live members that own the key, the first owner first. Members with the same view give
 // the same answer. The tags "weight" and "zone" set a member's share, and keep the owners of a key apart.
+// Members that are leaving own nothing, unless all are leaving.
 // Owners waits as [Member.WaitSynced] does, because a member that has not joined yet would own everything.
 func (m *Member) Owners(ctx context.Context, key string, count int) (owners []Peer, err error) {
 	return m.OwnersAmong(ctx, key, count, nil)

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -191,4 +192,17 @@ func TestAMemberOfWeightZeroOwnsNothing(t *testing.T) {
 	expect(t, b.SetTags(ctx, map[string]string{"weight": "0"}), nil)
 	owners := must(b.Owners(ctx, "key", 2))
 	expect(t, []any{len(owners), owners[0].Name}, []any{1, "a"})
+}
+
+func TestAMemberThatIsLeavingOwnsNothing(t *testing.T) {
+	ctx := begin(t)
+	a, b := pair(ctx, t)
+	left := make(chan error, 1)
+	go func() { left <- b.Leave(ctx) }()
+	eventually(ctx, t, "the leave", func() bool {
+		return slices.ContainsFunc(must(a.AllMembers()), func(p bruit.Peer) bool { return p.Status != bruit.StatusAlive })
+	})
+	owners := must(a.Owners(ctx, "key", 2))
+	expect(t, []any{len(owners), owners[0].Name}, []any{1, "a"})
+	expect(t, <-left, nil)
 }

@@ -34,6 +34,14 @@ async def test_events_tell_the_life_of_a_member():
     assert story == [(bruit.Joined, "a"), (bruit.Joined, "b"), "db", (bruit.Left, "b"), (bruit.Left, "a")]
 
 
+async def test_a_member_that_is_leaving_owns_nothing():
+    async with cluster("a", "b") as (a, b):
+        leaving = asyncio.create_task(b.leave())
+        await until(lambda: a.members[1].state != "alive")
+        assert [peer.name for peer in a.owners("job", 2)] == ["a"]
+        await leaving
+
+
 async def test_a_closed_member_fails():
     async with cluster("a", "b", config={"probe_interval": 0.1, "probe_timeout": 0.05}) as (a, b):
         await b.close()

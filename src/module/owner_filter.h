@@ -13,4 +13,10 @@ struct br_owner_filter {
 /* Is this a member with all the tags? A missing tag is not the same as an empty one. */
 bool br_owner_filter_admits(const struct br_owner_filter *filter, bruit_node node);
 
+/* Do we list this member as leaving? It then owns keys only if no other member can. */
+bool br_owner_is_leaving(const struct bruit_engine *engine, bruit_node node);
+
+/* bruit_view_checksum(), which here also covers who is leaving, so that equal checksums mean equal owners. */
+uint64_t br_owner_view_checksum(const struct bruit_engine *engine);
+
 #endif

@@ -1,5 +1,6 @@
 """`bruit owner`: the same answer from every agent of ours in a cluster of both kinds, and what Serf's agents say."""
 import json
+import signal
 
 from support import Failure, interop, step, until
 
@@ -67,3 +68,20 @@ def test_owners_are_the_same_at_every_agent(lab):
         if not set(stay) <= set(after[key]) or (len(stay) == 2 and after[key] != owners):
             raise Failure("%s moved from %r to %r" % (key, owners, after[key]))
     step("its keys moved, and no others")
+
+
+# The status "leaving" lasts for some tenths of a second. A host too busy to see it checks the member that has left.
+@interop(ours_only=True, needs_serf=False)
+def test_a_member_that_is_leaving_is_no_owner(lab):
+    first = lab.agent("ours", name="first", tags={})
+    second = lab.agent("ours", name="second", tags={}, join=first)
+    lab.agree(what="joined")
+    before = ask(lab, first, "-share")["view"]
+    second.process.send_signal(signal.SIGINT)
+    until(lambda: first.members()["second"].status != "alive", 30, "second is leaving")
+    answer = first.rpc().call("owner", {"Keys": ["job"], "Count": 2, "Shares": True}, has_answer=True)
+    owners = [owner["Name"] for owner in answer["Owners"][0]]
+    shares = {row["Name"]: row["Share"] for row in answer["Members"] if row["Share"] > 0}
+    if owners != ["first"] or shares != {"first": 1} or answer["View"] == before:
+        raise Failure("while second leaves, the answer is %r" % answer)
+    second.stop(signal.SIGINT)

@@ -83,6 +83,7 @@ class LocalMember:
     def owners(self, key: Data, count: int = 1, *, tags: Mapping[str, str] | None = None) -> list[Peer]:
         """Up to `count` live members that own `key`, the first owner first. The tags `weight` and `zone` count.
         With `tags`, it chooses only among members that have all these values, so the list may be empty.
+        It passes over members that are leaving, unless all are.
 
         Raises Unsynced, as reads of keys do, while a join in the background has not succeeded. Before that it
         blocks for the first attempt, until at most a second after the start.

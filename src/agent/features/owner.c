@@ -24,22 +24,30 @@ static const struct br_mp_field fields[] = {
     BR_RPC_FIELD(owner_args, tags, "Tags", PAIRS, BR_MP_NO_PLACE),
 };
 
+/* bruit_owner_get() would also compute the share, for which it passes over all members while one is leaving. */
+static struct bruit_owner_site read_site(const struct bruit_engine *engine, bruit_node node, struct bruit_member *out)
+{
+    struct bruit_owner_site site = {.weight = 1};
+    int error = bruit_member_get(engine, node, out);
+    BR_ASSERT(error == 0);
+    bruit_owner_site_of_tags(NULL, out, &site);
+    site.weight = site.weight < BRUIT_OWNER_WEIGHT_MAX ? site.weight : BRUIT_OWNER_WEIGHT_MAX;
+    return site;
+}
+
 /* Writes a live member's address, name and zone, and its weight and share of `*total_weight` unless that is NULL. */
 static void write_owner(struct br_blob *out, struct bruit_engine *engine, bruit_node node, const uint64_t *total_weight)
 {
-    struct bruit_member member = {.node = 0};
-    struct bruit_owner_info info = {.share = 0};
-    (void)bruit_member_get(engine, node, &member);
-    BR_ASSERT(member.node == node);
-    (void)bruit_owner_get(engine, node, &info); /* the caller has just asked the module */
+    struct bruit_member member;
+    struct bruit_owner_site site = read_site(engine, node, &member);
     br_pack_map(out, NULL, total_weight != NULL ? 5 : 3);
     br_pack_string(out, "Addr", BR_ADDR_TEXT(member.addr));
     br_pack_text(out, "Name", member.name);
     if (total_weight != NULL) {
-        br_pack_float(out, "Share", *total_weight == 0 ? 0 : info.site.weight / (double)*total_weight);
-        br_pack_uint(out, "Weight", info.site.weight);
+        br_pack_float(out, "Share", *total_weight == 0 ? 0 : site.weight / (double)*total_weight);
+        br_pack_uint(out, "Weight", site.weight);
     }
-    br_pack_text(out, "Zone", info.site.zone);
+    br_pack_text(out, "Zone", site.zone);
 }
 
 /* The next live member that the filter admits, or 0. */
@@ -53,22 +61,23 @@ static bruit_node next_candidate(const struct br_owner_filter *filter, bruit_nod
     return node;
 }
 
-/* Writes the field "Members". Returns NULL or an error. */
-static const char *write_shares(struct br_request *request, const struct br_owner_filter *filter)
+/* Writes the field "Members". */
+static void write_shares(struct br_request *request, const struct br_owner_filter *filter)
 {
-    struct bruit_owner_info info;
-    uint64_t total_weight = 0;
+    struct bruit_engine *engine = request->agent->engine;
+    struct bruit_member member;
+    uint64_t total_weight = 0, staying_weight = 0;
     size_t count = 0;
     for (bruit_node node = 0; (node = next_candidate(filter, node)) != 0; count++) {
-        int error = bruit_owner_get(request->agent->engine, node, &info);
-        if (error != 0)
-            return br_agent_strerror(error);
-        total_weight += info.site.weight;
+        uint32_t weight = read_site(engine, node, &member).weight;
+        total_weight += weight;
+        staying_weight += br_owner_is_leaving(engine, node) ? 0 : weight;
     }
     br_pack_array(request->out, "Members", count);
-    for (bruit_node node = 0; (node = next_candidate(filter, node)) != 0;)
-        write_owner(request->out, request->agent->engine, node, &total_weight);
-    return NULL;
+    for (bruit_node node = 0; (node = next_candidate(filter, node)) != 0;) {
+        uint64_t whole = staying_weight == 0 ? total_weight : br_owner_is_leaving(engine, node) ? 0 : staying_weight;
+        write_owner(request->out, engine, node, &whole);
+    }
 }
 
 /* `owner`: lists the owners of each key. Older agents ignore tags, so the answer says that we have not. */
@@ -100,8 +109,10 @@ static const char *execute_owner(struct br_request *request)
         for (int i = 0; i < found; i++)
             write_owner(request->out, engine, owners[i], NULL);
     }
-    br_rpc_write_hex(request->out, "View", bruit_view_checksum(engine));
-    return args->wants_shares ? write_shares(request, &filter) : NULL;
+    br_rpc_write_hex(request->out, "View", br_owner_view_checksum(engine));
+    if (args->wants_shares)
+        write_shares(request, &filter);
+    return NULL;
 }
 
 /* `owner-shares`: lists the live members with the fraction of all keys that each owns. */
@@ -112,9 +123,9 @@ static const char *execute_owner_shares(struct br_request *request)
     if (unsynced != NULL)
         return unsynced;
     br_pack_map(request->out, NULL, 2);
-    const char *error = write_shares(request, &(struct br_owner_filter){.engine = engine});
-    br_rpc_write_hex(request->out, "View", bruit_view_checksum(engine));
-    return error;
+    write_shares(request, &(struct br_owner_filter){.engine = engine});
+    br_rpc_write_hex(request->out, "View", br_owner_view_checksum(engine));
+    return NULL;
 }
 
 /* Has the module read each member's zone and weight from its tags. */

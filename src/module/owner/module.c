@@ -3,12 +3,15 @@
  * map.h needs.
  *
  * The table is rebuilt when somebody asks for an owner and members have joined, gone or changed since the last time. So
- * many changes at once cost one table. Suspects stay in it, so that a suspicion moves no keys.
+ * many changes at once cost one table. Suspects stay in it, so that a suspicion moves no keys. Members that are
+ * leaving stay in it too, because no hook tells of that status: each lookup passes over them.
  */
+#include "base/siphash.h"
 #include "module/host.h"
 #include "module/kv_hidden.h"
 #include "module/owner/map.h"
 #include "module/owner_filter.h"
+#include "module/partition/lookup.h"
 
 #include <bruit/error.h>
 
@@ -137,10 +140,17 @@ static bool has_owner_tags(const void *filter, bruit_node node)
     return br_owner_filter_admits(filter, node);
 }
 
+static bool has_owner_tags_and_stays(const void *context, bruit_node node)
+{
+    const struct br_owner_filter *filter = context;
+    return !br_owner_is_leaving(filter->engine, node) && br_owner_filter_admits(filter, node);
+}
+
 int bruit_owner_find_among(struct bruit_engine *engine, struct bruit_bytes key, const struct bruit_owner_tag *tags,
                            size_t tag_count, bruit_node *owners, size_t count)
 {
-    struct br_owner_subset subset = {has_owner_tags, &(struct br_owner_filter){engine, tags, tag_count}};
+    struct br_owner_filter filter = {engine, tags, tag_count};
+    struct br_owner_subset tagged = {has_owner_tags, &filter}, staying = {has_owner_tags_and_stays, &filter};
     struct owner *o = bruit_engine_module(engine, &bruit_owner_module);
     if (o == NULL)
         return br_module_missing(engine, &bruit_owner_module);
@@ -149,7 +159,33 @@ int bruit_owner_find_among(struct bruit_engine *engine, struct bruit_bytes key, 
     if (br_kv_awaits_join(engine)) /* or we would own every key */
         return BRUIT_EBUSY;
     int error = refresh(o);
-    return error != 0 ? error : (int)br_owner_map_find(&o->map, key, tag_count > 0 ? &subset : NULL, owners, count);
+    if (error != 0)
+        return error;
+    bool has_leaving = br_status_next_leaving(engine, &(uint32_t){0}) != 0;
+    size_t found = has_leaving ? br_owner_map_find(&o->map, key, &staying, owners, count) : 0;
+    return (int)(found > 0 ? found : br_owner_map_find(&o->map, key, tag_count > 0 ? &tagged : NULL, owners, count));
+}
+
+uint64_t br_owner_view_checksum(const struct bruit_engine *engine)
+{
+    static const uint8_t leaving_key[16] = "leaving members";
+    uint64_t checksum = bruit_view_checksum(engine);
+    uint32_t position = 0;
+    for (bruit_node node; (node = br_status_next_leaving(engine, &position)) != 0;)
+        checksum ^= br_siphash13(leaving_key, bruit_member_name(engine, node));
+    return checksum;
+}
+
+static uint64_t weigh_leaving_owners(const struct owner *o)
+{
+    const struct bruit_engine *engine = bruit_host_engine(o->host);
+    struct bruit_member member;
+    uint64_t weight = 0;
+    uint32_t position = 0;
+    for (bruit_node node; (node = br_status_next_leaving(engine, &position)) != 0;)
+        if (bruit_member_get(engine, node, &member) == 0 && is_live(&member))
+            weight += site_of(o, &member).weight;
+    return weight;
 }
 
 int bruit_owner_get(struct bruit_engine *engine, bruit_node node, struct bruit_owner_info *out)
@@ -162,7 +198,9 @@ int bruit_owner_get(struct bruit_engine *engine, bruit_node node, struct bruit_o
     if (error != 0)
         return error;
     out->site = site_of(o, &member);
-    bool owns = is_live(&member) && o->map.total_weight > 0;
-    out->share = owns ? (double)out->site.weight / (double)o->map.total_weight : 0.0;
+    uint64_t staying = o->map.total_weight - weigh_leaving_owners(o);
+    uint64_t total = staying > 0 ? staying : o->map.total_weight;
+    bool owns = is_live(&member) && total > 0 && (staying == 0 || !br_owner_is_leaving(engine, node));
+    out->share = owns ? (double)out->site.weight / (double)total : 0.0;
     return 0;
 }

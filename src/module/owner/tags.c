@@ -7,6 +7,14 @@
 #include "base/bytes.h"
 #include "codec/serf.h"
 
+#include <bruit/status.h>
+
+bool br_owner_is_leaving(const struct bruit_engine *engine, bruit_node node)
+{
+    struct bruit_status_info info;
+    return bruit_status_get(engine, node, &info) == 0 && info.status == BRUIT_STATUS_LEAVING;
+}
+
 bool br_owner_filter_admits(const struct br_owner_filter *filter, bruit_node node)
 {
     struct bruit_member member;

@@ -56,6 +56,17 @@ bool br_status_is_pruned(const struct bruit_engine *engine, struct bruit_bytes n
     return s != NULL && is_pruned(s, name);
 }
 
+bruit_node br_status_next_leaving(const struct bruit_engine *engine, uint32_t *position)
+{
+    const struct br_status *s = br_status_of(engine);
+    while (s != NULL && s->roll.count[BRUIT_STATUS_LEAVING] > 0 && *position < s->roll.used) {
+        const struct br_roll_entry *e = &s->roll.entries[(*position)++];
+        if (e->used && e->status == BRUIT_STATUS_LEAVING && e->node != 0)
+            return e->node;
+    }
+    return 0;
+}
+
 bool br_status_is_never_cut_off(const struct bruit_engine *engine)
 {
     const struct br_status *s = br_status_of(engine);

@@ -9,6 +9,7 @@
 #include "support/planted.h"
 
 #include <bruit/owner.h>
+#include <bruit/status.h>
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -20,7 +21,7 @@
 #define S BRUIT_SECOND
 #define KEYS 200
 
-static const struct bruit_module *const modules[] = {&bruit_owner_module};
+static const struct bruit_module *const modules[] = {&bruit_owner_module, &bruit_status_module};
 
 /* Metadata with the tags `zone` and `weight`; NULL: without that one. */
 static struct bruit_bytes meta_of(const char *zone, const char *weight)
@@ -258,6 +259,76 @@ static void test_who_leaves_owns_nothing_any_more(void **state)
     world_free(w);
 }
 
+/* Runs until n0 lists `node` as leaving, which is before it has left. */
+static bruit_node begin_leave(struct world *w, uint32_t node)
+{
+    struct bruit_status_info info = {.status = BRUIT_STATUS_ALIVE};
+    bruit_node listed = bruit_member_find(w->nodes[0].engine, world_bytes(w->nodes[node].name));
+    world_leave(w, node, 5 * S);
+    while (bruit_status_get(w->nodes[0].engine, listed, &info) == 0 && info.status == BRUIT_STATUS_ALIVE)
+        world_run(w, BRUIT_MILLISECOND);
+    assert_int_equal(info.status, BRUIT_STATUS_LEAVING);
+    return listed;
+}
+
+static double share_of(const struct world *w, bruit_node node)
+{
+    struct bruit_owner_info info;
+    assert_int_equal(bruit_owner_get(w->nodes[0].engine, node, &info), 0);
+    return info.share;
+}
+
+static struct world *status_cluster(uint32_t count)
+{
+    struct world *w = owner_world(10);
+    w->config.module_count = 2;
+    for (uint32_t i = 0; i < count; i++) {
+        start(w, world_add(w));
+        assert_true(i == 0 || world_join(w, i, 0) == 0);
+    }
+    world_run(w, 30 * S);
+    return w;
+}
+
+/* Its keys move as soon as it is listed as leaving, and to those who keep them after it has left. */
+static void test_who_is_leaving_is_passed_over(void **state)
+{
+    (void)state;
+    struct world *w = status_cluster(3);
+    uint32_t before[KEYS], leaving[KEYS], after[KEYS];
+    bruit_node owners[3];
+    snapshot(w, 0, before);
+    assert_true(keys_of(before, 2) > 0);
+    bruit_node leaver = begin_leave(w, 2);
+    snapshot(w, 0, leaving);
+    assert_int_equal(keys_of(leaving, 2), 0);
+    assert_true(agree(w, 0, 2, 3));
+    assert_int_equal(find(w, 0, 1, owners, 3), 2);
+    assert_true(share_of(w, leaver) == 0.0 && share_of(w, owners[0]) == 0.5);
+    assert_true(world_wait_state(w, 0, 2, BRUIT_LEFT, 10 * S));
+    snapshot(w, 0, after);
+    assert_memory_equal(leaving, after, sizeof after);
+    world_free(w);
+}
+
+/* The member that stays lacks the tag, and then has the weight 0. */
+static void test_who_is_leaving_owns_what_nobody_else_can(void **state)
+{
+    (void)state;
+    const struct bruit_owner_tag tag = {bruit_text("zone"), bruit_text("a")};
+    struct world *w = status_cluster(2);
+    bruit_node owner;
+    set_meta(w, 1, meta_of("a", NULL));
+    world_run(w, 5 * S);
+    bruit_node leaver = begin_leave(w, 1);
+    assert_int_equal(bruit_owner_find_among(w->nodes[0].engine, key_of(1), &tag, 1, &owner, 1), 1);
+    assert_int_equal(owner, leaver);
+    set_meta(w, 0, meta_of(NULL, "0"));
+    assert_int_equal(find(w, 0, 1, &owner, 1), 1);
+    assert_true(share_of(w, leaver) == 1.0);
+    world_free(w);
+}
+
 /* Tags change: everybody follows as soon as they hear it, the member itself at once. */
 static void test_tags_decide_weight_and_zone(void **state)
 {
@@ -440,6 +511,8 @@ int main(void)
         cmocka_unit_test(test_time_decides_nothing),
         cmocka_unit_test(test_suspicion_moves_nothing_and_death_the_dead_ones_keys),
         cmocka_unit_test(test_who_leaves_owns_nothing_any_more),
+        cmocka_unit_test(test_who_is_leaving_is_passed_over),
+        cmocka_unit_test(test_who_is_leaving_owns_what_nobody_else_can),
         cmocka_unit_test(test_tags_decide_weight_and_zone),
         cmocka_unit_test(test_weights_that_are_none_count_as_one),
         cmocka_unit_test(test_errors_say_what_is_missing),
