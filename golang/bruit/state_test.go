@@ -6,8 +6,10 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -205,4 +207,18 @@ func TestAMemberThatIsLeavingOwnsNothing(t *testing.T) {
 	owners := must(a.Owners(ctx, "key", 2))
 	expect(t, []any{len(owners), owners[0].Name}, []any{1, "a"})
 	expect(t, <-left, nil)
+}
+
+// The lock of SQLite, which earlier releases take, must be refused after the program has closed a copy of the file.
+func TestADataDirectoryStaysLockedAfterItWasRead(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("other systems may have only SQLite's own lock")
+	}
+	folder := t.TempDir()
+	start(t, bruit.Config{Name: "a", DataDir: folder})
+	must(os.ReadFile(filepath.Join(folder, "state.db")))
+	file := must(os.Open(filepath.Join(folder, "state.db")))
+	defer file.Close()
+	lock := syscall.Flock_t{Type: syscall.F_RDLCK, Start: 1 << 30, Len: 1}
+	expect(t, syscall.FcntlFlock(file.Fd(), syscall.F_SETLK, &lock), error(syscall.EAGAIN))
 }

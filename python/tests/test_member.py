@@ -3,6 +3,7 @@ import asyncio
 import base64
 import logging
 import os
+import sys
 import threading
 import time
 import types
@@ -40,6 +41,14 @@ async def test_a_member_that_is_leaving_owns_nothing():
         await until(lambda: a.members[1].state != "alive")
         assert [peer.name for peer in a.owners("job", 2)] == ["a"]
         await leaving
+
+
+async def test_a_data_directory_stays_locked_after_it_was_read(tmp_path):
+    second = f"import bruit; bruit.BlockingMember('a', bind='{HOST}:0', data_dir={str(tmp_path)!r}).start().close()"
+    async with member("a", data_dir=tmp_path):
+        (tmp_path / "state.db").read_bytes()
+        process = await asyncio.create_subprocess_exec(sys.executable, "-c", second, stderr=asyncio.subprocess.PIPE)
+        assert b"is in use by another member" in (await process.communicate())[1]
 
 
 async def test_a_closed_member_fails():

@@ -4,6 +4,7 @@ package core
 // #include "driver/disk/folder.c"
 // #include "driver/disk/frames.c"
 // #include "driver/disk/load.c"
+// #include "driver/disk/lock.c"
 // #include "driver/disk/seal.c"
 // #include "driver/disk/slices.c"
 // #include "driver/disk/sqlite.c"

@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "driver/disk/api.h"
+#include "driver/disk/lock.h"
 #include "driver/disk/seal.h"
 #include "driver/disk/slices.h"
 #include "driver/disk/sqlite.h"
@@ -47,6 +48,7 @@ struct br_sqlite {
     struct br_seal seal;      /* as of the last commit */
     struct br_slices fold;    /* with `has_more`: a long log that is partly in the table */
     struct br_wal wal;
+    struct br_lock lock;
     dev_t device; /* of the file that is open: these two say which one it is */
     ino_t inode;
     char path[PATH_MAX];

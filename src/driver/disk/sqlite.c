@@ -28,6 +28,7 @@
 #define ROLLBACK_SUFFIX ".format-1"
 
 static int load_library(struct br_sqlite *store, char *why);
+static int explain_error(const struct br_sqlite *store, int code, char *why);
 static int open_file(struct br_sqlite *store, char *why);
 
 /* ------------------------------------------------------------------ opening */
@@ -53,6 +54,8 @@ int br_sqlite_open(struct br_sqlite **out, const char *folder, struct br_sqlite_
         error = load_library(store, why);
     if (error == 0)
         error = br_folder_prepare(folder, words.option, why);
+    if (error == 0 && !br_lock_try(&store->lock, folder, store->path))
+        error = explain_error(store, SQLITE_BUSY, why);
     if (error == 0)
         error = open_file(store, why);
     if (error != 0) {
@@ -75,6 +78,7 @@ void br_sqlite_close(struct br_sqlite *store)
             store->database); /* moves the log into the file; what it cannot, the next start does */
     }
     br_wal_end(store);
+    br_lock_release(&store->lock);
     if (store->handle != NULL)
         (void)dlclose(store->handle);
     free(store);
@@ -314,7 +318,8 @@ static int configure_connection(struct br_sqlite *store)
 static int connect_to_file(struct br_sqlite *store, bool has_wal)
 {
     int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_PRIVATECACHE;
-    int code = store->open_v2(store->path, &store->database, flags, NULL);
+    const char *vfs = br_lock_is_held(&store->lock) ? "unix-none" : NULL; /* our lock would refuse SQLite's */
+    int code = store->open_v2(store->path, &store->database, flags, vfs);
     if (code == SQLITE_OK && access(store->path, R_OK | W_OK) != 0)
         code = SQLITE_PERM; /* SQLite would read it, and find an "I/O error" later */
     if (code == SQLITE_OK)

@@ -9,8 +9,8 @@
  *
  * A batch is one transaction, unless the volume is nearly full. The write-ahead log (wal.h) is synced at every commit
  * (synchronous=FULL). So when br_sqlite_write() has returned 0, the batch survives kill -9 and a power failure,
- * provided that the disk obeys fsync(). The file is locked while it is open, which also avoids SQLite's shared memory
- * file.
+ * provided that the disk obeys fsync(). The file is locked while it is open (lock.h), which also avoids SQLite's shared
+ * memory file.
  *
  * Reading returns exactly what was written, or an error. Missing records must not be ignored, because other members
  * would take them for deletes.

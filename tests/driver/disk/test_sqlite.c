@@ -23,6 +23,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -504,6 +505,69 @@ static void test_two_agents_cannot_have_one_directory(void **state)
     br_sqlite_close(open_store());
 }
 
+static int open_database_file(void)
+{
+    char path[128];
+    (void)snprintf(path, sizeof path, "%s/state.db", folder);
+    return open(path, O_RDWR);
+}
+
+/* Takes the first lock of SQLite's own locking, which releases up to 0.6 use. It ends when `fd` is closed. */
+static bool lock_as_sqlite(int fd)
+{
+    return fcntl(fd, F_SETLK, &(struct flock){.l_type = F_RDLCK, .l_start = 0x40000000, .l_len = 1}) == 0;
+}
+
+/* A program archives its data directory, and so closes a descriptor of the file. */
+static void test_the_directory_stays_locked_after_it_was_read(void **state)
+{
+    int status;
+    (void)state;
+    struct br_sqlite *store = open_store();
+    assert_int_equal(close(open_database_file()), 0);
+    pid_t child = fork();
+    if (child == 0) {
+        struct br_sqlite *second;
+        _exit(lock_as_sqlite(open_database_file()) || br_sqlite_open(&second, folder, words, why) != BRUIT_EBUSY);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+    br_sqlite_close(store);
+}
+
+static void test_the_lock_of_an_earlier_release_is_respected(void **state)
+{
+    (void)state;
+    br_sqlite_close(open_store());
+    int fd = open_database_file();
+    assert_true(lock_as_sqlite(fd));
+    expect_refusal(folder, BRUIT_EBUSY, "in use by another agent", "directory of its own");
+    assert_int_equal(close(fd), 0);
+    br_sqlite_close(open_store());
+}
+
+/* A program forks a worker and crashes. Its successor starts while that worker still runs. */
+static void test_a_forked_child_keeps_no_lock(void **state)
+{
+    int line[2], status;
+    char byte = 0;
+    (void)state;
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, line), 0);
+    pid_t parent = fork();
+    if (parent == 0) {
+        struct br_sqlite *store;
+        (void)close(line[0]);
+        if (br_sqlite_open(&store, folder, words, why) != 0)
+            _exit(1);
+        _exit(fork() == 0 && write(line[1], &byte, 1) == 1 && read(line[1], &byte, 1) == 0);
+    }
+    assert_int_equal(close(line[1]), 0);
+    assert_int_equal(waitpid(parent, &status, 0), parent);
+    assert_int_equal(read(line[0], &byte, 1), 1);
+    br_sqlite_close(open_store());
+    assert_int_equal(close(line[0]), 0);
+}
+
 /* What is not ours stays as it is. */
 static void test_refuses_what_is_no_store(void **state)
 {
@@ -867,6 +931,9 @@ int main(void)
         TEST(test_a_kill_loses_nothing_and_tears_nothing),
         TEST(test_a_disk_without_room_is_told),
         TEST(test_two_agents_cannot_have_one_directory),
+        TEST(test_the_directory_stays_locked_after_it_was_read),
+        TEST(test_the_lock_of_an_earlier_release_is_respected),
+        TEST(test_a_forked_child_keeps_no_lock),
         TEST(test_refuses_what_is_no_store),
         TEST(test_refuses_what_a_newer_one_wrote),
         TEST(test_refuses_the_database_of_another_program),
