@@ -100,6 +100,16 @@ def test_the_relay_is_a_file_despite_a_long_tmpdir_and_is_gone_after(lab: Any, i
 
 
 @discovery()
+def test_the_relay_outlasts_a_script_that_clears_its_folder(lab: Any) -> None:
+    os.chmod(own := folder(lab), 0o755)
+    manager = open_manager(lab, path := folder(lab) + "/notify")
+    script = '[ "${NOTIFY_SOCKET%/*}" = "$0" ] && rm -f "$0"/* && exec "$@"'
+    wrap(lab, Node(lab), "--", "sh", "-c", script, own, *PYTHON, CONNECT + "manager.send(b'READY=1')",
+         prefix=("env", "NOTIFY_SOCKET=" + path, "RUNTIME_DIRECTORY=" + own))
+    same(manager.recv(100), b"READY=1")
+
+
+@discovery()
 def test_the_relay_is_abstract_without_a_writable_folder(lab: Any) -> None:
     script = 'for d in /run /tmp /dev/shm; do mount --rbind $d $d && mount -o remount,bind,ro $d || exit; done; "$@"'
     prefix = ("unshare", "-rm", "sh", "-c", script, "sh", "env", "-uTMPDIR", "-uRUNTIME_DIRECTORY", "-uXDG_RUNTIME_DIR")

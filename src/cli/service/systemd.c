@@ -75,7 +75,10 @@ static bool is_open_to_all(char *folder)
     return true;
 }
 
-/* Nobody can guess the name, and bind() neither replaces a file nor follows a link. */
+/*
+ * Nobody can guess the name, and bind() neither replaces a file nor follows a link. The dot hides the socket from a
+ * start script that clears its folder with `rm *`.
+ */
 static bool bind_in_folder(const char *folder, bool must_be_open)
 {
     struct sockaddr_un own = {.sun_family = AF_UNIX};
@@ -84,7 +87,7 @@ static bool bind_in_folder(const char *folder, bool must_be_open)
     if (folder == NULL || realpath(folder, real) == NULL ||
         bruit_entropy_os(NULL, (uint8_t *)&random, sizeof random) != 0)
         return false;
-    int size = snprintf(own.sun_path, sizeof own.sun_path, "%s/bruit-notify-%016llx", real, random);
+    int size = snprintf(own.sun_path, sizeof own.sun_path, "%s/.bruit-notify-%016llx", real, random);
     if (size >= (int)sizeof own.sun_path || (must_be_open && !is_open_to_all(real)))
         return false;
     mode_t mask = umask(0111); /* may_notify() judges the senders */
