@@ -139,6 +139,25 @@ def test_a_suspended_command_is_woken_for_a_stop_signal_that_is_the(lab: Any, dr
     same(web.wrapper.wait(SECONDS), 7)
 
 
+@discovery()
+def test_a_suspended_command_is_critical_and_keeps_its_registration_and_reports(lab: Any) -> None:
+    node = Node(lab, config={"check_deregister_interval_min": "1ms"})
+    web = Wrapped(lab, node, "-ttl=1h")
+    becomes(lambda: len(node.read("agent/checks")), 2)
+    node.put("agent/check/pass/service:web")
+    await_passing(node)
+    os.kill(web.pid, signal.SIGSTOP)
+    becomes(lambda: node.instances("web?passing"), [])
+    same(node.read("agent/checks")["service:web:process"]["Output"], "The command is suspended")
+    node.put("agent/check/register", {"Name": "impatient", "ServiceID": "web", "TTL": "1h",
+                                      "DeregisterCriticalServiceAfter": "1ms"})
+    node.register("witness", Check={"TTL": "1h", "DeregisterCriticalServiceAfter": "200ms"})
+    becomes(lambda: list(node.read("agent/services")), ["web"])
+    node.put("agent/check/deregister/impatient")
+    os.kill(web.pid, signal.SIGCONT)
+    await_passing(node)
+
+
 @discovery({"once": {"is_repeated": False}, "repeated": {"is_repeated": True}})
 def test_ctrl_c_reaches_the_program_that_a_script_waits_for(lab: Any, is_repeated: bool) -> None:
     """A shell acts on SIGINT only after its program has ended, so a terminal signals both."""

@@ -78,8 +78,10 @@ def test_ctrl_c_drains_after_a_question_and_a_suspension(lab: Any) -> None:
     await_passing(shell.node)
     shell.type(CTRL_Z, "Stopped.*prompt>")
     becomes(lambda: is_suspended(pid), True)
+    same(shell.node.instances("web?passing"), [])
     shell.type("fg\n", "sleep")
     becomes(lambda: is_suspended(pid), False)
+    await_passing(shell.node)
     shell.type(CTRL_C, "is taken out; the command gets the signal in 1h")
     same((is_suspended(pid), shell.node.instances("web")), (False, []))
 

@@ -21,6 +21,9 @@
 /* An output of a wrapper's process check, by which the agent knows what to tell `doctor`. */
 #define BR_DEFINITION_ON_LOOPBACK "The command runs, but listens only on loopback"
 
+/* The output of the same check while the command is stopped by a signal, and so has not ended. */
+#define BR_DEFINITION_SUSPENDED "The command is suspended"
+
 /* Whether `key` is service, services, check or checks. */
 bool br_definitions_have_key(const char *key);
 

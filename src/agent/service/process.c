@@ -140,7 +140,13 @@ static void set_process(struct br_local_check *check, const char *identity, cons
 
 void br_local_report_process(struct br_local_check *check, bool runs, const char *output)
 {
-    set_process(check, runs ? WRAPPED_PROCESS : "", output);
+    if (runs || strcmp(output, BR_DEFINITION_SUSPENDED) != 0) {
+        set_process(check, runs ? WRAPPED_PROCESS : "", output);
+        return;
+    }
+    /* The same process will go on, so its results stay. As in a slow start, the service is not removed meanwhile. */
+    check->is_pending = check->is_confirmed = false;
+    br_local_set_health(check, BRUIT_HEALTH_CRITICAL, br_bytes_string(output));
 }
 
 void br_local_void_results(struct br_local *local, const struct br_local_service *service, bruit_time started_at)

@@ -323,7 +323,8 @@ int br_local_unwrap(struct br_local *local, const char *id, const char *token, c
 
 bool br_local_tells_end(enum bruit_health health, const char *output)
 {
-    return health == BRUIT_HEALTH_CRITICAL && strcmp(output, COMMAND_STARTS) != 0;
+    return health == BRUIT_HEALTH_CRITICAL && strcmp(output, COMMAND_STARTS) != 0 &&
+           strcmp(output, BR_DEFINITION_SUSPENDED) != 0;
 }
 
 static bool has_told_end(const struct br_local_check *check)

@@ -296,8 +296,11 @@ static bool has_died_of_stop(const struct br_child *child)
 static void collect_children(struct br_child *child)
 {
     int status;
-    for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
+    for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG | WUNTRACED | WCONTINUED)) > 0;) {
         if (pid != child->pid)
+            continue;
+        child->is_suspended = WIFSTOPPED(status);
+        if (WIFSTOPPED(status) || WIFCONTINUED(status))
             continue;
         child->has_ended = true;
         child->status = status;
@@ -314,10 +317,13 @@ bool br_child_wait(struct br_child *child, int fd, bruit_time deadline)
     int count = poll(ready, 2, br_clock_poll_timeout(deadline));
     for (char bytes[64]; read(signal_pipe[0], bytes, sizeof bytes) > 0;)
         continue;
-    if (atomic_exchange(&has_pending_ctrl_z, false))
-        br_terminal_suspend(child->pid);
     collect_children(child);
     return count > 0 && ready[0].revents != 0;
+}
+
+bool br_child_take_ctrl_z(void)
+{
+    return atomic_exchange(&has_pending_ctrl_z, false) && br_terminal_has_job_control();
 }
 
 void br_child_finish(const struct br_child *child)

@@ -14,6 +14,7 @@
 struct br_child {
     pid_t pid;
     bool has_ended;
+    bool is_suspended; /* by SIGSTOP, or about to be by Ctrl-Z */
     int status; /* of waitpid(), once it has ended */
 };
 
@@ -31,6 +32,9 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
 
 /* Waits for a signal, for `deadline`, or for `fd` (-1: none), and updates `child`. Returns whether `fd` is readable. */
 bool br_child_wait(struct br_child *child, int fd, bruit_time deadline);
+
+/* Whether the user has typed Ctrl-Z since the last call, and a shell could continue us. */
+bool br_child_take_ctrl_z(void);
 
 /* After a stop, waits for what the command has left, such as the server behind `npm start`. Else lets it go. */
 void br_child_finish(const struct br_child *child);

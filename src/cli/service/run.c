@@ -17,6 +17,7 @@
 #include "cli/service/notes.h"
 #include "cli/service/signals.h"
 #include "cli/service/systemd.h"
+#include "cli/service/terminal.h"
 
 #include "agent/check/pid.h"
 #include "cli/dial.h"
@@ -86,7 +87,8 @@ struct wrapper {
     bool holds_signal;             /* the command runs, and the first stop has not been passed on */
     bool was_accepted;             /* by this agent or an earlier one */
     bool is_settled;               /* so any other registration of our ID is a later one */
-    bool agent_knows;              /* that the command serves */
+    bool agent_knows;              /* that the command serves, or is suspended */
+    bool was_suspended;            /* at the last report */
     bool was_known;  /* an agent was told so, if only without an answer */
     bool may_be_listed; /* an agent has said so, or was away: the others may then name a predecessor with our ID */
     bool is_removed; /* by us or by somebody else; we do not register again */
@@ -195,7 +197,7 @@ static int connect_to_agent(struct wrapper *w)
         return 0;
     if (w->child.pid == 0 && br_child_early_stop() != 0) /* no registration is replaced for nothing */
         return BRUIT_ECLOSED;
-    w->agent_knows = w->was_known && w->phase == SERVING && br_child_runs(&w->child);
+    w->agent_knows = w->was_known && w->phase == SERVING && !w->child.is_suspended && br_child_runs(&w->child);
     br_pack_map(&cli->request, NULL, 6);
     br_pack_uint(&cli->request, "Age", w->child.pid == 0 ? 0 : br_time_since(w->started_at, br_clock_now()));
     br_pack_text(&cli->request, "Definitions", br_blob_bytes(&w->definitions));
@@ -264,10 +266,13 @@ static void update_agent(struct wrapper *w)
         accept_removal(w);
     if (error == 0 && w->phase >= DRAINING) {
         error = remove_service(w);
-    } else if (error == 0 && w->phase == SERVING && (!w->agent_knows || !is_connected) &&
+    } else if (error == 0 && w->phase == SERVING &&
+               (!w->agent_knows || !is_connected || w->was_suspended != w->child.is_suspended) &&
                br_child_runs(&w->child)) {
+        const char *output = w->loopback.is_found ? BR_DEFINITION_ON_LOOPBACK : "The command runs";
         w->was_known = true;
-        error = report_process(w, true, w->loopback.is_found ? BR_DEFINITION_ON_LOOPBACK : "The command runs");
+        w->was_suspended = w->child.is_suspended;
+        error = report_process(w, !w->was_suspended, w->was_suspended ? BR_DEFINITION_SUSPENDED : output);
         w->agent_knows = error == 0;
     }
     if (error != 0) {
@@ -312,7 +317,7 @@ static void complain_of_slow_start(struct wrapper *w)
         br_note("%s is not registered yet, because %s does not accept. If the command listens elsewhere, "
                 "give -address, a check, or -no-wait",
                 w->id, w->port);
-    else if (w->phase == SERVING && w->agent_knows && !w->is_removed)
+    else if (w->phase == SERVING && w->agent_knows && !w->is_removed && !w->was_suspended)
         br_note("%s is not registered yet. If a check fails or it is in maintenance, \"bruit check list\" "
                 "says so; otherwise the agent's log has the cause, such as a full store",
                 w->id);
@@ -360,11 +365,23 @@ static void follow_stop_signals(struct wrapper *w)
     w->holds_signal = false;
 }
 
+/* The agent must hear of it first, because the wrapper is suspended with its command. */
+static void follow_ctrl_z(struct wrapper *w)
+{
+    if (!br_child_take_ctrl_z())
+        return;
+    w->child.is_suspended = true;
+    update_agent(w);
+    br_terminal_suspend(w->child.pid);
+    w->child.is_suspended = false;
+}
+
 static void supervise(struct wrapper *w)
 {
     const struct br_session *session = &w->cli->session;
     w->holds_signal = true;
     while (!w->child.has_ended) {
+        follow_ctrl_z(w);
         if (w->phase == STARTING && (w->port[0] == 0 || does_port_accept(w)))
             w->phase = SERVING;
         follow_stop_signals(w);

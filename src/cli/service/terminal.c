@@ -323,7 +323,7 @@ static void suspend_self(void)
 }
 
 /* The kernel does not suspend an orphaned process group, because no shell could continue it. A child tries that out. */
-static bool has_job_control(void)
+bool br_terminal_has_job_control(void)
 {
     int status = 0;
     pid_t probe = getpid() == 1 ? -1 : fork();
@@ -343,8 +343,6 @@ void br_terminal_suspend(pid_t command)
 {
     struct termios modes;
     bool has_modes = tcgetattr(user_fd, &modes) == 0 && getpgrp() == getpid() && isatty(STDOUT_FILENO);
-    if (!has_job_control())
-        return;
     (void)kill(-command, SIGSTOP);
     suspend_self();
     if (has_modes && is_in_foreground()) /* behind a script or before a pager, the modes may be another's */

@@ -10,12 +10,16 @@
 #ifndef BR_CLI_SERVICE_TERMINAL_H
 #define BR_CLI_SERVICE_TERMINAL_H
 
+#include <stdbool.h>
 #include <sys/types.h>
 
 /* As fork(), but the child leads a process group in a new session, with a terminal if rule W7 gives it one. */
 pid_t br_terminal_fork(void);
 
-/* For Ctrl-Z: suspends the command's group and the wrapper, if a shell can continue them. Returns once it has. */
+/* Whether a shell could continue the wrapper after a suspension. */
+bool br_terminal_has_job_control(void);
+
+/* For Ctrl-Z: suspends the command's group and the wrapper. Returns once the shell has continued them. */
 void br_terminal_suspend(pid_t command);
 
 /* After the command's end: shows its last output, and takes the terminal from its workers without a SIGHUP. */
