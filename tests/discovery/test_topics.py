@@ -29,7 +29,7 @@ class Events:
         while line := self.response.readline():
             if line != b"\n":
                 name, _, value = line.decode(errors="replace").removesuffix("\n").partition(": ")
-                fields[name] = value
+                fields[name] = fields.get(name, "") + value if name == "data" else value
                 continue
             self.last_id = fields.get("id", self.last_id)
             if "data" in fields:
@@ -142,15 +142,28 @@ def test_slow_subscribers_read_a_gap(lab: Lab) -> None:
     numbers: list[int] = []
     while numbers[-1:] != [30]:
         kind, data = events.next()
-        if kind == "end":  # in the middle of a message
-            events = Events(node, "t", events.last_id)
-        else:
-            numbers.append(data["Number"])
+        assert kind == "gap" or len(data["Payload"]) == 800000, kind
+        numbers.append(data["Number"])
     records = [(client.read(), client.read())[1]]
     while records[-1]["Number"] != 30:
         records.append((client.read(), client.read())[1])
     for got in (numbers, [record["Number"] for record in records]):  # a gap has the number 0
         assert 0 in got and all(0 in pair or pair[1] == pair[0] + 1 for pair in zip(got, got[1:], strict=False)), got
+
+
+@discovery()
+def test_a_half_written_message_arrives_whole_or_as_a_gap(lab: Lab) -> None:
+    """Ten readers stop amid a message each, which the engine then drops. The agent keeps copies of eight."""
+    node, readers = Node(lab, flags=["-topic-memory=16MiB"]), []
+    for number in range(10):
+        readers.append(Events(node, f"t{number}"))
+        node.put(f"bruit/topic/t{number}", b"x" * 8 * MIB)
+    for number, reader in enumerate(readers):
+        node.put(f"bruit/topic/t{number}", b"next")
+        kind, data = reader.next()
+        wanted = ("gap", "overrun", 1) if number < 2 else ("message", None, 8 * MIB)
+        same((kind, data.get("Gap"), data.get("Lost", len(data["Payload"]))), wanted)
+        same(reader.payload(), b"next")
 
 
 @discovery()

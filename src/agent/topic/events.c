@@ -2,8 +2,8 @@
  * GET /v1/bruit/topic/PREFIX: messages and gaps as server-sent events, whose ID is the cursor.
  *
  * A reader is a cursor into the messages that the engine keeps. A large payload is written in pieces as the reader
- * takes them, so a slow reader holds one piece. If the engine drops a message that is half written, the stream ends
- * before the event is complete. The client then connects again with the last ID, and reads the gap.
+ * takes them. The engine may drop the message meanwhile, so its readers share a copy. If that has had to go too,
+ * the event that is half written ends as a gap.
  */
 #include "agent/http/request.h"
 #include "agent/topic/feature.h"
@@ -14,10 +14,23 @@
 /* A multiple of 3, so that pieces of base64 join without padding. */
 #define PIECE_SIZE 49152
 
+/* Eight messages of the largest size. Beyond it the oldest copy goes, so stopped readers cannot fill the memory. */
+#define COPIES_SIZE_MAX ((size_t)64 << 20)
+
 #define ID_INTERVAL (5 * BRUIT_SECOND)
+
+/* The payload of a message that is written in pieces. */
+struct copy {
+    struct br_list link;
+    uint64_t cursor;
+    size_t reader_count, size;
+    uint8_t *data; /* NULL once it has gone */
+};
 
 struct readers {
     struct br_list streams;
+    struct br_list copies; /* those with data, the oldest first */
+    size_t copies_size;
     struct br_interests interests;
     uv_timer_t id_timer;
 };
@@ -29,9 +42,55 @@ struct reader {
     uint64_t sent_id; /* the client's Last-Event-ID */
     uint64_t writing; /* the cursor of that message; 0: none */
     size_t offset;    /* in its payload */
+    struct copy *copy; /* of that payload, or NULL */
     bruit_time served_at; /* when it last took something */
     bool is_text;
 };
+
+static void empty_copy(struct readers *readers, struct copy *copy)
+{
+    readers->copies_size -= copy->size;
+    br_list_remove(&copy->link);
+    free(copy->data);
+    copy->data = NULL;
+    copy->size = 0;
+}
+
+/* Returns NULL without memory. */
+static struct copy *share_copy(struct readers *readers, const struct bruit_topic_message *message)
+{
+    BR_LIST_EACH(link, &readers->copies)
+    {
+        struct copy *copy = BR_LIST_OF(link, struct copy, link);
+        if (copy->cursor == message->cursor) {
+            copy->reader_count++;
+            return copy;
+        }
+    }
+    size_t size = message->payload.size;
+    while (readers->copies_size > 0 && readers->copies_size + size > COPIES_SIZE_MAX)
+        empty_copy(readers, BR_LIST_OF(readers->copies.next, struct copy, link));
+    struct copy *copy = malloc(sizeof *copy);
+    uint8_t *data = copy == NULL ? NULL : malloc(size);
+    if (data == NULL) {
+        free(copy);
+        return NULL;
+    }
+    memcpy(data, message->payload.data, size);
+    *copy = (struct copy){.cursor = message->cursor, .reader_count = 1, .size = size, .data = data};
+    br_list_push_back(&readers->copies, &copy->link);
+    readers->copies_size += size;
+    return copy;
+}
+
+static void release_copy(struct reader *reader)
+{
+    if (reader->copy != NULL && --reader->copy->reader_count == 0) {
+        empty_copy(reader->stream->state, reader->copy);
+        free(reader->copy);
+    }
+    reader->copy = NULL;
+}
 
 /* Writes the event up to the opening quote of the payload, or for a gap up to its last field. */
 static void begin_event(struct br_blob *out, struct reader *reader, const struct bruit_topic_message *message)
@@ -74,47 +133,73 @@ static void write_piece(struct br_blob *out, struct reader *reader, struct bruit
     reader->offset = end;
 }
 
+static void end_event(struct br_blob *out, struct reader *reader)
+{
+    br_blob_printf(out, "\"}\nid: %" PRIu64 "\n\n", reader->writing);
+    reader->subscription.cursor = reader->sent_id = reader->writing;
+    reader->writing = 0;
+    release_copy(reader);
+}
+
+/*
+ * Turns the event that is half written into a gap: a client takes an event's last type, and joins its lines of data.
+ * Neither line is JSON by itself, so a script that reads single lines cannot take the part for a whole message.
+ */
+static void end_event_as_gap(struct br_blob *out, struct reader *reader)
+{
+    br_blob_printf(out, "\",\nevent: gap\ndata: \"Lost\":1,\"Gap\":\"%s", bruit_gap_text(BRUIT_GAP_OVERRUN));
+    end_event(out, reader);
+}
+
+/* Finds the payload of the message that is half written. */
+static bool find_payload(const struct reader *reader, struct bruit_bytes *out)
+{
+    struct bruit_topic_message message = {.cursor = 0};
+    uint64_t cursor = reader->writing - 1;
+    if (reader->copy != NULL && reader->copy->data != NULL) {
+        *out = br_bytes(reader->copy->data, reader->copy->size);
+        return true;
+    }
+    bool has_message = bruit_topic_next(reader->stream->agent->engine, &cursor, br_bytes(NULL, 0), &message);
+    *out = message.payload;
+    return has_message && message.gap == BRUIT_GAP_NONE && cursor == reader->writing;
+}
+
+/* Sends and releases `out`. Returns false if the stream has ended for lack of memory. */
+static bool send_output(struct br_http_request *stream, struct br_blob *out)
+{
+    bool is_sent = !out->failed;
+    if (is_sent)
+        br_http_send_text(stream, br_blob_bytes(out));
+    else
+        br_http_break_stream(stream);
+    br_blob_release(out);
+    return is_sent;
+}
+
 /* Writes the next event, or a piece of it. Returns false if there is none, or if the stream has ended. */
 static bool send_next(struct br_http_request *stream)
 {
     struct reader *reader = stream->context;
     struct bruit_topic_message message;
     struct br_blob out = BR_BLOB_EMPTY;
-    uint64_t before = reader->subscription.cursor, cursor = reader->writing - 1;
-    bool has_message;
-    if (reader->writing != 0) { /* A newer message must not take the place of the one that is half written. */
-        has_message = bruit_topic_next(stream->agent->engine, &cursor, br_bytes(NULL, 0), &message);
-    } else {
-        has_message = bruit_topic_read(stream->agent->engine, &reader->subscription, &message,
-                                       br_agent_now(stream->agent));
-        cursor = reader->subscription.cursor;
+    if (reader->writing == 0) {
+        uint64_t before = reader->subscription.cursor;
+        if (!bruit_topic_read(stream->agent->engine, &reader->subscription, &message, br_agent_now(stream->agent))) {
+            br_interest_sleep(&reader->interest);
+            return false;
+        }
         reader->subscription.cursor = before;
-    }
-    if (reader->writing != 0 &&
-        (!has_message || message.gap != BRUIT_GAP_NONE || cursor != reader->writing)) {
-        br_http_finish(stream);
-        return false;
-    }
-    if (!has_message) {
-        reader->subscription.cursor = cursor;
-        br_interest_sleep(&reader->interest);
-        return false;
-    }
-    if (reader->writing == 0)
         begin_event(&out, reader, &message);
-    write_piece(&out, reader, message.payload);
-    if (reader->offset == message.payload.size) {
-        br_blob_printf(&out, "\"}\nid: %" PRIu64 "\n\n", cursor);
-        reader->subscription.cursor = reader->sent_id = cursor;
-        reader->writing = 0;
+        reader->copy = message.payload.size > PIECE_SIZE ? share_copy(stream->state, &message) : NULL;
+    } else if (!find_payload(reader, &message.payload)) {
+        end_event_as_gap(&out, reader);
+        return send_output(stream, &out);
     }
-    bool is_sent = !out.failed;
-    if (is_sent)
-        br_http_send_text(stream, br_blob_bytes(&out));
-    else
-        br_http_finish(stream);
-    br_blob_release(&out);
-    return is_sent;
+    write_piece(&out, reader, message.payload);
+    if (reader->offset == message.payload.size)
+        end_event(&out, reader);
+    return send_output(stream, &out);
 }
 
 static void serve_reader(struct br_http_request *stream);
@@ -183,6 +268,7 @@ size_t br_topics_count_stopped_streams(const struct br_agent *agent, bruit_time 
 static void free_reader(struct br_http_request *stream)
 {
     stream->on_drained = NULL;
+    release_copy(stream->context);
     br_interest_remove(&((struct reader *)stream->context)->interest);
     free(stream->context);
 }
@@ -255,8 +341,10 @@ static void serve_events(struct br_http_request *request)
 
 static int prepare_readers(struct br_agent *agent, struct br_engine_setup *setup)
 {
+    struct readers *readers = br_feature_state(agent, &br_feature_topic_events);
     (void)setup;
-    br_list_init(&((struct readers *)br_feature_state(agent, &br_feature_topic_events))->streams);
+    br_list_init(&readers->streams);
+    br_list_init(&readers->copies);
     return 0;
 }
 
