@@ -140,6 +140,14 @@ static void on_kv_timer(uv_timer_t *timer)
     publish_changed_keys(timer->data, br_feature_state(timer->data, &br_feature_live));
 }
 
+static bool flush_live_streams(struct br_agent *agent, bool is_late)
+{
+    (void)is_late;
+    if (watched_state(agent) != NULL)
+        publish_changed_keys(agent, watched_state(agent));
+    return false; /* the HTTP server has the rest */
+}
+
 static void publish_engine_event(struct br_agent *agent, const struct bruit_event *event)
 {
     struct live *live = watched_state(agent);
@@ -192,5 +200,7 @@ static void serve_stream(struct br_http_request *request)
 static const struct br_http_route routes[] = {
     {.path = "/v1/bruit/stream", .handle = serve_stream, .methods = BR_HTTP_GET}, {0}};
 
-const struct br_feature br_feature_live = {
-    .state_size = sizeof(struct live), .routes = routes, .engine_event = publish_engine_event};
+const struct br_feature br_feature_live = {.state_size = sizeof(struct live),
+                                           .routes = routes,
+                                           .engine_event = publish_engine_event,
+                                           .flush_readers = flush_live_streams};

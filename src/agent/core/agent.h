@@ -47,6 +47,12 @@ struct br_feature {
     void (*leave)(struct br_agent *agent);                            /* a graceful leave has begun */
     void (*give_up)(struct br_agent *agent);                          /* begins the stop for br_agent_give_up() */
 
+    /*
+     * Called repeatedly at the end of an orderly stop. Returns whether a client has yet to read what the agent holds
+     * for it. With `is_late`, it ends the streams of such clients with a gap.
+     */
+    bool (*flush_readers)(struct br_agent *agent, bool is_late);
+
     void (*driver_closed)(struct br_agent *agent); /* the last batch is stored; a job may still start */
 
     /* These two are also called after a failed start, when the state may be all zero and agent->engine NULL. */

@@ -210,6 +210,18 @@ static void free_key_reader(struct br_agent *agent, struct br_call *watch)
     free(key_reader_of(watch));
 }
 
+static void send_change(struct br_agent *agent, struct br_call *watch, const struct bruit_kv_change *change)
+{
+    struct br_blob record = BR_BLOB_EMPTY;
+    br_pack_map(&record, NULL, 4);
+    br_pack_uint(&record, "Cursor", change->cursor);
+    br_pack_bool(&record, "Gap", change->is_gap);
+    br_rpc_write_bytes(&record, "Key", change->key);
+    (void)write_key_entries(&record, agent->engine, change->key, change->is_gap ? 0 : 1);
+    br_call_send(watch, &record);
+    br_blob_release(&record);
+}
+
 /* Sends the changes after a watch's cursor, as long as its client keeps up. The server resumes it later. */
 static void send_watched_changes(struct br_agent *agent, struct br_call *watch)
 {
@@ -217,7 +229,6 @@ static void send_watched_changes(struct br_agent *agent, struct br_call *watch)
     struct key_reader *reader = key_reader_of(watch);
     br_interest_activate(&reader->interest);
     while (br_call_is_writable(watch)) {
-        struct br_blob record = BR_BLOB_EMPTY;
         bool has_change =
             bruit_kv_next_change(agent->engine, reader->cursor, br_blob_bytes(&watch->filter), &change);
         reader->cursor = change.cursor;
@@ -228,13 +239,7 @@ static void send_watched_changes(struct br_agent *agent, struct br_call *watch)
         if (is_beyond_scopes(watch->client, change.key) ||
             (br_is_external_key(change.key) && !br_is_external_key(br_blob_bytes(&watch->filter))))
             continue;
-        br_pack_map(&record, NULL, 4);
-        br_pack_uint(&record, "Cursor", change.cursor);
-        br_pack_bool(&record, "Gap", change.is_gap);
-        br_rpc_write_bytes(&record, "Key", change.key);
-        (void)write_key_entries(&record, agent->engine, change.key, change.is_gap ? 0 : 1);
-        br_call_send(watch, &record);
-        br_blob_release(&record);
+        send_change(agent, watch, &change);
     }
 }
 
@@ -406,6 +411,22 @@ static void on_kv_event(struct br_agent *agent, const struct bruit_event *event)
         send_watched_changes(agent, BR_LIST_OF(interest, struct key_reader, interest)->watch);
 }
 
+static bool flush_watches(struct br_agent *agent, bool is_late)
+{
+    struct kv *kv = br_feature_state(agent, &br_feature_kv);
+    struct bruit_kv_change change;
+    for (struct br_call *watch = kv->watches.first, *next; is_late && watch != NULL; watch = next) {
+        const struct key_reader *reader = key_reader_of(watch);
+        next = watch->next;
+        if (reader->interest.is_asleep ||
+            !bruit_kv_next_change(agent->engine, reader->cursor, br_blob_bytes(&watch->filter), &change))
+            continue;
+        send_change(agent, watch, &(struct bruit_kv_change){.cursor = reader->cursor, .is_gap = true});
+        br_call_cancel(watch);
+    }
+    return kv->interests.asleep_count < kv->watches.count;
+}
+
 static void on_wall_timer(uv_timer_t *timer)
 {
     struct br_agent *agent = timer->data;
@@ -452,4 +473,5 @@ const struct br_feature br_feature_kv = {
     .commands = commands,
     .open = open_kv,
     .engine_event = on_kv_event,
+    .flush_readers = flush_watches,
 };

@@ -1,21 +1,31 @@
 /*
  * The agent's orderly stop, for a leave and for a restart (docs/operating/restart.md). The engine hands over what we
  * have accepted. This file begins that, and turns its result into the exit code and the answer to `leave`.
+ * Between the engine's stop and its own end, the agent lingers for the clients that read its streams.
  */
 #include "agent/features/list.h"
 
 #include "agent/http/request.h"
+#include "base/time.h"
 #include "module/search.h"
 
 #include <stdio.h>
+
+/* Readers have the first time to catch up, and the second to take their gap. Together they stay below 3 s (H72). */
+#define READERS_TIME (2700 * BRUIT_MILLISECOND)
+#define GAP_TIME (200 * BRUIT_MILLISECOND)
+#define READERS_POLL (10 * BRUIT_MILLISECOND)
 
 struct stop {
     enum bruit_stop_kind kind;
     struct br_calls leave_calls;
     struct br_list leave_requests; /* over HTTP */
     uv_timer_t linger_timer;
+    bruit_time ended_at; /* of the engine's stop */
+    bruit_time late_at;  /* from then on, a reader that is behind gets a gap */
     bool is_failure; /* nobody has asked for the stop: the agent cannot go on */
     bool has_ended; /* the engine's stop has; the agent may still linger */
+    bool awaits_readers; /* nothing else keeps the agent */
     bool is_cut_short; /* a second signal has ended the hand-over */
 };
 
@@ -90,12 +100,23 @@ static void answer_leave_requests(const struct br_agent *agent, struct stop *sto
     }
 }
 
+/* Returns whether a reader is behind: see the hook of this name. */
+static bool flush_readers(struct br_agent *agent, bool is_late)
+{
+    bool is_behind = false;
+    for (size_t i = 0; i < agent->feature_count; i++)
+        if (agent->features[i]->flush_readers != NULL)
+            is_behind |= agent->features[i]->flush_readers(agent, is_late);
+    return (agent->rpc != NULL && br_rpc_flush_readers(agent->rpc, is_late)) || is_behind;
+}
+
 /* Answers the client that has asked for the leave, and ends the agent: with `exit_code`, if nothing stays behind. */
 static void end_agent(struct br_agent *agent, int exit_code)
 {
     struct stop *stop = br_feature_state(agent, &br_feature_stop);
     char sentence[2 * BR_WHY_MAX];
     bool has_remains = explain_remains(agent, sentence);
+    (void)flush_readers(agent, true); /* they get what the kernel takes */
     if (has_remains)
         br_log_note(&agent->log, "%s", sentence);
     if (has_remains || agent->state == BR_AGENT_LEFT)
@@ -108,6 +129,10 @@ void br_stop_at_once(struct br_agent *agent)
     struct stop *stop = br_feature_state(agent, &br_feature_stop);
     if (agent->state == BR_AGENT_STOPPED)
         return;
+    if (stop->awaits_readers) {
+        stop->late_at = br_time_min(stop->late_at, br_agent_now(agent));
+        return;
+    }
     stop->is_cut_short = !stop->has_ended;
     bruit_stop_hurry(agent->engine, br_agent_now(agent));
     br_agent_kick(agent); /* the first datagrams of the goodbye or the announcement still get out */
@@ -123,30 +148,45 @@ static void stop_for_failure(struct br_agent *agent)
     (void)br_stop_begin(agent, BRUIT_STOP_RESTART); /* after an error, the caller ends the agent at once */
 }
 
+static void linger(struct br_agent *agent);
+
 static void on_linger_timer(uv_timer_t *timer)
 {
-    br_agent_set_state(timer->data, BR_AGENT_LEFT);
-    end_agent(timer->data, 0);
+    linger(timer->data);
+}
+
+/* After a leave the agent also lingers so that probes that are under way still get their ack. */
+static void linger(struct br_agent *agent)
+{
+    struct stop *stop = br_feature_state(agent, &br_feature_stop);
+    struct bruit_status_options status;
+    bruit_status_options_default(&status);
+    bruit_time now = br_agent_now(agent);
+    bool is_leave = stop->kind == BRUIT_STOP_LEAVE;
+    bool is_behind = flush_readers(agent, now >= stop->late_at) && now < stop->late_at + GAP_TIME;
+    stop->awaits_readers = !is_leave || now >= stop->ended_at + status.leave_propagate_delay;
+    if (is_behind || !stop->awaits_readers) {
+        br_agent_start_timer(agent, &stop->linger_timer, on_linger_timer, READERS_POLL);
+        return;
+    }
+    if (is_leave)
+        br_agent_set_state(agent, BR_AGENT_LEFT);
+    /* Serf ends a restart with 1, which systemd would take for a failure at every `systemctl restart`. */
+    end_agent(agent, is_leave || (br_systemd_is_manager(agent) && !stop->is_failure) ? 0 : 1);
 }
 
 static void on_stop_event(struct br_agent *agent, const struct bruit_event *event)
 {
     struct stop *stop = br_feature_state(agent, &br_feature_stop);
-    struct bruit_status_options status;
     if (event->type != BRUIT_EVENT_STOP_DONE)
         return;
-    if (stop->kind == BRUIT_STOP_RESTART) {
-        /* Serf ends with 1 here, which systemd would take for a failure at every `systemctl restart`. */
-        end_agent(agent, br_systemd_is_manager(agent) && !stop->is_failure ? 0 : 1);
-        return;
-    }
-    if (event->error == BRUIT_ETIMEOUT)
+    if (stop->kind == BRUIT_STOP_LEAVE && event->error == BRUIT_ETIMEOUT)
         br_log(&agent->log, BRUIT_TRACE_WARN, "serf", "timeout while waiting for graceful leave");
     stop->has_ended = true;
+    stop->ended_at = br_agent_now(agent);
+    stop->late_at = stop->ended_at + READERS_TIME;
     answer_leave_requests(agent, stop);
-    /* The agent lingers, so that probes that are under way still get their ack. */
-    bruit_status_options_default(&status);
-    br_agent_start_timer(agent, &stop->linger_timer, on_linger_timer, status.leave_propagate_delay);
+    linger(agent);
 }
 
 /* `leave`: answers when the leave has spread. As in Serf, an error stops the agent too, but never amid a stop. */

@@ -136,6 +136,11 @@ static void announce_http(struct br_agent *agent)
         BR_LOG(agent, WARN, BR_CLOSED_HTTP_WARNING);
 }
 
+static bool flush_http_readers(struct br_agent *agent, bool is_late)
+{
+    return br_agent_http(agent) != NULL && br_http_flush_readers(br_agent_http(agent), is_late);
+}
+
 static void stop_http(struct br_agent *agent)
 {
     struct http *http = br_feature_state(agent, &br_feature_http);
@@ -148,4 +153,5 @@ const struct br_feature br_feature_http = {.state_size = sizeof(struct http),
                                            .open = open_http,
                                            .error_prefix = "Error starting the HTTP server: ",
                                            .start = announce_http,
+                                           .flush_readers = flush_http_readers,
                                            .stop = stop_http};

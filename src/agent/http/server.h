@@ -75,6 +75,9 @@ bool br_http_bound(const struct br_http *http, size_t index, struct bruit_addr *
 /* Whether an HTTPS client needs a certificate. */
 bool br_http_verifies_clients(const struct br_http *http);
 
+/* Whether a stream has bytes that the kernel has not taken. Makes room for their gap: see br_feature. */
+bool br_http_flush_readers(struct br_http *http, bool is_late);
+
 struct br_http_stats br_http_stats_get(const struct br_http *http);
 
 #endif

@@ -1,6 +1,8 @@
 /* Answers that go on: streams of text or events, with the backlog that their client has not read; see request.h. */
 #include "agent/http/connection.h"
 
+#include "agent/files/room.h"
+
 #define KEEP_ALIVE_MS 15000 /* between comments in a stream, so that proxies keep it (HTML, section 9.2.7) */
 
 static void on_keep_alive_timer(uv_timer_t *timer)
@@ -83,6 +85,21 @@ bool br_http_is_writable(const struct br_http_request *request)
 {
     const struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
     return connection->backlog.size - connection->backlog_sent < BR_HTTP_BACKLOG_MAX / 16;
+}
+
+/* A stream is parked only when the library has sent all, and its feature has had nothing more. */
+bool br_http_flush_readers(struct br_http *http, bool is_late)
+{
+    bool is_behind = false;
+    BR_LIST_EACH(link, &http->connections)
+    {
+        const struct br_http_connection *connection = BR_LIST_OF(link, struct br_http_connection, link);
+        if (!connection->is_stream || connection->is_parked || connection->state == BR_HTTP_ABORTED)
+            continue;
+        br_socket_keep_room(connection->fd, is_late);
+        is_behind = true;
+    }
+    return is_behind;
 }
 
 ssize_t br_http_on_stream_writable(void *context, uint64_t position, char *buffer, size_t capacity)

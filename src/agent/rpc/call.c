@@ -125,6 +125,12 @@ void br_call_close(struct br_call *call)
     call->client->ops->closed(call);
 }
 
+void br_call_cancel(struct br_call *call)
+{
+    call->command->cancel(call->client->agent, call);
+    br_call_close(call);
+}
+
 void br_call_send_shared(struct br_call *call, struct br_record *record)
 {
     BR_ASSERT(call->kind == BR_CALL_STREAM);

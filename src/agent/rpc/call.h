@@ -55,6 +55,9 @@ struct br_call *br_call_open_filtered(struct br_request *request, struct br_call
 /* Sends the answer, or a stream's last record, and closes the call. Releases `body`. Each argument may be NULL. */
 void br_call_finish(struct br_call *call, const char *error, struct br_blob *body);
 
+/* Calls the `cancel` hook, which the command must have, and closes the call. Its queued records are still sent. */
+void br_call_cancel(struct br_call *call);
+
 /* Closes a call without a message to its client. NULL is allowed. */
 void br_call_close(struct br_call *call);
 

@@ -10,6 +10,8 @@
  */
 #include "agent/rpc/client.h"
 
+#include "agent/files/room.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -147,6 +149,23 @@ size_t br_rpc_count_stopped_readers(const struct br_rpc *rpc, uint64_t patience_
         count += client->records_queued > 0 && now_ms - client->behind_ms >= patience_ms;
     }
     return count == 0 && rpc->reader_cut_ms != 0 && now_ms - rpc->reader_cut_ms < memory_ms ? 1 : count;
+}
+
+bool br_rpc_flush_readers(struct br_rpc *rpc, bool is_late)
+{
+    bool is_behind = false;
+    BR_LIST_EACH(link, &rpc->clients)
+    {
+        struct br_client *client = BR_LIST_OF(link, struct br_client, link);
+        uv_os_fd_t fd;
+        if (client->has_batched_records)
+            br_client_flush(client);
+        if (client->records_queued == 0 || uv_fileno((uv_handle_t *)&client->tcp, &fd) != 0) /* or it is closed */
+            continue;
+        br_socket_keep_room(fd, is_late);
+        is_behind = true;
+    }
+    return is_behind;
 }
 
 bool br_client_account(struct br_client *client, size_t old_size, size_t new_size)

@@ -67,6 +67,9 @@ void br_rpc_stats_get(const struct br_rpc *rpc, struct br_rpc_stats *out);
  */
 size_t br_rpc_count_stopped_readers(const struct br_rpc *rpc, uint64_t patience_ms, uint64_t memory_ms);
 
+/* Whether a client has records that the kernel has not taken. Makes room for their gap: see br_feature. */
+bool br_rpc_flush_readers(struct br_rpc *rpc, bool is_late);
+
 /* Executes the commands of br_request_postpone() again. */
 void br_rpc_resume_postponed(struct br_rpc *rpc);
 

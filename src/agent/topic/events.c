@@ -252,6 +252,35 @@ static void serve_readers(struct br_agent *agent, const struct bruit_event *even
         br_agent_ensure_timer(agent, &readers->id_timer, on_id_timer, ID_INTERVAL);
 }
 
+/* The gap has the ID of the last message before it, because the client has had none of the later ones. */
+static void end_stream_with_gap(struct br_http_request *stream)
+{
+    struct reader *reader = stream->context;
+    struct br_blob out = BR_BLOB_EMPTY;
+    if (reader->writing != 0)
+        end_event_as_gap(&out, reader);
+    struct bruit_topic_reader trial = reader->subscription;
+    if (bruit_topic_read(stream->agent->engine, &trial, &(struct bruit_topic_message){0}, 0)) {
+        begin_event(&out, reader, &(struct bruit_topic_message){.cursor = reader->sent_id, .gap = BRUIT_GAP_OVERRUN});
+        end_event(&out, reader);
+    }
+    if (send_output(stream, &out))
+        br_http_finish(stream);
+}
+
+static bool flush_topic_streams(struct br_agent *agent, bool is_late)
+{
+    struct readers *readers = br_feature_state(agent, &br_feature_topic_events);
+    serve_readers(agent, &(struct bruit_event){.type = BRUIT_EVENT_TOPIC});
+    BR_LIST_EACH_SAFE(link, &readers->streams)
+    {
+        struct br_http_request *stream = BR_LIST_OF(link, struct br_http_request, link);
+        if (is_late && !((struct reader *)stream->context)->interest.is_asleep)
+            end_stream_with_gap(stream);
+    }
+    return false; /* the HTTP server knows who is behind */
+}
+
 size_t br_topics_count_stopped_streams(const struct br_agent *agent, bruit_time patience)
 {
     const struct readers *readers = br_feature_state(agent, &br_feature_topic_events);
@@ -355,4 +384,5 @@ static const struct br_http_route routes[] = {
 const struct br_feature br_feature_topic_events = {.state_size = sizeof(struct readers),
                                                    .routes = routes,
                                                    .prepare = prepare_readers,
-                                                   .engine_event = serve_readers};
+                                                   .engine_event = serve_readers,
+                                                   .flush_readers = flush_topic_streams};

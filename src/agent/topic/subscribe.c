@@ -151,6 +151,30 @@ static void on_topic_event(struct br_agent *agent, const struct bruit_event *eve
         serve_subscribers(agent, br_feature_state(agent, &br_feature_subscribers));
 }
 
+/* The gap has the cursor of the last message before it, because the client has had none of the later ones. */
+static void end_subscription_with_gap(struct br_agent *agent, struct subscription *subscription)
+{
+    struct bruit_topic_message gap = {.cursor = subscription->reader.cursor, .gap = BRUIT_GAP_OVERRUN};
+    struct br_blob record = BR_BLOB_EMPTY;
+    write_message(&record, &gap);
+    if (bruit_topic_read(agent->engine, &subscription->reader, &(struct bruit_topic_message){0}, 0))
+        br_call_send(subscription->stream, &record);
+    br_blob_release(&record);
+    br_call_cancel(subscription->stream);
+}
+
+static bool flush_subscribers(struct br_agent *agent, bool is_late)
+{
+    struct subscribers *subscribers = br_feature_state(agent, &br_feature_subscribers);
+    serve_subscribers(agent, subscribers);
+    for (struct br_call *stream = subscribers->streams.first, *next; is_late && stream != NULL; stream = next) {
+        next = stream->next;
+        if (!subscription_of(stream)->interest.is_asleep)
+            end_subscription_with_gap(agent, subscription_of(stream));
+    }
+    return subscribers->interests.asleep_count < subscribers->streams.count;
+}
+
 bool br_topics_add_interest(struct br_interests *index, struct br_interest *interest,
                             struct bruit_topic_reader *reader)
 {
@@ -212,5 +236,7 @@ static const struct br_rpc_command commands[] = {
     {0},
 };
 
-const struct br_feature br_feature_subscribers = {
-    .state_size = sizeof(struct subscribers), .commands = commands, .engine_event = on_topic_event};
+const struct br_feature br_feature_subscribers = {.state_size = sizeof(struct subscribers),
+                                                  .commands = commands,
+                                                  .engine_event = on_topic_event,
+                                                  .flush_readers = flush_subscribers};
