@@ -52,12 +52,10 @@ foreach(program bruit bruit-sim-program)
 endforeach()
 if(BRUIT_INSTALLED)
     # Without ldconfig, a program that links the new libraries would not start.
-    set(is_native FALSE)
     if(CMAKE_SYSTEM_NAME STREQUAL "Linux" AND NOT CMAKE_CROSSCOMPILING)
-        set(is_native TRUE)
+        install(SCRIPT ${CMAKE_CURRENT_LIST_DIR}/loader.cmake)
+        install(CODE "bruit_tell_loader([[${CMAKE_INSTALL_LIBDIR}]])")
     endif()
-    install(SCRIPT ${CMAKE_CURRENT_LIST_DIR}/loader.cmake)
-    install(CODE "bruit_tell_loader([[${CMAKE_INSTALL_LIBDIR}]] ${is_native})")
     configure_package_config_file(cmake/bruit-config.cmake.in ${CMAKE_CURRENT_BINARY_DIR}/bruit-config.cmake
         INSTALL_DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/bruit)
     write_basic_package_version_file(${CMAKE_CURRENT_BINARY_DIR}/bruit-config-version.cmake
