@@ -6,7 +6,7 @@ import json
 import os
 import tempfile
 
-from support import Failure, Late, interop, until
+from support import Failure, interop, until
 
 # support has put the rig on the path. The tests take Answer and Pending from here.
 from rig.agent import HTTP_PORT
@@ -78,5 +78,5 @@ def cluster(lab, count, **options):
     """Nodes named alpha, beta and gamma that know each other."""
     first = Node(lab, **options)
     others = [Node(lab, name, join=first, **options) for name in ("beta", "gamma")[:count - 1]]
-    lab.agree(at_deadline=Late)
+    lab.meet()
     return [first, *others]

@@ -433,7 +433,7 @@ class Lab:
             flags = our_flags if kind == "ours" else real_flags
             agent = self.agent(kind, flags=flags, join=first, **options)
             first = first or agent
-        self.agree(what="all joined", at_deadline=Late)
+        self.meet()
         return self.of("real"), self.of("ours")
 
     def of(self, kind):
@@ -445,7 +445,14 @@ class Lab:
 
     # ---- agreement
 
-    def agree(self, seconds=SYNC_SECONDS, what="agreement", among=None, at_deadline=Failure):
+    def meet(self):
+        """The first agreement of a cluster. A missing member may be late, but a wrong row is a wrong answer."""
+        def have_met():
+            return not any(" does not list " in text for agent in self.speaking() for text in self.differences(agent))
+        until(have_met, SYNC_SECONDS, "all agents list each other", Late)
+        self.agree(what="all joined")
+
+    def agree(self, seconds=SYNC_SECONDS, what="agreement", among=None):
         """Waits until every running agent sees every agent as it should be: status, tags, address, and nobody else."""
         started = now()
         differences = []
@@ -453,7 +460,7 @@ class Lab:
         def all_agree():
             differences[:] = [text for agent in among or self.speaking() for text in self.differences(agent)]
             return not differences
-        until(all_agree, seconds, lambda: what + ":\n    " + "\n    ".join(differences), at_deadline)
+        until(all_agree, seconds, lambda: what + ":\n    " + "\n    ".join(differences))
         took = now() - started
         step("%s: agreed after %.1f s" % (what, took))
         return took

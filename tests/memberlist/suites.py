@@ -66,7 +66,7 @@ def check(name: str, options: argparse.Namespace) -> list[bool]:
     tests = [test for test in listed if re.search(options.only, test)]
     with ThreadPoolExecutor(options.jobs) as pool:
         results = dict(zip(tests, pool.map(suite.run, tests), strict=True))
-    excused = {} if options.original else EXCEPTIONS
+    excused = {test: why for test, why in EXCEPTIONS.items() if "real memberlist" in why or not options.original}
     acceptable = []
     for test, result in results.items():
         is_excused = result == "FAIL" and test in excused

@@ -33,7 +33,7 @@ class Agent(HttpClient):
         self.flags, self.namespace = list(flags), namespace
         self.rpc_address = rpc_address or (address, RPC_PORT)
         self.http_address = (self.rpc_address[0], HTTP_PORT)
-        self.is_paused = False
+        self.is_paused = self.has_answered = False
         self.rpc_connection: Rpc | None = None
 
     def __str__(self) -> str:
@@ -78,7 +78,9 @@ class Agent(HttpClient):
                 return True
             except OSError:
                 return False
-        until(answers, seconds, f"{self} answers at {self.rpc_text}", Late)
+        # An agent that hangs at a restart withholds what it had accepted, which earns no second try.
+        until(answers, seconds, f"{self} answers at {self.rpc_text}", Failure if self.has_answered else Late)
+        self.has_answered = True
 
     def stop(self, how: signal.Signals, seconds: float = 120) -> int:
         """Sends the signal, waits for the end, and returns the exit code."""
