@@ -78,7 +78,7 @@ def run_documents(suite: str, pages: list[str], runs_check: bool) -> None:
         print(f"== {page}", flush=True)
         try:
             PAGES[page](reader)
-        except AssertionError as failure:   # a Failure, or a page that lacks what the test looks for
+        except (AssertionError, Skip) as failure:   # also a page that lacks what the test looks for
             print(failure, flush=True)
             failures.append(f"{page}: {str(failure).strip().splitlines()[-1]}")
     if failures:

@@ -6,6 +6,14 @@
 suite_plain() { start_first_tests; part_agents; part_rules; part_units; part_campaigns; }
 suite_campaigns() { has_word +plain || part_campaigns; }
 suite_release() { step "promises to earlier releases" python3 tests/release/run.py build/release; }
+suite_bare() { part_bare; }
+suite_chaos() { part_chaos; }
+suite_install() { step "installation" sh tools/test-install build/release; }
+suite_tools() { test_tools build/release; }
+suite_packaging() {
+    step "systemd unit" sh tests/packaging/run.sh unit
+    echo "the packages, the images and the chart: ./check --all packages surroundings" >>"$logs/skipped.txt"
+}
 suite_python() { step "python package" python_package; }
 suite_go() { step "go module" sh tools/test-go; }
 suite_memberlist() { step "module with memberlist's API" sh tools/test-memberlist; }
