@@ -37,25 +37,16 @@
 #define COPIES_OF_A_VALUE 3
 /* Longer than the slowest rumour of the profiles needs, and than members look for failed ones. */
 #define RUMOUR_LIFE_MIN (660 * BRUIT_SECOND)
-/* So long a member doubles its window after a refutation: by default, and with a window of the user's choice (M43). */
-#define DOUBLING_TIME (45 * BRUIT_SECOND)
-#define DOUBLING_TIME_OF_CHOSEN_WINDOW (3600 * BRUIT_SECOND)
-
-/* A member gossips when it no longer doubles its window, so that is news without any fault. */
-struct doubling {
-    bruit_time ends_at; /* 0: the present process has never doubled its window */
-    uint32_t accused;   /* the highest incarnation in which somebody has found the member unreachable */
-};
 
 struct bounds {
     uint64_t bytes_of_values; /* what each store may hold for the writes that were accepted */
     bruit_time suspected;     /* the last time, on links that may fail the probe of a healthy member */
-    struct doubling doublings[]; /* by node */
 };
 
 static int begin(struct br_run *run, void **state)
 {
-    *state = calloc(1, sizeof(struct bounds) + run->capacity * sizeof(struct doubling));
+    (void)run;
+    *state = calloc(1, sizeof(struct bounds));
     return *state == NULL ? BRUIT_ENOMEM : 0;
 }
 
@@ -215,54 +206,21 @@ static bool is_misunderstood(const struct br_run *run, uint32_t node)
     return false;
 }
 
-static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
-{
-    struct bounds *bounds = state;
-    (void)run;
-    (void)node;
-    if (told->about == BRUIT_SIM_NOBODY || told->member.cause != BRUIT_CAUSE_UNREACHABLE)
-        return;
-    struct doubling *doubling = &bounds->doublings[told->about];
-    if (told->member.incarnation > doubling->accused)
-        doubling->accused = told->member.incarnation;
-}
-
-static void on_stop(struct br_run *run, void *state, uint32_t node)
-{
-    struct bounds *bounds = state;
-    (void)run;
-    bounds->doublings[node] = (struct doubling){0};
-}
-
-/* A member whose window can grow no more logs no further doubling, but each such refutation prolongs the last one. */
-static void follow_doubling(const struct br_run *run, struct doubling *doubling, uint32_t node,
-                            const struct bruit_trace_record *record)
-{
-    const struct br_trace_refuting *refuting = record->id == br_trace_id_refuting ? record->fields : NULL;
-    bool is_prolonged = refuting != NULL && doubling->ends_at != 0 && refuting->theirs == doubling->accused;
-    if (record->id != br_trace_id_patience && !is_prolonged)
-        return;
-    const struct bruit_config *config = &bruit_sim_engine(run->sim, node)->core.config;
-    bool is_default = config->watch == BRUIT_WATCH_ON && config->watch_window == 0;
-    bruit_time duration = is_default ? DOUBLING_TIME : DOUBLING_TIME_OF_CHOSEN_WINDOW;
-    doubling->ends_at = br_time_add(br_run_now(run), duration);
-}
-
 /* A suspicion and its refutation are new rumours. */
 static void on_trace(struct br_run *run, void *state, uint32_t node, const struct bruit_trace_record *record)
 {
     struct bounds *bounds = state;
     if (record->id == br_trace_id_suspected && (may_links_fail_probes(run) || is_misunderstood(run, node)))
         bounds->suspected = br_run_now(run);
-    follow_doubling(run, &bounds->doublings[node], node, record);
 }
 
 /* All is told by now: nothing has changed for minutes, and no two disagree. */
 static bool is_quiet(struct br_run *run, const struct bounds *bounds)
 {
     bruit_time still = br_time_max(br_time_max(br_run_still_since(run), run->acted), bounds->suspected);
-    for (uint32_t i = 0; i < run->count; i++)
-        still = br_time_max(still, bounds->doublings[i].ends_at);
+    for (uint32_t i = 0; i < run->count; i++) /* a member gossips that it no longer doubles its window */
+        if (bruit_sim_engine(run->sim, i) != NULL)
+            still = br_time_max(still, bruit_sim_engine(run->sim, i)->patient_until);
     return br_run_now(run) > br_time_add(still, br_run_rumour_life(run)) && br_scenario_loss(run->scenario) == 0 &&
            bruit_sim_all_agree(run->sim, NULL) && !is_anybody_misplaced(run);
 }
@@ -284,9 +242,7 @@ const struct br_check br_check_bounds = {
     .name = "bounds",
     .sentence = "memory and queues are bounded by the number of members",
     .begin = begin,
-    .on_told = on_told,
     .on_trace = on_trace,
-    .on_stop = on_stop,
     .on_put = on_put,
     .look = look,
 };
