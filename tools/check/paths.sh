@@ -7,6 +7,8 @@ suite_plain() { start_first_tests; part_agents; part_rules; part_units; part_cam
 suite_campaigns() { has_word +plain || part_campaigns; }
 suite_release() { step "promises to earlier releases" python3 tests/release/run.py build/release; }
 suite_bare() { part_bare; }
+suite_consul_client() { step "Go client of Consul" python3 tests/consul-client/run.py build/release/bruit; }
+suite_wrong_seconds() { wrong_seconds stories; wrong_seconds agents; }
 suite_chaos() { part_chaos; }
 suite_install() { step "installation" sh tools/test-install build/release; }
 suite_tools() { test_tools build/release; }
