@@ -4,6 +4,10 @@ get_directory_property(product_targets BUILDSYSTEM_TARGETS)
 
 bruit_find(CMOCKA libcmocka-dev cmocka)
 bruit_find(MSGPACK "libmsgpack-dev (libmsgpack-c-dev on newer systems)" msgpack-c msgpack)
+# The msgpack-c.pc of Debian 13 names the relative folder "include", which CMake refuses.
+get_property(msgpack_folders TARGET PkgConfig::MSGPACK PROPERTY INTERFACE_INCLUDE_DIRECTORIES)
+list(FILTER msgpack_folders INCLUDE REGEX ^/)
+set_property(TARGET PkgConfig::MSGPACK PROPERTY INTERFACE_INCLUDE_DIRECTORIES ${msgpack_folders})
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
 if(NOT TARGET PkgConfig::JANSSON)
     bruit_find(JANSSON libjansson-dev jansson)
