@@ -178,11 +178,15 @@ func within(timeout time.Duration) (context.Context, context.CancelFunc) {
 }
 
 // Leave tells the cluster that we leave, within twice the timeout, and closes. Waiting calls return ErrClosed.
+// A later Leave waits for the first.
 func (m *Member) Leave(timeout time.Duration) error {
-	defer m.Close()
 	ctx, cancel := within(2 * min(timeout, 24*time.Hour))
 	defer cancel()
-	return codeOf(m.member.Leave(ctx))
+	err := m.member.Leave(ctx)
+	if !errors.Is(err, bruit.ErrBusy) { // Close would abort the first Leave
+		m.Close()
+	}
+	return codeOf(err)
 }
 
 // Close stops the member. The others then detect a failure.

@@ -92,6 +92,11 @@ func (m *Member) await(ctx context.Context, r *request) error {
 	}); err != nil {
 		return err
 	}
+	return m.awaitEnd(ctx, key, r)
+}
+
+// awaitEnd waits for the end of a request that is in m.requests.
+func (m *Member) awaitEnd(ctx context.Context, key requestKey, r *request) error {
 	var err error = ErrClosed
 	select {
 	case err := <-r.result:

@@ -35,7 +35,7 @@ const (
 	ErrIO          Code = C.BRUIT_EIO
 	ErrRemote      Code = C.BRUIT_EREMOTE
 	ErrChanged     Code = C.BRUIT_ECHANGED
-	ErrUnsent      Code = C.BRUIT_EUNSENT // the hand-over of a stop has failed
+	ErrUnsent      Code = C.BRUIT_EUNSENT // no other member has confirmed what a flush or a stop was to deliver
 
 	// A member that is shut out returns these from reads that find nothing, and a revoked one also from writes.
 	ErrExpired Code = C.BRUIT_EEXPIRED // its certificate, or one above it

@@ -124,6 +124,8 @@ func (m *Member) takeEvent(event *C.struct_bruit_event) {
 		} else {
 			m.refreshSeeds(m.now())
 		}
+	case C.BRUIT_EVENT_FLUSH_DONE:
+		m.takeFlushDone(event)
 	case C.BRUIT_EVENT_SERVICE_CHANGED:
 		m.takeServiceChanges()
 	}

@@ -5,7 +5,6 @@ import "C"
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"net"
 	"net/netip"
@@ -55,6 +54,8 @@ type Member struct {
 	events    eventQueue
 	parking   parking
 	requests  map[requestKey]*request
+	flushes   map[*flush]struct{}
+	ending    ending
 	changed   chan struct{} // closed at the next event; nil if no call waits
 
 	serviceChanges uint64
@@ -73,12 +74,15 @@ func Start(ctx context.Context, config Config) (*Member, error) {
 		name: config.Name, isPlain: config.Memberlist, hasInbox: config.Inbox,
 		eventSize: config.EventSize, log: newLogQueue(config.Logger),
 		origin: time.Now().Add(-time.Hour), // the engine gives the time 0 other meanings
-		events: newEventQueue(config.Backlog), requests: map[requestKey]*request{},
+		events: newEventQueue(config.Backlog), requests: map[requestKey]*request{}, flushes: map[*flush]struct{}{},
 		parking: parking{byName: map[string]map[*Subscription]struct{}{}},
 	}
 	m.lastJoin = lastJoin{running: map[string]int{}, awaited: map[string]bool{}}
 	m.life, m.endLife = context.WithCancel(context.Background())
 	if err := m.open(ctx, &config, hasName); err != nil {
+		m.lock.Lock()
+		m.halt()
+		m.lock.Unlock()
 		m.Close()
 		return nil, inOp("start", err)
 	}
@@ -190,94 +194,6 @@ func (m *Member) spawn(work func()) {
 		defer m.workers.Done()
 		work()
 	}()
-}
-
-// Leave hands the last writes, messages and answers to a member that stays, tells the cluster that this member leaves,
-// and closes it in any case. The hand-over lasts while it makes progress: for at most half of the time until the
-// context's deadline, or 30 seconds without one. If the hand-over fails, the error matches ErrUnsent and says what
-// stays behind. The leave of the last member succeeds, and logs a warning with what ends with it. After another error,
-// some members may see a failure instead of a leave.
-//
-// A member that has not joined yet first tries its seeds, if it holds messages or lasting writes. If none answers
-// within 8 seconds, the error is ErrUnsent, unless the member is a seed itself, or its disk has everything.
-//
-// Do not pass the context whose end made the program stop.
-func (m *Member) Leave(ctx context.Context) error {
-	const unheard = "some members may not have heard of it, and will see a failure"
-	return inOp("leave", m.stop(ctx, unheard, func(now C.bruit_time) C.int {
-		if _, hasDeadline := ctx.Deadline(); hasDeadline {
-			return C.bruit_leave(m.engine, timeLeft(ctx, 0)/2, now) // which takes twice its timeout at most
-		}
-		return C.bruit_stop(m.engine, C.BRUIT_STOP_LEAVE, C.BRUIT_STOP_LIMIT, nanoseconds(5*time.Second), now)
-	}))
-}
-
-// CloseForRestart hands over as Leave does, announces that another process will soon take this member's place, and
-// closes it in any case. The hand-over may last until shortly before the context's deadline. If the successor starts
-// before a suspicion ends, the others see neither a failure nor a join.
-func (m *Member) CloseForRestart(ctx context.Context) error {
-	const unheard = "some members may not have heard of it, and will see a crash"
-	return inOp("close for restart", m.stop(ctx, unheard, func(now C.bruit_time) C.int {
-		const reserve = 2 * C.BRUIT_RESTART_LEAD
-		left := timeLeft(ctx, C.BRUIT_STOP_LIMIT+reserve)
-		return C.bruit_stop(m.engine, C.BRUIT_STOP_RESTART, left-min(left/2, reserve), 0, now)
-	}))
-}
-
-// stop begins an orderly stop, waits for its end, and closes the member.
-func (m *Member) stop(ctx context.Context, unheard string, begin func(now C.bruit_time) C.int) error {
-	defer m.Close()
-	var unsent error
-	err := m.await(ctx, &request{
-		kind:  C.BRUIT_EVENT_STOP_DONE,
-		state: unheard,
-		start: func(_ *C.uint32_t, now C.bruit_time) error {
-			return check(begin(now), whys{ErrBusy: "another stop is under way"})
-		},
-		end: func(event *C.struct_bruit_event) error {
-			unsent = m.remains()
-			return check(event.error, whys{ErrTimeout: unheard})
-		},
-		abandon: func(_ C.uint32_t, now C.bruit_time) {
-			C.bruit_stop_hurry(m.engine, now)
-			unsent = m.remains()
-		},
-	})
-	if unsent != nil {
-		return &Error{Code: ErrUnsent, Why: unsent.Error(), Cause: err}
-	}
-	return err
-}
-
-// remains says what the stop leaves behind, or returns nil.
-func (m *Member) remains() error {
-	var text [400]C.char
-	if C.bruit_stop_remains(m.engine, &text[0], C.size_t(len(text))) == 0 {
-		return nil
-	}
-	return fmt.Errorf("%s (%s)", ErrUnsent.text(), C.GoString(&text[0]))
-}
-
-// Close stops the member without a word, so the others see a crash. Waiting calls return ErrClosed. When Close
-// returns, the ports are free, and the disk and the log are written. Further calls do nothing.
-func (m *Member) Close() {
-	m.closing.Do(func() {
-		m.lock.Lock()
-		m.closeSockets()
-		m.endLife()
-		m.clock.stop()
-		engine := m.engine
-		m.engine = nil
-		close(m.events.channel)
-		m.lock.Unlock()
-		m.workers.Wait()
-		m.closeDisk(engine)
-		C.bruit_engine_free(engine)
-		if m.trust != nil {
-			m.trust.Free()
-		}
-		m.log.close()
-	})
 }
 
 // Name returns the name of this member.

@@ -127,6 +127,17 @@ func TestALeaveEndsWaitsAndAFullChannelDropsEvents(t *testing.T) {
 	expect(t, a.Dropped(), uint64(2)) // also our own leave
 }
 
+func TestAnImpatientLeaveLetsTheFirstFinish(t *testing.T) {
+	_, b := pair(t)
+	first := make(chan error)
+	go func() { first <- b.Leave(patience) }()
+	for b.Put("k", nil, 0, patience) == nil {
+		time.Sleep(time.Millisecond)
+	}
+	_ = b.Leave(0) // its result depends on how far the first has come
+	expect(t, <-first, nil)
+}
+
 func TestAFailedStartExplainsItself(t *testing.T) {
 	for words, config := range map[string]bruit.Config{
 		"16, 24 or 32": {Bind: bind, Key: []byte{}},
