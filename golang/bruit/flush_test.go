@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"bruit/golang/bruit"
 )
@@ -157,5 +159,44 @@ func TestAnEventFromBeforeTheJoinRunsOnceOnEachSide(t *testing.T) {
 			counts[next[bruit.UserEvent](ctx, t, member).Name]++
 		}
 		expect(t, counts["early"], want)
+	}
+}
+
+// isInOwnNetwork returns false after it has run the test again in a new network namespace.
+func isInOwnNetwork(t *testing.T) bool {
+	if os.Getenv("BRUIT_TEST_OWN_NETWORK") != "" {
+		return true
+	}
+	if exec.Command("unshare", "-rn", "sh", "-c", "ip link set lo up && nft add table ip t").Run() != nil {
+		t.Skip("needs network namespaces, ip and nft")
+	}
+	again := exec.Command("unshare", "-rn", "sh", "-c", `ip link set lo up && exec "$@"`, "sh",
+		os.Args[0], "-test.run=^"+t.Name()+"$")
+	again.Env = append(os.Environ(), "BRUIT_TEST_OWN_NETWORK=1")
+	if output, err := again.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, output)
+	}
+	return false
+}
+
+// The peer runs, so the job is not the last member, whose flush would succeed.
+func TestAFirewallsRejectionIsNoProofThatThePeerIsDown(t *testing.T) {
+	ctx := begin(t)
+	if !isInOwnNetwork(t) {
+		return
+	}
+	members := cluster(ctx, t, bruit.Config{Watching: bruit.WatchOff, ProbeInterval: 200 * time.Millisecond,
+		ProbeTimeout: 100 * time.Millisecond}, "peer", "job")
+	job := members[1]
+	expect(t, job.WaitSynced(ctx), nil)
+	const rules = "add table ip t; add chain ip t in { type filter hook input priority 0; }; " +
+		"add rule ip t in tcp flags syn reject; add rule ip t in meta l4proto { tcp, udp } drop"
+	expect(t, exec.Command("nft", rules).Run(), nil)
+	nextChange(ctx, t, job, "peer", bruit.Failed)
+	expect(t, job.Put(ctx, "report", []byte("done"), nil), nil)
+	for _, flush := range []func(context.Context) error{job.Flush, job.Leave} {
+		brief, cancel := context.WithTimeout(ctx, 2*time.Second)
+		defer cancel()
+		expectError(t, flush(brief), bruit.ErrUnsent, "writes: 1")
 	}
 }

@@ -90,6 +90,42 @@ func explainBind(err error) error {
 	return fail(ErrIO, "%w", err)
 }
 
+// dial connects. A flush takes a refusal for proof that a member is down, which that of a firewall is not (D26). At
+// other times both count alike, because a first member must take a Kubernetes service without pods for down.
+func dial(ctx context.Context, to netip.AddrPort, isFlushing bool) (net.Conn, error) {
+	if !isFlushing {
+		return new(net.Dialer).DialContext(ctx, "tcp", to.String())
+	}
+	kept := -1 // Go closes a socket that has failed, before we can ask it why
+	release := func() {
+		if kept >= 0 {
+			syscall.Close(kept)
+		}
+	}
+	defer release()
+	dialer := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) error {
+		release() // Go may try several sockets
+		return raw.Control(func(fd uintptr) { kept = duplicate(int(fd)) })
+	}}
+	conn, err := dialer.DialContext(ctx, "tcp", to.String())
+	if errors.Is(err, syscall.ECONNREFUSED) && kept >= 0 && core.WasRejected(kept) {
+		return nil, syscall.EHOSTUNREACH
+	}
+	return conn, err
+}
+
+// duplicate returns a second descriptor that no child inherits, or -1.
+func duplicate(fd int) int {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	second, err := syscall.Dup(fd)
+	if err != nil {
+		return -1
+	}
+	syscall.CloseOnExec(second)
+	return second
+}
+
 // closeSockets closes the ports first, so that a watcher whose link ends finds them closed.
 func (m *Member) closeSockets() {
 	if m.udp != nil {

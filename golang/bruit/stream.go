@@ -109,8 +109,9 @@ func (m *Member) openStream(number C.uint32_t, to netip.AddrPort) {
 	ctx, cancel := context.WithCancel(m.life)
 	s := &stream{number: number, cancel: cancel}
 	m.streams.open[number] = s
+	isFlushing := bool(C.bruit_is_flushing(m.engine))
 	m.spawn(func() {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
+		conn, err := dial(ctx, to, isFlushing)
 		cancel()
 		if err == nil {
 			m.refreshStateForStream()

@@ -134,5 +134,8 @@ func addrOf(addr netip.AddrPort) C.struct_bruit_addr {
 // MakeLink sets the options of a socket that carries a link.
 func MakeLink(fd uintptr, isWatched bool) { C.br_socket_make_link(C.int(fd), C.bool(isWatched)) }
 
+// WasRejected reports whether the refusal of a connection came by ICMP, and so from a firewall.
+func WasRejected(fd int) bool { return bool(C.br_socket_was_rejected(C.int(fd))) }
+
 // SocketError returns the code of <bruit/error.h> for the error of a socket.
 func SocketError(number syscall.Errno) int { return int(C.br_uv_error(-C.int(number))) }
