@@ -22,6 +22,14 @@ def openssl(*words: str, text: bytes = b"") -> bytes:
     return subprocess.run([program("openssl"), *words], input=text, check=True, capture_output=True).stdout
 
 
+def validity(days: int) -> list[str]:
+    """The options of `openssl x509`. Since 3.4 it refuses an end before the start, and takes both dates instead."""
+    if days >= 0 or "-not_after" not in subprocess.getoutput("openssl x509 -help"):
+        return ["-days", str(days)]
+    start, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + 86400 * day)) for day in (days - 1, days))
+    return ["-not_before", start, "-not_after", end]
+
+
 class Authority:
     def __init__(self, lab: Any, name: str = "authority") -> None:
         self.folder = folder(lab)
@@ -38,7 +46,7 @@ class Authority:
         certificate, key = self.paths(name)
         request = openssl("req", "-new", *NEW_KEY, "-subj", "/CN=" + name, "-keyout", key, "-addext",
                           f"subjectAltName=DNS:agent.test,IP:{address}", "-addext", "extendedKeyUsage=" + purpose)
-        openssl("x509", "-req", "-CA", self.certificate, "-CAkey", self.key, "-days", str(days), "-copy_extensions",
+        openssl("x509", "-req", "-CA", self.certificate, "-CAkey", self.key, *validity(days), "-copy_extensions",
                 "copy", "-out", certificate, text=request)
         return certificate, key
 

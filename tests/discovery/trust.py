@@ -7,7 +7,7 @@ import subprocess
 import threading
 from typing import Any
 
-from certificates import NEW_KEY, openssl
+from certificates import NEW_KEY, openssl, validity
 from harness import SECONDS, Node, becomes, folder, same
 from programs import start
 from support import PATIENCE, Failure, until
@@ -41,7 +41,7 @@ class Pair:
         if issuer is None:
             openssl(*request, "-x509", "-days", str(days), "-out", self.certificate)
             return
-        own = openssl("x509", "-req", "-CA", issuer.certificate, "-CAkey", issuer.key, "-days", str(days),
+        own = openssl("x509", "-req", "-CA", issuer.certificate, "-CAkey", issuer.key, *validity(days),
                       "-copy_extensions", "copy", text=openssl(*request, "-new")).decode()
         self.chain = own + issuer.chain
         replace(self.certificate, self.chain)
@@ -55,7 +55,7 @@ class Pair:
         signer = ["-key", self.key] if issuer is self else ["-CA", issuer.certificate, "-CAkey", issuer.key]
         request = openssl("x509", "-x509toreq", "-copy_extensions", "copy", "-ext", "basicConstraints", "-in",
                           self.certificate, "-key", self.key)
-        own = openssl("x509", "-req", *signer, "-days", str(days), "-copy_extensions", "copy", text=request).decode()
+        own = openssl("x509", "-req", *signer, *validity(days), "-copy_extensions", "copy", text=request).decode()
         other.chain = "" if issuer is self else own + issuer.chain
         replace(other.certificate, other.chain or own)
         replace(other.key, text_of(self.key))

@@ -91,6 +91,8 @@ def test_a_flag_behind_other_words_is_told(lab):
 
 def both(lab, case, words, code, says="", environment=None):
     answers = {program: run(lab, program, words, environment) for program in ("real", "ours")}
+    status, out, err = answers["real"]  # Debian 13 builds Serf with a Go that has another word for this
+    answers["real"] = status, out.replace("dial tcp: lookup tcp/", "dial tcp: address tcp/"), err
     demand_one(case, answers, code, says)
 
 
