@@ -46,7 +46,7 @@ int br_py_start(struct br_py_member **out, const struct bruit_thread_options *gi
 void br_py_stop(struct br_py_member *member);
 void br_py_free(struct br_py_member *member);
 
-/* The text of bruit_stop_remains(), also once the graceful shutdown has ended. Empty after br_py_stop(). */
+/* The text of bruit_stop_remains(), also once the flush or the stop has ended. Empty after br_py_stop(). */
 void br_py_remains(struct br_py_member *member, char *text, size_t size);
 
 /* Runs an operation on the member's engine, and returns 0 or an error. No operation waits for the network. */

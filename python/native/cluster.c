@@ -110,6 +110,15 @@ static int set_meta(struct br_py_context *c)
     return bruit_set_meta(c->engine, c->call->value, c->now);
 }
 
+static int start_flush(struct br_py_context *c)
+{
+    uint32_t request = 0;
+    int error = bruit_flush(c->engine, c->call->number, &request, c->now);
+    br_pack_uint(c->out, NULL, request);
+    br_pack_bool(c->out, NULL, bruit_is_flushing(c->engine));
+    return error;
+}
+
 static int start_leave(struct br_py_context *c)
 {
     return bruit_leave(c->engine, c->call->number, c->now);
@@ -123,6 +132,11 @@ static int stop_to_leave(struct br_py_context *c)
 static int stop_to_restart(struct br_py_context *c)
 {
     return bruit_stop(c->engine, BRUIT_STOP_RESTART, c->call->number, 0, c->now);
+}
+
+static int stop_to_fail(struct br_py_context *c)
+{
+    return bruit_stop(c->engine, BRUIT_STOP_FAIL, BRUIT_STOP_LIMIT, 0, c->now);
 }
 
 static int hurry_stop(struct br_py_context *c)
@@ -157,9 +171,11 @@ const struct br_py_operation br_py_cluster_operations[] = {
     {"rtt", estimate_rtt, &bruit_coord_module},         /* name -> seconds, or nothing */
     {"owners", find_owners, &bruit_owner_module},       /* name, number: count -> members */
     {"set meta", set_meta, NULL},                       /* value */
+    {"flush", start_flush, NULL},                       /* number: limit -> request, whether it still runs */
     {"leave", start_leave, NULL},                       /* number: timeout */
     {"stop to leave", stop_to_leave, NULL},             /* number: timeout of the goodbye */
     {"stop to restart", stop_to_restart, NULL},         /* number: limit */
+    {"stop to fail", stop_to_fail, NULL},               /* nothing */
     {"hurry stop", hurry_stop, NULL},                   /* nothing */
     {"force leave", force_leave, &bruit_status_module}, /* name, number: prune -> request */
     {"keyring", ask_keyring, &bruit_keys_module},       /* number: command, value: key -> request */

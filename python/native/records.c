@@ -242,6 +242,13 @@ static void pack_stopped(struct br_blob *out, const struct bruit_engine *engine)
     br_pack_string(out, NULL, remains);
 }
 
+static void pack_flushed(struct br_blob *out, const struct bruit_event *event)
+{
+    br_py_pack_head(out, "flushed", 2);
+    br_pack_uint(out, NULL, event->request);
+    br_pack_text(out, NULL, event->error != 0 ? event->data : bruit_text(""));
+}
+
 static void pack_direct_done(struct br_blob *out, const struct bruit_event *event)
 {
     br_py_pack_head(out, "direct", 3);
@@ -282,6 +289,7 @@ void br_py_pack_event(struct br_blob *out, const struct bruit_engine *engine, co
     case BRUIT_EVENT_QUERY: pack_query(out, event); break;
     case BRUIT_EVENT_QUERY_RESPONSE: pack_response(out, event); break;
     case BRUIT_EVENT_QUERY_DONE: pack_done(out, "asked", event->request); break;
+    case BRUIT_EVENT_FLUSH_DONE: pack_flushed(out, event); break;
     case BRUIT_EVENT_STOP_DONE: pack_stopped(out, engine); break;
     case BRUIT_EVENT_KV_DONE: pack_written(out, event); break;
     case BRUIT_EVENT_SERVICE_CHANGED:

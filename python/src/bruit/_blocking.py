@@ -211,6 +211,10 @@ class BlockingMember(LocalMember):
         self.name = background.complete(self._member.start()).name
         return self
 
+    def flush(self, timeout: float | None = 30) -> None:
+        """As Member.flush(): waits until another member holds our data so far, or raises Unsent."""
+        background.complete(self._member.flush(timeout))
+
     def leave(self, timeout: float | None = None) -> None:
         background.complete(self._member.leave(timeout))
 
@@ -253,9 +257,10 @@ class BlockingMember(LocalMember):
         self._member.set_state(state)
 
     def send(self, name: str, payload: Data = b"", *, coalesce: bool = False) -> None:
-        while self._engine.call("held")[0]:
-            time.sleep(SEND_PAUSE)
-        self._engine.call("send", name, payload, number=coalesce)
+        with self._member._inbox.before_engine("user events"):
+            while self._engine.call("held")[0]:
+                time.sleep(SEND_PAUSE)
+            self._engine.call("send", name, payload, number=coalesce)
 
     def query(self, name: str, payload: Data = b"", *, nodes: str | Iterable[str] | None = None,
               tags: Mapping[str, str] | None = None, timeout: float | None = None, relay: int = 0) -> dict[str, bytes]:

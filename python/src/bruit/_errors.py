@@ -83,7 +83,7 @@ class RemoteError(Error):
 
 
 class Unsent(Error):
-    """The member has stopped, but its flush to a peer has failed. The message says what stays behind."""
+    """A flush to a peer has failed, and the message says what is unsent. After leave(), the member has stopped."""
 
     __module__ = "bruit"
     code = "BRUIT_EUNSENT"

@@ -2,9 +2,10 @@
 import asyncio
 import contextlib
 import logging
+import math
 import weakref
 from collections import defaultdict
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from typing import Any, TypeVar
 
 from ._convert import to_nanoseconds
@@ -47,6 +48,8 @@ class Inbox:
         self.keys_answers: dict[int, dict[str, tuple[Any, ...]]] = {}
         self.parked: dict[int, Callable[[], None]] = {}  # wakes a reader of topics, by its ticket
         self.waiting_publishers = 0
+        self.waiting_calls: dict[object, str] = {}  # see before_engine()
+        self.flushes: dict[asyncio.Future[str | None], int] = {}  # their requests; each gets what is unsent
         self.open_joins = 0  # attempts of the driver, also those that nobody waits for any more
         self.has_lost_name = False
         self.is_giving_up = False  # it has lost its name, and stops without the program
@@ -98,6 +101,16 @@ class Inbox:
         """Whether any caller has or awaits its turn()."""
         return queue in self._turns
 
+    @contextlib.contextmanager
+    def before_engine(self, what: str) -> Iterator[None]:
+        """Around a call that may wait before it gives its data to the engine, on any thread. A flush waits for it."""
+        call = object()
+        try:
+            self.waiting_calls[call] = what
+            yield
+        finally:
+            self.waiting_calls.pop(call, None)
+
     def is_turn_over(self) -> bool:
         """Counts a message that was published or read without a wait. If it returns True, let other tasks run."""
         self._messages_left = (self._messages_left or MESSAGES_PER_TURN) - 1
@@ -112,6 +125,7 @@ class Inbox:
             for subject in self._news:
                 self.wake(subject)
             self._wake_readers()
+            self._end_flushes(math.inf, None)
             for task in self._tasks:
                 task.cancel()
             try:  # all threads of the loop's own executor may be waiting for this stop
@@ -193,6 +207,12 @@ class Inbox:
         for wake in list(self.parked.values()):
             wake()
 
+    def _end_flushes(self, last_request: float, remains: str | None) -> None:
+        for done, request in list(self.flushes.items()):
+            if request <= last_request:
+                del self.flushes[done]
+                done.set_result(remains)
+
     def wake(self, subject: str) -> None:
         self._news[subject].set()
         self._news[subject].clear()
@@ -218,6 +238,8 @@ class Inbox:
                 self.keys_answers[request][source] = answer
             case "log", level, trace, line:
                 self._log(LOG_LEVELS[level], trace, line)
+            case "flushed", request, remains:
+                self._end_flushes(request, remains)
             case ["name lost"]:
                 self.has_lost_name = True
             case ("joined" | "asked" | "written" | "left" | "forced" | "keys" | "direct") as kind, request, *result:

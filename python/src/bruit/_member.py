@@ -14,6 +14,7 @@ from ._direct import Direct
 from ._errors import Closed, Invalid, Timeout, Unsent, check
 from ._events import Event
 from ._ffi import ffi, lib
+from ._flush import flush
 from ._inbox import Inbox, trace_level, within
 from ._keyring import Keyring
 from ._local import LocalMember
@@ -183,6 +184,14 @@ class Member(LocalMember):
         finally:
             await self.close()
 
+    async def flush(self, timeout: float | None = 30) -> None:
+        """Waits until another member holds our writes, user events and messages on topics so far. The member stays.
+
+        It returns at once if nothing waits, and succeeds if no other member is left. A member that has seeds first
+        waits for its join. Raises Unsent where leave() would, or after `timeout`; the member then keeps what is unsent.
+        """
+        await flush(self._inbox, timeout)
+
     async def leave(self, timeout: float | None = None) -> None:
         """Flushes our last writes, messages and answers to a peer, tells the cluster, and stops.
 
@@ -350,10 +359,11 @@ class Member(LocalMember):
         By default, name and payload may have 472 bytes together.
         Callers that are faster than gossip wait for their turn, in the order of their calls.
         """
-        async with self._sending:
-            while self._engine.call("held")[0]:
-                await asyncio.sleep(SEND_PAUSE)
-            self._engine.call("send", name, payload, number=coalesce)
+        with self._inbox.before_engine("user events"):
+            async with self._sending:
+                while self._engine.call("held")[0]:
+                    await asyncio.sleep(SEND_PAUSE)
+                self._engine.call("send", name, payload, number=coalesce)
         await asyncio.sleep(0)  # a loop of sends must not starve the readers
 
     async def query(self, name: str, payload: Data = b"", *, nodes: str | Iterable[str] | None = None,

@@ -149,7 +149,8 @@ class Store(LocalStore):
             how.lifetime = lib.BRUIT_KV_OWNED
         if (ttl is not None or owned) and version is None and seen is None and not self.synced:
             self._inbox.require_open()
-            with contextlib.suppress(Timeout):  # a member that stays cut off still writes
+            # A member that stays cut off still writes.
+            with self._inbox.before_engine("writes"), contextlib.suppress(Timeout):
                 await within(min(timeout, SYNC_PATIENCE), self._until_synced, str)
         await self._write("put", key, value, how)
 
@@ -186,8 +187,9 @@ class Store(LocalStore):
         self._inbox.require_open()
         is_missing = operation == "delete" and not self._held_entries(key)
         if (how.mode == lib.BRUIT_KV_COMPARE or is_missing) and not self.synced:
-            await within(how.ack_timeout / 1e9, self._until_synced,
-                         lambda: f"{key!r} is unchanged: this member has not got the cluster's state yet")
+            with self._inbox.before_engine("writes"):
+                await within(how.ack_timeout / 1e9, self._until_synced,
+                             lambda: f"{key!r} is unchanged: this member has not got the cluster's state yet")
             self.entries(key)  # raises Incomplete if we lack the key, and it may exist
         is_awaited = how.ack > 1 or how.ack_zones > 0 or self._has_disk
         [request] = self._engine.call(operation, key, value, number=is_awaited, options=how)

@@ -99,20 +99,25 @@ class EngineThread(Engine):
 
     def end_last_stop(self) -> None:
         """A failure goes to stderr and not to the log, which a script has seldom set up and may have silenced."""
-        remains = ffi.new("char[400]")
         with self._stopping:
             if self._pointer is None:
                 return
             self.end_flush()
-            lib.br_py_remains(self._pointer, remains, len(remains))
+            remains = self.remains()
             records, _ = self.take_news()
             self.stop()
-            if ffi.string(remains) and sys.stderr is not None:
+            if remains and sys.stderr is not None:
                 with contextlib.suppress(OSError, ValueError):  # stderr is closed
-                    print("bruit:", self.describe_unsent(ffi.string(remains).decode()), file=sys.stderr, flush=True)
+                    print("bruit:", self.describe_unsent(remains), file=sys.stderr, flush=True)
         for _, level, trace, line in (record for record in records if record[0] == "log"):
             logging.getLogger("bruit").log(min(LOG_LEVELS[level], self.log_level_max), "%s: %s", self.name, line,
                                            extra={"member": self.name, "trace": trace})
+
+    def remains(self) -> str:
+        """What the present or last flush has not sent."""
+        text = ffi.new("char[400]")
+        lib.br_py_remains(self.require_running(), text, len(text))
+        return str(ffi.string(text).decode())
 
     def describe_unsent(self, remains: str) -> str:
         return f"{self.name} has stopped before another member had all that it had accepted ({remains})"

@@ -163,9 +163,10 @@ class Topic(Subscription):
         inbox = self._inbox
         inbox.waiting_publishers += 1
         try:
-            async with inbox.turn("topic", self.name):
-                while not inbox.engine.try_publish(self._raw_name, payload):
-                    await inbox.news("writable")
+            with inbox.before_engine("messages"):
+                async with inbox.turn("topic", self.name):
+                    while not inbox.engine.try_publish(self._raw_name, payload):
+                        await inbox.news("writable")
         finally:
             inbox.waiting_publishers -= 1
         await asyncio.sleep(0)
