@@ -1,11 +1,15 @@
 """flush(): another member has what was accepted so far, and the member stays."""
 import asyncio
+import os
+import signal
+import subprocess
+import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from support import NOBODY, PATIENCE, blocking_member, cluster, member, next_event, until
+from support import HOST, NOBODY, PATIENCE, blocking_member, cluster, member, next_event, until
 
 import bruit
 
@@ -97,6 +101,32 @@ async def test_a_stop_ends_a_flush(tmp_path: Path, leaves: bool) -> None:
         await flush
     with pytest.raises(bruit.Closed):
         await job.flush()
+
+
+@pytest.mark.parametrize("ack", [1, 2])
+async def test_a_flush_looks_beyond_the_workers_of_its_pool(ack: int) -> None:
+    """A pool kills them together. But their receipt suffices if the seed hangs."""
+    text = f"import bruit\nwith bruit.BlockingMember('seed', bind='{HOST}:0') as m: print(m.addr, flush=True); input()"
+    with subprocess.Popen([sys.executable, "-c", text], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          text=True) as seed:
+        assert seed.stdout is not None
+        options = {"join": seed.stdout.readline().strip(), "config": {"suspicion_mult": 1000}, "watch": False}
+        worker, other = await member("worker", **options).start(), await member("other", **options).start()
+        try:
+            await worker.wait(3)
+            await worker.kv.put("warm", "up", ack=3, timeout=PATIENCE)
+            seed.send_signal(signal.SIGSTOP)
+            os.waitpid(seed.pid, os.WUNTRACED)
+            await worker.kv.put("report", "done", ack=ack, timeout=PATIENCE)
+            begun = time.monotonic()
+            await worker.flush(PATIENCE)
+            assert time.monotonic() - begun > 0.9 and other.kv.get("report") == b"done"
+            seed.send_signal(signal.SIGCONT)
+            await worker.flush(PATIENCE)
+            await worker.flush(0)
+        finally:
+            seed.kill()
+            await asyncio.gather(worker.close(), other.close())
 
 
 def test_each_thread_gets_its_own_writes_flushed() -> None:

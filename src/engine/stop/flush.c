@@ -7,7 +7,9 @@
  */
 #include "base/check.h"
 #include "base/time.h"
+#include "codec/addr.h"
 #include "engine/engine.h"
+#include "module/host.h"
 
 bool bruit_is_flushing(const struct bruit_engine *engine)
 {
@@ -26,6 +28,21 @@ int bruit_flush(struct bruit_engine *engine, bruit_time limit, uint32_t *request
     if (!bruit_is_flushing(engine))
         br_flush_go_on(engine);
     return 0;
+}
+
+bool br_host_is_coworker(const struct bruit_host *host, bruit_node node)
+{
+    const struct bruit_engine *engine = host->engine;
+    struct bruit_member self, other;
+    if (bruit_member_get(engine, engine->core.self, &self) != 0 || bruit_member_get(engine, node, &other) != 0 ||
+        !br_addr_same_host(&self.addr, &other.addr))
+        return false;
+    for (uint32_t i = 0; i < engine->seeds.count; i++) {
+        const struct bruit_addr *seed = &engine->seeds.items[i].addr;
+        if (seed->port == other.addr.port && br_addr_same_host(seed, &other.addr))
+            return false;
+    }
+    return true;
 }
 
 /* The next hand-over must find out anew who runs: a port that refused in this one may be open again by then. */

@@ -17,6 +17,8 @@ struct br_kv_flush {
     struct br_kv_dot written; /* the program's last write */
     uint64_t unconfirmed;     /* the program's writes since a peer last had all of them */
     bool has_many_actors;     /* those writes have several actors, so `written` does not stand for all */
+    bool has_new_writes;      /* the program has written since the last flush began */
+    bool owes_outsider;       /* perhaps only coworkers have the writes of that flush: see awaits_outsider() */
     uint64_t asked_counter;   /* our counter when the current comparison began */
     /*
      * The last time at which a peer may have lacked one of our writes: a key changed, a peer joined, or a peer

@@ -60,6 +60,7 @@ void br_kv_flush_on_write(struct br_kv *kv)
     h->has_many_actors = h->unconfirmed > 0 && (h->has_many_actors || h->written.actor != kv->store.actor);
     h->written = (struct br_kv_dot){.actor = kv->store.actor, .counter = kv->store.counter};
     h->unconfirmed++;
+    h->has_new_writes = true;
 }
 
 void br_kv_reserved_owe_removal(struct br_kv *kv)
@@ -193,14 +194,6 @@ void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
     h->is_done = !has_seen_writes(kv);
 }
 
-void br_kv_on_flush(void *self)
-{
-    struct br_kv *kv = self;
-    kv->handover.is_done = kv->handover.unconfirmed == 0;
-    if (!kv->handover.is_done)
-        begin_kv_flush(kv);
-}
-
 /* The dots of an actor (or NULL) as ascending runs, of which its base is the first. That one may be empty. */
 static bool get_dots(const struct br_kv_actor *actor, uint32_t index, struct br_kv_run *out)
 {
@@ -325,6 +318,41 @@ static bool may_inherit(void *self, bruit_node node)
     return bruit_host_is_staying(kv->host, node) && !has_handover_mark(&kv->handover, node, HANDOVER_STOPS_TOO);
 }
 
+static bool is_outsider(void *self, bruit_node node)
+{
+    const struct br_kv *kv = self;
+    return may_inherit(self, node) && !br_host_is_coworker(kv->host, node);
+}
+
+/*
+ * A pool kills all its workers at once, right after their last flush. So a coworker's receipt only keeps the flush from
+ * failing. We go on for a member outside the pool, with the engine's short patience.
+ */
+static bool awaits_outsider(struct br_kv *kv)
+{
+    bool has_coworker = false, has_outsider = false;
+    if (kv->is_leaving || !kv->handover.owes_outsider)
+        return false;
+    for (bruit_node peer = 0; !(has_coworker && has_outsider) && (peer = br_kv_next_peer(kv, peer)) != 0;) {
+        has_coworker |= br_host_is_coworker(kv->host, peer);
+        has_outsider |= is_outsider(kv, peer);
+    }
+    return has_coworker && has_outsider;
+}
+
+void br_kv_on_flush(void *self)
+{
+    struct br_kv *kv = self;
+    struct br_kv_flush *h = &kv->handover;
+    h->owes_outsider = h->has_new_writes || (h->owes_outsider && !h->is_done);
+    h->has_new_writes = false;
+    h->is_done = h->unconfirmed == 0 && !awaits_outsider(kv);
+    if (!h->is_done)
+        begin_kv_flush(kv);
+    if (h->unconfirmed == 0) /* a peer has confirmed, so this flush cannot fail */
+        h->missing = 0;
+}
+
 static void ask_for_context(struct br_kv *kv, bruit_node peer)
 {
     struct br_kv_flush *h = &kv->handover;
@@ -345,13 +373,15 @@ static bool is_heir_at_work(const struct br_kv *kv)
 static void ask_round(struct br_kv *kv)
 {
     struct br_kv_flush *h = &kv->handover;
-    bruit_node peers[HANDOVER_ASKED_AT_ONCE];
+    bruit_node peers[HANDOVER_ASKED_AT_ONCE], outsider = 0;
     if (h->heir != 0)
         ask_for_context(kv, h->heir);
+    if (awaits_outsider(kv) && bruit_host_pick(kv->host, &outsider, 1, is_outsider) == 1 && outsider != h->heir)
+        ask_for_context(kv, outsider);
     size_t count =
         bruit_host_pick(kv->host, peers, is_heir_at_work(kv) ? 1 : HANDOVER_ASKED_AT_ONCE, may_inherit);
     for (size_t i = 0; i < count; i++)
-        if (peers[i] != h->heir)
+        if (peers[i] != h->heir && peers[i] != outsider)
             ask_for_context(kv, peers[i]);
     h->ask_at = br_time_add(br_kv_now(kv), h->pause);
     h->pause = br_time_min(2 * h->pause, HANDOVER_PAUSE_MAX);
@@ -560,10 +590,17 @@ bool br_kv_flush_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struc
     if (!read_missing(kv, kind, from, r, &theirs, &missing) || !stays)
         return true;
     missing = missing > 0 ? missing : theirs.lacks_removal;
-    if (!kv->is_leaving && h->unconfirmed == 0) /* the peer lacks only writes of others, which bruit_flush() spares */
-        missing = 0;
+    bool is_wary = awaits_outsider(kv), is_coworker = is_wary && br_host_is_coworker(kv->host, from);
+    if (!kv->is_leaving && h->unconfirmed == 0 && (!is_wary || is_coworker))
+        missing = 0; /* the peer lacks only writes of others, which bruit_flush() spares */
+    if (is_wary && h->unconfirmed == 0) /* a coworker has confirmed meanwhile */
+        h->missing = 0;
     h->progress += missing < h->missing;
     h->missing = missing < h->missing ? missing : h->missing;
+    if (is_coworker && h->missing == 0) {
+        h->heir = h->heir == from ? 0 : h->heir; /* so that an outsider may fetch */
+        return true;
+    }
     h->is_done = missing == 0 && !awaits_newcomer(kv, &theirs);
     if (!h->is_done)
         let_fetch(kv, from, &theirs, missing);
