@@ -222,7 +222,7 @@ static void on_service_stop(void *self, enum bruit_stop_kind kind)
     bool had_tied = br_service_has_tied(services, br_service_own_name(services));
     if (kind == BRUIT_STOP_LEAVE)
         remove_services_at_leave(services);
-    else
+    else if (kind == BRUIT_STOP_RESTART) /* after a failure, readers make tied services critical, as after a crash */
         br_service_end_own_process(services);
     if (had_tied && services->write_count != write_count)
         br_kv_reserved_owe_removal(services->kv);
