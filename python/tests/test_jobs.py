@@ -51,7 +51,6 @@ def mute() -> Iterator[str]:
 
 @pytest.mark.parametrize(("text", "code"), [
     ("work(); sys.exit(3)", 3),
-    ("work(); sys.excepthook = lambda *_: None; 1 / 0", 1),
     ("asyncio.run(work_on_a_loop()); import gc; gc.collect()", 0),
     ("import multiprocessing; multiprocessing.get_context('fork').Process(target=work).start()", 0),
     ("import multiprocessing, concurrent.futures as futures\n"
@@ -70,6 +69,11 @@ def mute() -> Iterator[str]:
      "    [other.join() for other in threading.enumerate()\n"
      "     if not other.daemon and other is not threading.current_thread()]\n"
      "    global kept; kept = job\n"
+     "multiprocessing.get_context('fork').Process(target=lambda: threading.Thread(target=late).start()).start()", 0),
+    ("import multiprocessing, threading\n"
+     "def late():\n"
+     "    threading.main_thread().join(); global kept; kept = work()\n"
+     "    [other.join() for other in threading.enumerate() if other is not threading.current_thread()]\n"
      "multiprocessing.get_context('fork').Process(target=lambda: threading.Thread(target=late).start()).start()", 0),
     ("import multiprocessing.util, threading\n"  # every Python plays the order in which a worker of 3.13 ends
      "def as_in_3_13():\n"

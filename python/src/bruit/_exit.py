@@ -11,6 +11,8 @@ import time
 import weakref
 from typing import TYPE_CHECKING
 
+from ._crash import has_crashed, observe_worker
+from ._errors import Closed
 from ._unpatched import original, start_thread
 
 if TYPE_CHECKING:
@@ -20,9 +22,18 @@ if TYPE_CHECKING:
 FLUSH_TIME = 1.4
 STOP_TIME = 1.75
 POLL_PAUSE = 0.002
+THREADS_PAUSE = 0.05
+# An exception that drops a member on its way, as out of asyncio.run(), has so long to prove uncaught.
+UNWINDING_TIME = 0.5
 
 running: "weakref.WeakSet[EngineThread]" = weakref.WeakSet()
 dropped: "set[EngineThread]" = set()  # stopping on a thread of their own
+
+
+def is_worker() -> bool:
+    """Also true while a spawned worker imports the main module."""
+    package = sys.modules["multiprocessing"]
+    return package.parent_process() is not None or hasattr(package.current_process(), "_inheriting")
 
 
 def is_forked_worker() -> bool:
@@ -33,6 +44,8 @@ def is_forked_worker() -> bool:
 
 def register(engine: "EngineThread") -> None:
     util = sys.modules.get("multiprocessing.util")
+    if util is not None and is_worker():
+        observe_worker()
     if util is not None and not running and is_forked_worker():
         util.Finalize(None, stop_all_in_worker, exitpriority=-1000)
         if util.is_exiting():  # a thread has outlived the worker's target, and finalizers run no more
@@ -41,10 +54,10 @@ def register(engine: "EngineThread") -> None:
 
 
 def stop_together(engines: "list[EngineThread]") -> None:
-    begun = time.monotonic()
+    begun, is_crash = time.monotonic(), has_crashed()
     try:
         for engine in engines:
-            engine.begin_last_stop()
+            engine.begin_last_stop(is_crash)
         for limit in FLUSH_TIME, STOP_TIME:
             while time.monotonic() < begun + limit and not all(engine.has_stopped() for engine in engines):
                 original("time", "sleep")(POLL_PAUSE)
@@ -58,9 +71,14 @@ def stop_together(engines: "list[EngineThread]") -> None:
 
 def stop_dropped(engine: "EngineThread") -> None:
     """The collector may run on any thread, also on that of a loop, so it must not wait."""
+    def stop() -> None:
+        original("time", "sleep")(pause)
+        stop_together([engine])
+
+    pause = 0 if sys.exc_info()[1] is None else UNWINDING_TIME
     dropped.add(engine)
     with contextlib.suppress(RuntimeError):  # the exit has begun, and stop_all() takes over
-        start_thread(lambda: stop_together([engine]))
+        start_thread(stop)
 
 
 def await_dropped() -> None:
@@ -71,7 +89,20 @@ def await_dropped() -> None:
 @atexit.register
 def stop_all() -> None:
     with contextlib.suppress(KeyboardInterrupt):
+        if any(engine.is_running for engine in running):
+            quiet_daemon_threads()
         stop_together([*running, *dropped])
+
+
+def quiet_daemon_threads() -> None:
+    """They still run. That the exit closes a member or ends an iterator under them is no error of theirs."""
+    report = threading.excepthook
+
+    def report_others(failure: threading.ExceptHookArgs) -> None:
+        if not isinstance(failure.exc_value, Closed | StopIteration | StopAsyncIteration):
+            report(failure)
+
+    threading.excepthook = report_others
 
 
 def stop_all_in_worker() -> None:
@@ -93,11 +124,15 @@ def stop_all_in_worker() -> None:
 
 def stop_all_from_thread() -> None:
     def stop_after_others() -> None:
-        # Python goes on waiting for this thread, but one that joins all others now skips it.
-        vars(threading.current_thread())["_daemonic"] = True
+        # Python goes on waiting for this thread, but one that joins all others no longer finds it.
+        listed = vars(threading)["_active"]
+        this = listed.pop(threading.get_ident())
         is_hidden.set()
-        while others := [thread for thread in threading.enumerate() if not thread.daemon and thread.is_alive()]:
-            others[0].join()
+        try:
+            while any(not thread.daemon and thread.is_alive() for thread in threading.enumerate()):
+                time.sleep(THREADS_PAUSE)  # join() would list this thread again, as one that nobody can join
+        finally:
+            listed[threading.get_ident()] = this
         stop_all()
 
     is_hidden = threading.Event()

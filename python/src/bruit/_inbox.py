@@ -271,5 +271,5 @@ class IterationEnd:
         pass
 
     def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
-        if isinstance(error, Closed) and self._inbox.is_stopping:
+        if isinstance(error, Closed) and (self._inbox.is_stopping or self._inbox.engine.is_exiting):
             raise StopAsyncIteration from None

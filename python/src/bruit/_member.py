@@ -222,9 +222,10 @@ class Member(LocalMember):
                 with contextlib.suppress(Closed):
                     self._inbox.require_open()
                     self._inbox.is_stopping = True
-                    if not self._inbox.is_giving_up:
+                    if not self._inbox.is_giving_up and not self._engine.is_exiting:
                         self._engine.call(operation, number=nanoseconds)
-                    await self._inbox.result("left", 0, cancel="hurry stop")
+                    if self._inbox.remains is None:
+                        await self._inbox.result("left", 0, cancel="hurry stop")
                 remains, self._inbox.remains = self._inbox.remains, None  # also of a stop that the member began itself
                 if remains:
                     raise Unsent(self._engine.describe_unsent(remains))
@@ -232,6 +233,8 @@ class Member(LocalMember):
                 await self._stop()
 
     async def _stop(self) -> None:
+        if self._engine.is_exiting and self._engine.is_running:  # a daemon thread must not cut the exit's flush short
+            return
         if self._was_started and not self._engine.is_inherited:  # a forked child shares the parent's selector
             self._inbox.is_stopping = True
             await asyncio.shield(self._inbox.close())
@@ -408,8 +411,7 @@ class EventReader(AsyncIterator[Event]):
     async def __anext__(self) -> Event:
         inbox = self._inbox
         while self._position == inbox.backlog.end:
-            if inbox.stopped is not None and inbox.is_stopping:
-                raise StopAsyncIteration
-            await inbox.news()
+            with inbox.until_stopped():
+                await inbox.news()
         event, self._position = inbox.backlog.read(self._position)
         return event

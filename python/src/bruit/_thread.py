@@ -39,6 +39,7 @@ class EngineThread(Engine):
         self.log_level_max = logging.CRITICAL
         self.why_closed = "the member has not started: use it in a `with` or `async with` block, or call start()"
         self.is_inherited = False
+        self.is_exiting = False  # _exit.py has begun to stop the member, and will free it
         self._lock = RLock()  # keeps the descriptors open while they are read
         self._stopping = RLock()  # makes the end of the program wait for a stop on another thread
         self._parked: set[Any] = set()  # keeps the readers that C may point to
@@ -76,12 +77,19 @@ class EngineThread(Engine):
         else:
             stop_dropped(self)
 
-    def begin_last_stop(self) -> None:
+    @property
+    def is_running(self) -> bool:
+        return self._pointer is not None
+
+    def begin_last_stop(self, is_crash: bool) -> None:
         """Begins the stop of _exit.py. After a leave, the next start would not join the members on its disk."""
+        self.is_exiting = True
         if not logging.getLogger("bruit").hasHandlers():  # a warning would go to stderr, although the stop may succeed
             self.log_level_max = logging.INFO
         with contextlib.suppress(Error):  # a stop has begun or ended already
-            if self._has_disk:
+            if is_crash:
+                self.call("stop to fail")
+            elif self._has_disk:
                 self.call("stop to restart", number=lib.BRUIT_STOP_LIMIT)
             else:
                 self.call("stop to leave", number=self._last_goodbye)
