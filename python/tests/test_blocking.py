@@ -28,7 +28,9 @@ def test_both_forms_have_the_same_parameters(model, twin):
     for name, method in inspect.getmembers(model, inspect.isfunction):
         if not name.startswith("_") or (model, name) == (bruit.Member, "__init__"):
             expected = list(inspect.signature(method).parameters.values())
-            assert list(inspect.signature(getattr(twin, name)).parameters.values())[:len(expected)] == expected
+            found = list(inspect.signature(getattr(twin, name)).parameters.values())
+            assert [each for each in found if each in expected or each.name != "timeout"] == expected
+            assert name == "__init__" or getattr(twin, name).__doc__, f"{name} needs a docstring"
 
 
 def test_threads_share_a_member():

@@ -1,4 +1,5 @@
 """Replicated state."""
+import asyncio
 import contextlib
 import subprocess
 import sys
@@ -119,6 +120,31 @@ async def test_a_watch_reports_the_state_and_then_writes_and_expiry():
         while await anext(watch) != ("p/old", None):
             pass
     assert [change async for change in watch] == []
+
+
+async def test_a_watch_tells_once_that_it_has_all_current_keys(tmp_path):
+    async with member("a") as a, member("b", join=f"file://{tmp_path}/seeds", join_in_background=True) as b:
+        for key in "p/1", "p/2":
+            await a.kv.put(key, "old")
+        watch, empty = b.kv.watch("p/", mark_synced=True), b.kv.watch("none/", mark_synced=True)
+        first = asyncio.ensure_future(anext(watch))
+        await asyncio.sleep(0)
+        (tmp_path / "seeds").write_text(a.addr)
+        assert {await first, await anext(watch)} == {("p/1", b"old"), ("p/2", b"old")}
+        await b.kv.wait_synced()
+        assert await anext(watch) == await anext(empty) == (None, None)
+        await b.kv.put("p/3", "new")
+        assert await anext(watch) == ("p/3", b"new")
+    assert [change async for change in watch] == []
+
+
+def test_steady_writes_do_not_postpone_the_mark_of_a_watch():
+    with blocking_member("a") as a:
+        a.kv.put("k", "0")
+        watch = a.kv.watch(timeout=PATIENCE, mark_synced=True)
+        assert next(watch) == ("k", b"0")
+        a.kv.put("k", "1")
+        assert [next(watch), next(watch)] == [(None, None), ("k", b"1")]
 
 
 async def test_a_watch_that_fell_behind_misses_no_delete():

@@ -3,7 +3,7 @@ import inspect
 import os
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TypeVar
+from typing import Literal, TypeVar, overload
 
 from ._background import BlockingIterator, background
 from ._config import Profile, Settings, Watching
@@ -14,7 +14,7 @@ from ._keyring import Keyring
 from ._local import LocalMember
 from ._member import SEND_PAUSE, Member
 from ._services import Health, Instance, LocalServices, Services
-from ._store import Change, LocalStore, Store
+from ._store import Change, LocalStore, Mark, Store
 from ._tls import TLS
 from ._topics import Check, Message, Subscription, Topic, TopicInfo, Verdict
 from ._worker import Worker
@@ -32,20 +32,31 @@ class BlockingStore(LocalStore):
     def put(self, key: Data, value: Data, *, ack: int = 1, ack_zones: int = 0, timeout: float = 5,
             ttl: float | None = None, owned: bool = False, version: int | None = None,
             seen: bytes | None = None) -> None:
+        """As Store.put(): writes, and waits until `ack` members hold the write, including us."""
         background.complete(self._store.put(key, value, ack=ack, ack_zones=ack_zones, timeout=timeout, ttl=ttl,
                                             owned=owned, version=version, seen=seen))
 
     def delete(self, key: Data, *, ack: int = 1, ack_zones: int = 0, timeout: float = 5,
                version: int | None = None) -> bool:
+        """As Store.delete(): deletes a key, and returns whether it had a value."""
         return background.complete(
             self._store.delete(key, ack=ack, ack_zones=ack_zones, timeout=timeout, version=version))
 
     def wait_synced(self, timeout: float | None = None) -> None:
+        """As Store.wait_synced(): waits until we have the cluster's keys and services, or raises Timeout."""
         background.complete(self._store.wait_synced(timeout))
 
-    def watch(self, prefix: Data = "", timeout: float | None = None) -> Iterator[Change]:
+    @overload
+    def watch(self, prefix: Data = "", timeout: float | None = None, *,
+              mark_synced: Literal[False] = False) -> Iterator[Change]: ...
+    @overload
+    def watch(self, prefix: Data = "", timeout: float | None = None, *,
+              mark_synced: bool) -> Iterator[Change | Mark]: ...
+
+    def watch(self, prefix: Data = "", timeout: float | None = None, *,
+              mark_synced: bool = False) -> Iterator[Change | Mark]:
         """As Store.watch(). A step raises Timeout after `timeout` seconds, and the iterator remains usable."""
-        return BlockingIterator(self._store.watch(prefix), timeout)
+        return BlockingIterator(self._store.watch(prefix, mark_synced=mark_synced), timeout)
 
 
 class BlockingServices(LocalServices):
@@ -68,15 +79,19 @@ class BlockingKeyring:
         self._keyring = keyring
 
     def install(self, key: str | bytes) -> None:
+        """As Keyring.install(): adds a key with which all members decrypt."""
         background.complete(self._keyring.install(key))
 
     def use(self, key: str | bytes) -> None:
+        """As Keyring.use(): all members encrypt with this installed key."""
         background.complete(self._keyring.use(key))
 
     def remove(self, key: str | bytes) -> None:
+        """As Keyring.remove(): removes a key that is not in use."""
         background.complete(self._keyring.remove(key))
 
     def list(self) -> dict[str, tuple[str, ...]]:
+        """As Keyring.list(): the keys of each member in base64, the one in use first."""
         return background.complete(self._keyring.list())
 
 
@@ -103,6 +118,7 @@ class BlockingSubscription(BlockingIterator[Message | Lost]):
             return super().__next__()
 
     def close(self) -> None:
+        """As Subscription.close(): ends the iteration and the check."""
         background.call(self._subscription.close)
         self._arrived.clear()
 
@@ -115,6 +131,7 @@ class BlockingTopic(BlockingSubscription):
         self._topic = topic
 
     def publish(self, payload: Data) -> None:
+        """As Topic.publish(): publishes up to 8 MiB, and waits while the neighbours are behind."""
         if not self._topic._inbox.engine.try_publish(self._topic._raw_name, to_bytes(payload)):
             background.complete(self._topic.publish(payload))
 
@@ -150,6 +167,7 @@ class BlockingListener(BlockingIterator[DirectMessage]):
         self.close()
 
     def close(self) -> None:
+        """As Listener.close(): ends the iteration. After the last listener, senders get Refused."""
         background.call(self._listener.close)
 
 
@@ -160,9 +178,11 @@ class BlockingDirect:
         self._direct = direct
 
     def send(self, to: str, payload: Data = b"", *, timeout: float = 5) -> None:
+        """As Direct.send(): sends to the member with this name, and returns when its program has taken the message."""
         background.complete(self._direct.send(to, payload, timeout=timeout))
 
     def request(self, to: str, payload: Data = b"", *, timeout: float = 5) -> bytes:
+        """As Direct.request(): sends to the member with this name, and returns its answer."""
         return background.complete(self._direct.request(to, payload, timeout=timeout))
 
     def listen(self, timeout: float | None = None) -> BlockingListener:
@@ -208,6 +228,7 @@ class BlockingMember(LocalMember):
         background.complete(self._member.__aexit__(*exception))
 
     def start(self) -> "BlockingMember":
+        """As Member.start(): opens the sockets and joins. A `with` block does this, and leaves at its end."""
         self.name = background.complete(self._member.start()).name
         return self
 
@@ -216,19 +237,24 @@ class BlockingMember(LocalMember):
         background.complete(self._member.flush(timeout))
 
     def leave(self, timeout: float | None = None) -> None:
+        """As Member.leave(): flushes, tells the cluster, and stops. Raises Unsent if the flush fails."""
         background.complete(self._member.leave(timeout))
 
     def close(self, *, restart: bool = False, timeout: float | None = None) -> None:
+        """As Member.close(): stops at once, like a crash. With `restart`, it flushes and announces a successor."""
         background.complete(self._member.close(restart=restart, timeout=timeout))
 
     def join(self, addresses: str | Iterable[str], *, timeout: float | None = 10, replay: bool = False,
              trusted: bool = False) -> None:
+        """As Member.join(): tries all addresses until one answers, or raises Timeout."""
         background.complete(self._member.join(addresses, timeout=timeout, replay=replay, trusted=trusted))
 
     def wait(self, members: int, timeout: float | None = None) -> None:
+        """As Member.wait(): waits until at least this many members are live, including us, or raises Timeout."""
         background.complete(self._member.wait(members, timeout))
 
     def force_leave(self, name: str, *, prune: bool = False) -> None:
+        """As Member.force_leave(): marks a failed member as left on all members; `prune` also removes it."""
         background.complete(self._member.force_leave(name, prune=prune))
 
     def events(self, timeout: float | None = None) -> Iterator[Event]:
@@ -243,20 +269,25 @@ class BlockingMember(LocalMember):
 
     def subscribe(self, prefix: str = "", *, check: Check | None = None, replay: bool = False, newest: bool = False,
                   timeout: float | None = None) -> BlockingSubscription:
+        """As topic(), to read all topics that begin with `prefix`."""
         return BlockingSubscription(background.call(
             lambda: self._member.subscribe(prefix, check=on_own_thread(check), replay=replay, newest=newest)), timeout)
 
     @property
     def topics(self) -> list[TopicInfo]:
+        """The topics with a message in the last hour, by name."""
         return self._member.topics
 
     def broadcast(self, payload: Data, *, name: str = "") -> None:
+        """As Member.broadcast(): gossips to a few members of a plain memberlist cluster."""
         self._member.broadcast(payload, name=name)
 
     def set_state(self, state: Data) -> None:
+        """As Member.set_state(): sets memberlist's LocalState, which others get as RemoteState."""
         self._member.set_state(state)
 
     def send(self, name: str, payload: Data = b"", *, coalesce: bool = False) -> None:
+        """As Member.send(): sends a UserEvent to all members, including us, and waits while gossip is behind."""
         with self._member._inbox.before_engine("user events"):
             while self._engine.call("held")[0]:
                 time.sleep(SEND_PAUSE)
@@ -264,5 +295,6 @@ class BlockingMember(LocalMember):
 
     def query(self, name: str, payload: Data = b"", *, nodes: str | Iterable[str] | None = None,
               tags: Mapping[str, str] | None = None, timeout: float | None = None, relay: int = 0) -> dict[str, bytes]:
+        """As Member.query(): sends a Query, and returns the responses by member."""
         return background.complete(
             self._member.query(name, payload, nodes=nodes, tags=tags, timeout=timeout, relay=relay))

@@ -3,14 +3,16 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Literal, TypeVar, overload
 
 from ._convert import Arena, Data, Engine, to_count, to_nanoseconds
 from ._errors import Error, Incomplete, Invalid, Timeout, Unsynced, check
 from ._ffi import ffi, lib
 from ._inbox import Inbox, within
 
+T = TypeVar("T")
 Change = tuple[str, bytes | None]
+Mark = tuple[None, None]
 
 SYNC_PATIENCE = 3  # seconds that a value with a lifetime waits for the first sync, as in the agent
 
@@ -63,7 +65,12 @@ class LocalStore:
             return doubt
         return None
 
-    def get(self, key: Data, default: bytes | None = None) -> bytes | None:
+    @overload
+    def get(self, key: Data) -> bytes | None: ...
+    @overload
+    def get(self, key: Data, default: T) -> bytes | T: ...
+
+    def get(self, key: Data, default: T | None = None) -> bytes | T | None:
         """The value; of concurrent values, the one that wins on all members. Raises Unsynced as entries() does."""
         entries = self.entries(key)
         return entries[0].value if entries else default
@@ -165,12 +172,19 @@ class Store(LocalStore):
             return False
         return True
 
-    def watch(self, prefix: Data = "") -> AsyncIterator[Change]:
+    @overload
+    def watch(self, prefix: Data = "", *, mark_synced: Literal[False] = False) -> AsyncIterator[Change]: ...
+    @overload
+    def watch(self, prefix: Data = "", *, mark_synced: bool) -> AsyncIterator[Change | Mark]: ...
+
+    def watch(self, prefix: Data = "", *, mark_synced: bool = False) -> AsyncIterator[Change | Mark]:
         """Yields (key, value) for the current keys, and then for each change; a deleted key has the value None.
 
         A slow reader skips intermediate values, never the last one. The iteration ends when the member stops.
+
+        With `mark_synced` it yields (None, None) once, when we are synced and it has yielded all current keys.
         """
-        return Watch(self, self._inbox, prefix)
+        return Watch(self, self._inbox, prefix, mark_synced)
 
     async def wait_synced(self, timeout: float | None = None) -> None:
         """Waits until we have the cluster's keys and services. Raises Timeout, or Incomplete if they do not fit."""
@@ -207,17 +221,19 @@ class Store(LocalStore):
         check(-error, f"the write of {key!r} spreads from memory, but our disk has failed or is full: check data_dir")
 
 
-class Watch(AsyncIterator[Change]):
+class Watch(AsyncIterator[Change | Mark]):
     """A class instead of a generator, because a timeout around one step would end a generator."""
 
-    def __init__(self, store: Store, inbox: Inbox, prefix: Data) -> None:
+    def __init__(self, store: Store, inbox: Inbox, prefix: Data, owes_mark: bool) -> None:
         self._store, self._inbox, self._prefix = store, inbox, prefix
         self._cursor = 0
         self._versions: dict[str, int] = {}  # as last reported
         self._pending: list[str] = []  # the next key is the last
         self._was_incomplete = False
+        self._owes_mark = owes_mark
+        self._is_mark_due = False  # after the pending keys
 
-    async def __anext__(self) -> Change:
+    async def __anext__(self) -> Change | Mark:
         with self._inbox.until_stopped():
             while (change := self._next_change()) is None:
                 self._report_incomplete()
@@ -231,7 +247,7 @@ class Watch(AsyncIterator[Change]):
         if isinstance(doubt, Incomplete) and not was_incomplete:
             raise doubt
 
-    def _next_change(self) -> Change | None:
+    def _next_change(self) -> Change | Mark | None:
         while self._pending or self._fetch_keys():
             key = self._pending.pop()
             entries = self._store._held_entries(key)
@@ -240,11 +256,18 @@ class Watch(AsyncIterator[Change]):
             if entries and self._versions.get(key) != entries[0].version:
                 self._versions[key] = entries[0].version
                 return key, entries[0].value
+        if self._is_mark_due:
+            self._owes_mark = self._is_mark_due = False
+            return None, None
         return None
 
     def _fetch_keys(self) -> bool:
+        if self._is_mark_due:  # steady writes must not postpone the mark
+            return False
+        is_last = self._owes_mark and self._store.synced  # asked first, because the sync may end during the fetch
         *keys, self._cursor = self._inbox.engine.call("changes", self._prefix, number=self._cursor)
         if None in keys:  # the engine no longer has all changes, so any key may differ
             keys = [*self._versions, *(key for key, _ in self._store._held_items(self._prefix))]
         self._pending = list(reversed(dict.fromkeys(keys)))
+        self._is_mark_due = is_last
         return bool(keys)
