@@ -45,7 +45,7 @@ def test_the_program_runs(name, tmp_path):
 
 
 def test_presence_shows_who_comes_and_goes():
-    [text] = blocks("library/python.md", "py")
+    [text] = [block for block in blocks("library/python.md", "py") if block.startswith("# presence.py")]
     text = text.replace("127.0.0.", "127.61.10.").replace('"owner_grace": 5', '"owner_grace": 0.2')
     with running(text, "ada", "127.61.10.1") as ada, running(text, "bob", "127.61.10.2") as bob:
         assert "online: ada bob\n" in ada.stdout
