@@ -31,8 +31,8 @@ class Site:
         os.symlink(os.path.abspath(consul), self.root + "/bin/consul")
         os.symlink(os.path.abspath(lab.binaries["ours"]), self.root + "/bin/bruit")
         self.environment = {"PATH": self.root + "/bin:" + os.environ["PATH"], "CHECKPOINT_DISABLE": "1"}
-        program("dig")
-        program("curl")
+        for name in ("curl", "dig", "mount"):
+            program(name)
 
     def add_host(self, name: str) -> None:
         number = len(self.hosts) + 1
