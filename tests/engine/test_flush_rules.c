@@ -273,6 +273,41 @@ static void test_flush_waits_for_the_join_within_its_limit(void **state)
     }
 }
 
+/* n0 and n1 are workers of one pool on one host. The line to n2 is slow, and then n2 hangs. */
+static bruit_time slow_to_n2(const struct world *world, uint32_t from, uint32_t to, size_t size)
+{
+    (void)world, (void)size;
+    return from == 2 || to == 2 ? 50 * MS : 0;
+}
+
+static void test_flush_looks_beyond_the_workers_of_its_pool(void **state)
+{
+    (void)state;
+    for (enum kind kind = 0; kind < EVENT; kind++) {
+        start_world(10, 1, false);
+        struct world_node *worker = &w->nodes[world_add(w)];
+        worker->addr = w->nodes[0].addr;
+        worker->addr.port++;
+        worker->config.advertise = worker->addr;
+        assert_int_equal(world_start(w, 1) + world_start(w, world_add(w)), 0);
+        assert_int_equal(world_join(w, 1, 0) + world_join(w, 2, 0), 0);
+        assert_true(world_wait_all_alive(w, 10 * S));
+        w->travels = slow_to_n2;
+        for (unsigned round = 0; round < 3; round++) {
+            send_one(kind, sizeof payload);
+            world_run(w, round * 10 * MS);
+            assert_int_equal(flush(S), 0);
+            assert_int_equal(count_at(2, kind), sent[kind]);
+            assert_int_equal(flush(0), 0);
+        }
+        world_pause(w, 2);
+        send_one(kind, 100);
+        assert_int_equal(flush(1500 * MS), 0);
+        assert_int_equal(count_at(1, kind), sent[kind]);
+        world_free(w);
+    }
+}
+
 static void test_failing_stop_hands_over_and_announces_nothing(void **state)
 {
     (void)state;
@@ -332,6 +367,7 @@ int main(void)
         cmocka_unit_test(test_stop_relies_on_no_earlier_flush),
         cmocka_unit_test(test_stop_ends_the_requests_with_its_own_result),
         cmocka_unit_test(test_flush_waits_for_the_join_within_its_limit),
+        cmocka_unit_test(test_flush_looks_beyond_the_workers_of_its_pool),
         cmocka_unit_test(test_failing_stop_hands_over_and_announces_nothing),
         cmocka_unit_test(test_success_is_true_under_random_faults),
     };

@@ -7,11 +7,13 @@
  * of it. Neighbours that stop too are stepped over like members without the module, so the rings lead on to
  * somebody who stays.
  *
- * In bruit_flush() we owe only our own feeds, and send no hello. Any neighbour that does not stop is then an heir.
+ * In bruit_flush() we owe only our own feeds, and send no hello. Any neighbour that does not stop is then an heir, but
+ * we prefer one that is no worker of our pool, which may be killed with us. That preference fails no flush.
  *
  * stopped_peers.c has the neighbours' side.
  */
 #include "base/check.h"
+#include "module/host.h"
 #include "module/topic/parts.h"
 
 /* All children share our bandwidth. After this time we know the fastest child of each feed, and send only to that
@@ -51,11 +53,23 @@ void br_topic_note_held(const struct br_topic *t, struct br_topic_feed *feed, ui
         feed->held = held;
 }
 
+static bool has_neighbour_outside_pool(const struct br_topic *t)
+{
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        if (!t->peers[i].is_stopping && bruit_host_is_staying(t->host, t->peers[i].node) &&
+            !br_host_is_coworker(t->host, t->peers[i].node))
+            return true;
+    return false;
+}
+
 static bool is_heir(const struct br_topic *t, const struct br_topic_peer *peer)
 {
+    if (!peer->is_open || peer->is_stopping || !bruit_host_is_staying(t->host, peer->node))
+        return false;
+    if (!t->stop.is_on)
+        return !br_host_is_coworker(t->host, peer->node) || !has_neighbour_outside_pool(t);
     /* A member of 0.3 cannot say that it is an heir, so we count it as one unless it has announced a restart. */
-    return peer->is_open && !peer->is_stopping && (peer->says_heir || !peer->hands_over || !t->stop.is_on) &&
-           bruit_host_is_staying(t->host, peer->node);
+    return peer->says_heir || !peer->hands_over;
 }
 
 /* The most messages that one neighbour has which does not stop; with `must_confirm`, it must be an heir. A
@@ -126,8 +140,13 @@ void br_topic_on_flush(void *self)
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
         begin_feed_flush(t, feed);
-        if (feed->is_own && feed->held < feed->head)
+        bool is_unconfirmed = feed->is_own && !is_feed_settled(t, feed) && has_neighbour_outside_pool(t) &&
+                              messages_at_heirs(t, feed, true) < feed->head;
+        if (is_unconfirmed || (feed->is_own && feed->held < feed->head)) {
             feed->owed = feed->head;
+            feed->has_sought_heir = true;
+            br_topic_ask_all(t, feed);
+        }
     }
 }
 
@@ -318,7 +337,7 @@ void br_topic_hand_over(void *self, struct bruit_handover *out)
         if (feed->head == 0 || feed->is_handed_over)
             continue;
         uint64_t count = owes_others || (may_anybody_stay && feed->is_own) ? count_at_stake(t, feed) : 0;
-        out->count += count > 0 ? count : owes_others && may_be_unspread(t, feed->born, out);
+        out->count += count > 0 ? count : t->stop.is_on && owes_others && may_be_unspread(t, feed->born, out);
         held += count > feed->kept.count ? count : feed->kept.count;
         out->progress += sent_position(t, feed) + messages_at_heirs(t, feed, false);
         out->is_waiting |= has_hope;
