@@ -198,30 +198,32 @@ def live(life: Life, program: Program, folder: Path) -> tuple[str, str]:
 class Ordinary(Case):
     """All lives run at once, because they mostly wait."""
 
+    stem = "member"  # of the files in programs/
+
     def prepare(self, language: str, release: Release) -> Program:
         """The program that was written for `release`. It runs with what the four methods `..._of` return."""
         command, environment = getattr(self, "prepare_" + language)(release)
         return Program(f"{language} of {release.version}", [*map(str, command), release.version], environment)
 
     def prepare_python(self, release: Release) -> tuple[list[object], dict[str, str]]:
-        return [self.python_of(release), PROGRAMS / "member.py"], {}
+        return [self.python_of(release), PROGRAMS / f"{self.stem}.py"], {}
 
     def prepare_go(self, release: Release) -> tuple[list[object], dict[str, str]]:
         if not shutil.which("go"):
             raise SkipTest("needs Go")
         module = self.scratch / "go"
         module.mkdir()
-        shutil.copy(PROGRAMS / "member.go", module)
+        shutil.copy(PROGRAMS / f"{self.stem}.go", module)
         (module / "go.mod").write_text("module member\ngo 1.21\nrequire bruit v0.0.0\n"
                                        f'replace bruit => "{self.tree_of(release)}"\n')
         # With the flags of tools/test-go, Go's cache has the engine.
-        output_of("go", "build", "-C", module, "member.go", CGO_CFLAGS=os.environ.get("CGO_CFLAGS", "-O0"))
-        return [module / "member"], {}
+        output_of("go", "build", "-C", module, f"{self.stem}.go", CGO_CFLAGS=os.environ.get("CGO_CFLAGS", "-O0"))
+        return [module / self.stem], {}
 
     def prepare_c(self, release: Release) -> tuple[list[object], dict[str, str]]:
-        program, libraries = self.scratch / f"member-{release.version}", self.libraries_of(release)
-        output_of("cc", "-Wall", "-Werror", "-I", release.tree / "include", PROGRAMS / "member.c", "-o", program,
-                  "-L", libraries, "-lbruit-uv", "-lbruit-openssl", "-lbruit", "-luv")
+        program, libraries = self.scratch / f"{self.stem}-{release.version}", self.libraries_of(release)
+        output_of("cc", "-Wall", "-Werror", "-I", release.tree / "include", PROGRAMS / f"{self.stem}.c",
+                  "-o", program, "-L", libraries, "-lbruit-uv", "-lbruit-openssl", "-lbruit", "-luv")
         return [program], {"LD_LIBRARY_PATH": str(libraries)}
 
     def prepare_shell(self, release: Release) -> tuple[list[object], dict[str, str]]:
