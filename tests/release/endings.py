@@ -37,7 +37,6 @@ STDERR = {r"^\S+ \S+ INFO .*\n": "",  # Go's default logger
 SECONDS = 60  # ends only a test that hangs
 LATER = 3.0  # news takes a few round trips, or else more than a suspicion of 4 s
 ROUNDS = 5  # of a comparison
-TRIES = 4
 # Cells mostly wait for the peer's timers. Few do anything else at once, or they would starve each other.
 BUSY = threading.Semaphore(4)
 
@@ -150,17 +149,6 @@ def differences(outcome: Outcome, expected: Outcome) -> list[str]:
             if wanted != "?" and got not in wanted.rstrip("*").split("/")]
 
 
-def load_explains(outcome: Outcome, expected: Outcome) -> bool:
-    """A busy machine delays news, causes warnings, and loses what has no receipt. Such a cell gets more tries.
-
-    It may also end Python's flush at exit, which then says so. It never explains the silent loss of flushed data.
-    """
-    explained = {"when", "stderr"} | {column for column in SENT if getattr(expected, column).endswith("*")}
-    if "unsent" in outcome.stderr:
-        explained |= set(SENT)
-    return set(differences(outcome, expected)) <= explained
-
-
 # ---- the table
 
 
@@ -200,7 +188,9 @@ def regressions(cell: Cell, expected: Outcome, runs: dict[str, list[Run]]) -> It
     publishing after them took, and would punish a faster one.
     """
     today = runs["today"]
-    for version in runs:
+    # Since 0.6, C collects a burst for a millisecond. Only a signal handler could send it when the process is killed.
+    is_killed_in_burst = cell.language == "c" and expected.exit.startswith("SIG")
+    for version in ["0.6"] if is_killed_in_burst else runs:
         for kind in SENT if expected.writes != "?" else ["messages"]:
             if (best := counts(today, kind)[-1]) < (worst := counts(runs[version], kind)[0]):
                 yield f"at most {best} {kind} arrive, and with {version} at least {worst}"
@@ -231,15 +221,9 @@ class Today(Case):
 
     def test_each_cell_is_as_expected(self) -> None:
         expected, (programs, agent) = expectations(), prepare(ordinary.Today, self.release, self.scratch)
-        runs: dict[Cell, Run] = {}
-        cells = list(expected)
-        for _ in range(TRIES):
-            runs |= measure(cells, programs, agent)
-            print("", *(describe(cell, "today", [runs[cell]]) for cell in cells), sep="\n", file=sys.stderr)
-            wrong = [cell for cell in runs if differences(runs[cell].outcome, expected[cell])]
-            if not (cells := [cell for cell in wrong if load_explains(runs[cell].outcome, expected[cell])]):
-                break
-        if wrong:
+        runs = measure(list(expected), programs, agent)
+        print("", *(describe(cell, "today", [run]) for cell, run in runs.items()), sep="\n", file=sys.stderr)
+        if wrong := [cell for cell in runs if differences(runs[cell].outcome, expected[cell])]:
             self.fail("".join(f"\n{' '.join(cell)}: `{column}` is '{getattr(runs[cell].outcome, column)}', and not "
                               f"'{getattr(expected[cell], column)}'"
                               for cell in wrong for column in differences(runs[cell].outcome, expected[cell])))
