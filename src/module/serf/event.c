@@ -36,10 +36,14 @@
 /* What the encoding of an event adds at most: type byte, four keys, a time of 9 bytes, two headers of 5. */
 #define OVERHEAD_MAX 64
 
+/* While our first attempt to join is under way, a sender pauses after so many early events. Otherwise a job could end
+ * with more of them than its stop has time for. */
+#define EARLY_BEFORE_PAUSE 24
+
 /* The default for the remembered events, and the limit for the early ones. */
 #define EVENT_MEMORY_MAX (1 << 20)
 
-/* When a held event has found no memory, or no room among the early ones. Nothing special about the number. */
+/* When a held event has found no memory, or waits for the first attempt to join. Nothing special about the number. */
 #define SEND_AGAIN (100 * BRUIT_MILLISECOND)
 
 /* If we learn of the first peer by gossip, early events wait so long for the sync that brings the cluster's clock. */
@@ -329,19 +333,21 @@ static int spread_event(struct events *e, struct br_serf_event *event, bruit_tim
     return 0;
 }
 
-/* If there is no room, the sender waits for our first attempt to join. After that the oldest event gives way, because
- * the seeds may be down for hours. */
+/* Once our first attempt to join is over, no sender waits, and the oldest event gives way if there is no room: the
+ * seeds may be down for hours. */
 static int keep_early(struct events *e, struct br_serf_event *event)
 {
     int status;
     event->ltime = e->clock.time;
-    while ((status = br_outbox_hold(&e->early, event)) == BRUIT_EBUSY && !br_host_is_about_to_join(e->host)) {
+    if (br_outbox_held(&e->early) >= EARLY_BEFORE_PAUSE && br_host_is_about_to_join(e->host)) {
+        e->release_at = br_time_add(bruit_host_now(e->host), SEND_AGAIN);
+        return BRUIT_EBUSY;
+    }
+    while ((status = br_outbox_hold(&e->early, event)) == BRUIT_EBUSY) {
         br_outbox_pop(&e->early);
         e->unseen.lost++;
         e->unseen.lost_unlogged++;
     }
-    if (status == BRUIT_EBUSY)
-        e->release_at = br_time_add(bruit_host_now(e->host), SEND_AGAIN);
     if (status != 0)
         return status;
     br_lamport_increment(&e->clock);

@@ -146,10 +146,10 @@ static void test_burst_waits_for_the_first_attempt_to_join(void **state)
     (void)state;
     start_cluster_with_a_past();
     uint32_t job = start_with_seeds();
-    send_events(job, 1024);
+    send_events(job, 24);
     assert_int_equal(bruit_event_held(ENGINE(job)), 0);
-    send_events(job, 10);
-    assert_int_equal(bruit_event_held(ENGINE(job)), 10);
+    send_events(job, 1010);
+    assert_int_equal(bruit_event_held(ENGINE(job)), 1010);
     join(job, 0, BRUIT_JOIN_IGNORE_OLD);
     expect_in_cluster(1034);
     assert_int_equal(count_events(job), 1034);
