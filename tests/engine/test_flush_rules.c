@@ -273,6 +273,24 @@ static void test_flush_waits_for_the_join_within_its_limit(void **state)
     }
 }
 
+/* n2 is behind a partition. n1 takes the write while it stops itself, so its receipts are worth nothing. */
+static void test_flush_does_not_rely_on_a_member_that_stops(void **state)
+{
+    (void)state;
+    for (bruit_time pause = 0; pause <= S; pause += 250 * MS) {
+        start_world(11, 3, false);
+        world_partition(w, 2, true);
+        assert_int_equal(bruit_kv_put(ENGINE(1), bruit_text("own"), bruit_text("v"), NULL, NULL, w->now), 0);
+        assert_int_equal(bruit_stop(ENGINE(1), BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT, S, w->now), 0);
+        send_one(WRITE, 100);
+        world_run(w, pause);
+        assert_int_equal(flush(10 * S), BRUIT_EUNSENT);
+        world_kill(w, 1);
+        assert_int_equal(flush(10 * S), BRUIT_EUNSENT);
+        world_free(w);
+    }
+}
+
 /* n0 and n1 are workers of one pool on one host. The line to n2 is slow, and then n2 hangs. */
 static bruit_time slow_to_n2(const struct world *world, uint32_t from, uint32_t to, size_t size)
 {
@@ -367,6 +385,7 @@ int main(void)
         cmocka_unit_test(test_stop_relies_on_no_earlier_flush),
         cmocka_unit_test(test_stop_ends_the_requests_with_its_own_result),
         cmocka_unit_test(test_flush_waits_for_the_join_within_its_limit),
+        cmocka_unit_test(test_flush_does_not_rely_on_a_member_that_stops),
         cmocka_unit_test(test_flush_looks_beyond_the_workers_of_its_pool),
         cmocka_unit_test(test_failing_stop_hands_over_and_announces_nothing),
         cmocka_unit_test(test_success_is_true_under_random_faults),

@@ -18,7 +18,7 @@ struct br_kv_flush {
     uint64_t unconfirmed;     /* the program's writes since a peer last had all of them */
     bool has_many_actors;     /* those writes have several actors, so `written` does not stand for all */
     bool has_new_writes;      /* the program has written since the last flush began */
-    bool owes_outsider;       /* perhaps only coworkers have the writes of that flush: see awaits_outsider() */
+    bool is_owed;             /* that flush has begun with writes that no earlier one had delivered */
     uint64_t asked_counter;   /* our counter when the current comparison began */
     /*
      * The last time at which a peer may have lacked one of our writes: a key changed, a peer joined, or a peer

@@ -16,7 +16,7 @@
  * We owe our archive too, and the heir's may hold writes that we list. So if the two differ, we also compare with the
  * heir. Archives merge by union, and are equal afterwards.
  *
- * bruit_flush() does the same, but only if some write of the program is unconfirmed.
+ * bruit_flush() does the same, but only for a program that has written since its last flush.
  */
 #include "base/array.h"
 #include "base/check.h"
@@ -331,7 +331,7 @@ static bool is_outsider(void *self, bruit_node node)
 static bool awaits_outsider(struct br_kv *kv)
 {
     bool has_coworker = false, has_outsider = false;
-    if (kv->is_leaving || !kv->handover.owes_outsider)
+    if (kv->is_leaving)
         return false;
     for (bruit_node peer = 0; !(has_coworker && has_outsider) && (peer = br_kv_next_peer(kv, peer)) != 0;) {
         has_coworker |= br_host_is_coworker(kv->host, peer);
@@ -340,16 +340,22 @@ static bool awaits_outsider(struct br_kv *kv)
     return has_coworker && has_outsider;
 }
 
+/* Does a flush rely on the receipts of anti-entropy? Not after a stop nearby: its member may have given them. */
+static bool is_confirmed_for_flush(const struct br_kv *kv)
+{
+    return !kv->is_leaving && kv->handover.unconfirmed == 0 && !bruit_host_owes_others(kv->host);
+}
+
 void br_kv_on_flush(void *self)
 {
     struct br_kv *kv = self;
     struct br_kv_flush *h = &kv->handover;
-    h->owes_outsider = h->has_new_writes || (h->owes_outsider && !h->is_done);
+    h->is_owed = h->has_new_writes || (h->is_owed && !h->is_done);
     h->has_new_writes = false;
-    h->is_done = h->unconfirmed == 0 && !awaits_outsider(kv);
+    h->is_done = !h->is_owed || (is_confirmed_for_flush(kv) && !awaits_outsider(kv));
     if (!h->is_done)
         begin_kv_flush(kv);
-    if (h->unconfirmed == 0) /* a peer has confirmed, so this flush cannot fail */
+    if (is_confirmed_for_flush(kv)) /* so this flush cannot fail */
         h->missing = 0;
 }
 
@@ -591,9 +597,9 @@ bool br_kv_flush_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struc
         return true;
     missing = missing > 0 ? missing : theirs.lacks_removal;
     bool is_wary = awaits_outsider(kv), is_coworker = is_wary && br_host_is_coworker(kv->host, from);
-    if (!kv->is_leaving && h->unconfirmed == 0 && (!is_wary || is_coworker))
+    if (is_confirmed_for_flush(kv) && (!is_wary || is_coworker))
         missing = 0; /* the peer lacks only writes of others, which bruit_flush() spares */
-    if (is_wary && h->unconfirmed == 0) /* a coworker has confirmed meanwhile */
+    if (is_wary && is_confirmed_for_flush(kv)) /* a coworker has confirmed meanwhile */
         h->missing = 0;
     h->progress += missing < h->missing;
     h->missing = missing < h->missing ? missing : h->missing;
