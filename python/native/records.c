@@ -246,7 +246,8 @@ static void pack_flushed(struct br_blob *out, const struct bruit_event *event)
 {
     br_py_pack_head(out, "flushed", 2);
     br_pack_uint(out, NULL, event->request);
-    br_pack_text(out, NULL, event->error != 0 ? event->data : bruit_text(""));
+    bool lacks_text = event->error != 0 && event->data.size == 0; /* without memory; an empty text means success */
+    br_pack_text(out, NULL, lacks_text ? bruit_text("writes, events or messages") : event->data);
 }
 
 static void pack_direct_done(struct br_blob *out, const struct bruit_event *event)
