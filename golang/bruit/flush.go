@@ -101,7 +101,7 @@ func (m *Member) takeFlushDone(event *C.struct_bruit_event) {
 }
 
 // hurryFlush ends a request whose caller waits no longer. If the engine's limit has passed too, a tick gets its result,
-// which spares what a disk keeps. Otherwise the engine goes on, and we report what it has counted so far.
+// which may be a success, as for a lone member. Otherwise the engine goes on, and we report what it has counted so far.
 func (m *Member) hurryFlush(f *flush) {
 	m.pullEvents()
 	if _, isWaiting := m.flushes[f]; isWaiting {

@@ -192,8 +192,6 @@ void br_host_note_disk_failed(struct bruit_host *host);
 void br_host_note_return(struct bruit_host *host, bruit_time failed_at);
 /* Is bruit_host_is_staying() true for any member? */
 bool br_host_does_anybody_stay(const struct bruit_host *host);
-/* Does this member share our host without being our seed? Then it may be a worker of our pool, and end with us. */
-bool br_host_is_coworker(const struct bruit_host *host, bruit_node node);
 /* For hand_over() of a module without a peer that stays: a process that waits for its name may take over. */
 void br_host_call_claimant(struct bruit_host *host);
 /* For hand_over(): begins a sync with a member that stays. Returns 0 or BRUIT_ENOMEM. */

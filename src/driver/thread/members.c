@@ -332,7 +332,8 @@ static void note_remains(void *context)
         (void)bruit_stop_remains(bruit_uv_engine(flushing->thread->uv), flushing->remains, sizeof flushing->remains);
 }
 
-/* The engine ends the flush at our timeout, unless it works for another caller who has more time. */
+/* Our timer runs so much longer than the engine's, whose result is exact. It fires only if the engine goes on for
+ * another caller, who has more time. */
 #define FLUSH_GRACE (20 * BRUIT_MILLISECOND)
 
 int bruit_thread_flush(struct bruit_thread *thread, bruit_time timeout, char *why, size_t why_size)

@@ -9,7 +9,6 @@
 #include "base/time.h"
 #include "codec/addr.h"
 #include "engine/engine.h"
-#include "module/host.h"
 
 bool bruit_is_flushing(const struct bruit_engine *engine)
 {
@@ -30,7 +29,7 @@ int bruit_flush(struct bruit_engine *engine, bruit_time limit, uint32_t *request
     return 0;
 }
 
-bool br_host_is_coworker(const struct bruit_host *host, bruit_node node)
+bool bruit_host_is_coworker(const struct bruit_host *host, bruit_node node)
 {
     const struct bruit_engine *engine = host->engine;
     struct bruit_member self, other;

@@ -13,7 +13,6 @@
  * stopped_peers.c has the neighbours' side.
  */
 #include "base/check.h"
-#include "module/host.h"
 #include "module/topic/parts.h"
 
 /* All children share our bandwidth. After this time we know the fastest child of each feed, and send only to that
@@ -57,7 +56,7 @@ static bool has_neighbour_outside_pool(const struct br_topic *t)
 {
     for (uint8_t i = 0; i < t->peer_end; i++)
         if (!t->peers[i].is_stopping && bruit_host_is_staying(t->host, t->peers[i].node) &&
-            !br_host_is_coworker(t->host, t->peers[i].node))
+            !bruit_host_is_coworker(t->host, t->peers[i].node))
             return true;
     return false;
 }
@@ -67,7 +66,7 @@ static bool is_heir(const struct br_topic *t, const struct br_topic_peer *peer)
     if (!peer->is_open || peer->is_stopping || !bruit_host_is_staying(t->host, peer->node))
         return false;
     if (!t->stop.is_on)
-        return !br_host_is_coworker(t->host, peer->node) || !has_neighbour_outside_pool(t);
+        return !bruit_host_is_coworker(t->host, peer->node) || !has_neighbour_outside_pool(t);
     /* A member of 0.3 cannot say that it is an heir, so we count it as one unless it has announced a restart. */
     return peer->says_heir || !peer->hands_over;
 }

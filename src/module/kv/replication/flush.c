@@ -321,7 +321,7 @@ static bool may_inherit(void *self, bruit_node node)
 static bool is_outsider(void *self, bruit_node node)
 {
     const struct br_kv *kv = self;
-    return may_inherit(self, node) && !br_host_is_coworker(kv->host, node);
+    return may_inherit(self, node) && !bruit_host_is_coworker(kv->host, node);
 }
 
 /*
@@ -334,7 +334,7 @@ static bool awaits_outsider(struct br_kv *kv)
     if (kv->is_leaving)
         return false;
     for (bruit_node peer = 0; !(has_coworker && has_outsider) && (peer = br_kv_next_peer(kv, peer)) != 0;) {
-        has_coworker |= br_host_is_coworker(kv->host, peer);
+        has_coworker |= bruit_host_is_coworker(kv->host, peer);
         has_outsider |= is_outsider(kv, peer);
     }
     return has_coworker && has_outsider;
@@ -596,7 +596,7 @@ bool br_kv_flush_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struc
     if (!read_missing(kv, kind, from, r, &theirs, &missing) || !stays)
         return true;
     missing = missing > 0 ? missing : theirs.lacks_removal;
-    bool is_wary = awaits_outsider(kv), is_coworker = is_wary && br_host_is_coworker(kv->host, from);
+    bool is_wary = awaits_outsider(kv), is_coworker = is_wary && bruit_host_is_coworker(kv->host, from);
     if (is_confirmed_for_flush(kv) && (!is_wary || is_coworker))
         missing = 0; /* the peer lacks only writes of others, which bruit_flush() spares */
     if (is_wary && is_confirmed_for_flush(kv)) /* a coworker has confirmed meanwhile */
