@@ -256,7 +256,7 @@ static void test_flush_waits_for_the_join_within_its_limit(void **state)
     (void)state;
     for (unsigned round = 0; round < 4 * KINDS; round++) {
         enum kind kind = round / 4;
-        start_world(8, 1, round % 4 == 3);
+        start_world(8, 1, round % 2 == 1);
         struct bruit_seed seeds[] = {{.addr = w->nodes[world_add(w)].addr, .is_literal = true},
                                      {.addr = w->nodes[0].addr, .is_literal = true}};
         assert_int_equal(bruit_seeds_set(ENGINE(0), seeds, round % 4 == 2 ? 2 : 1, 0, w->now), 0);
@@ -269,6 +269,25 @@ static void test_flush_waits_for_the_join_within_its_limit(void **state)
             assert_int_equal(world_start(w, 1), 0);
         assert_int_equal(await_answer(request, 40 * S), round % 4 == 1 ? BRUIT_EUNSENT : 0);
         assert_int_equal(is_held(kind, 1), ENGINE(1) != NULL);
+        world_free(w);
+    }
+}
+
+static void test_flush_waits_for_the_only_peer_to_return_from_its_restart(void **state)
+{
+    (void)state;
+    for (enum kind kind = 0; kind < KINDS; kind++) {
+        start_world(12, 2, true);
+        assert_int_equal(bruit_stop(ENGINE(1), BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT, S, w->now), 0);
+        world_run(w, 200 * MS);
+        world_kill(w, 1);
+        send_one(kind, 100);
+        uint32_t request = ask(BRUIT_STOP_LIMIT);
+        world_run(w, 2 * S);
+        assert_null(answer_to(request));
+        assert_int_equal(world_start(w, 1) + world_join(w, 1, 0), 0);
+        assert_int_equal(await_answer(request, 3 * S), 0);
+        assert_true(is_held(kind, 1));
         world_free(w);
     }
 }
@@ -301,7 +320,7 @@ static bruit_time slow_to_n2(const struct world *world, uint32_t from, uint32_t 
 static void test_flush_looks_beyond_the_workers_of_its_pool(void **state)
 {
     (void)state;
-    for (enum kind kind = 0; kind < EVENT; kind++) {
+    for (enum kind kind = 0; kind < KINDS; kind++) {
         start_world(10, 1, false);
         struct world_node *worker = &w->nodes[world_add(w)];
         worker->addr = w->nodes[0].addr;
@@ -314,13 +333,13 @@ static void test_flush_looks_beyond_the_workers_of_its_pool(void **state)
         for (unsigned round = 0; round < 3; round++) {
             send_one(kind, sizeof payload);
             world_run(w, round * 10 * MS);
-            assert_int_equal(flush(S), 0);
+            assert_int_equal(flush(2 * S), 0);
             assert_int_equal(count_at(2, kind), sent[kind]);
             assert_int_equal(flush(0), 0);
         }
         world_pause(w, 2);
         send_one(kind, 100);
-        assert_int_equal(flush(1500 * MS), 0);
+        assert_int_equal(flush(9 * S), 0);
         assert_int_equal(count_at(1, kind), sent[kind]);
         world_free(w);
     }
@@ -385,6 +404,7 @@ int main(void)
         cmocka_unit_test(test_stop_relies_on_no_earlier_flush),
         cmocka_unit_test(test_stop_ends_the_requests_with_its_own_result),
         cmocka_unit_test(test_flush_waits_for_the_join_within_its_limit),
+        cmocka_unit_test(test_flush_waits_for_the_only_peer_to_return_from_its_restart),
         cmocka_unit_test(test_flush_does_not_rely_on_a_member_that_stops),
         cmocka_unit_test(test_flush_looks_beyond_the_workers_of_its_pool),
         cmocka_unit_test(test_failing_stop_hands_over_and_announces_nothing),

@@ -4,6 +4,8 @@
 #include "base/check.h"
 #include "base/time.h"
 
+#include <stdio.h>
+
 /* Borrowers may fill this part of the log in each period. */
 #define LEAD_PARTS 32
 #define LEAD_PERIOD (10 * BRUIT_MILLISECOND)
@@ -164,6 +166,12 @@ int br_thread_call_run(struct bruit_thread *thread, struct br_thread_call *call)
 char *br_thread_why(void)
 {
     return last_call.why;
+}
+
+void br_thread_fail(int error, const char *sentence, const char *detail)
+{
+    last_call.result = error;
+    (void)snprintf(last_call.why, sizeof last_call.why, "%s%s%s", sentence, detail[0] != '\0' ? ": " : "", detail);
 }
 
 const char *bruit_thread_strerror(int code)

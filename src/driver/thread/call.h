@@ -84,6 +84,9 @@ int br_thread_call_run(struct bruit_thread *thread, struct br_thread_call *call)
  */
 char *br_thread_why(void);
 
+/* Replaces the result of the calling thread's last call, and its sentence. `detail` may be empty. */
+void br_thread_fail(int error, const char *sentence, const char *detail);
+
 /* Ends a waiting call, on the member's thread. */
 void br_thread_call_end(struct br_thread_call *call, int result);
 

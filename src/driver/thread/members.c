@@ -347,11 +347,10 @@ int bruit_thread_flush(struct bruit_thread *thread, bruit_time timeout, char *wh
                                   .timeout = br_time_add(timeout, FLUSH_GRACE)};
     int error = br_thread_call_run(thread, &call);
     error = error == BRUIT_ETIMEOUT ? BRUIT_EUNSENT : error;
-    if (why != NULL && error == BRUIT_EUNSENT)
-        (void)snprintf(why, why_size, "no other member has confirmed all that this member has accepted%s%s",
-                       flushing.remains[0] != '\0' ? "; it still holds " : "", flushing.remains);
-    else if (why != NULL)
-        (void)snprintf(why, why_size, "%s", error == 0 ? "" : bruit_strerror(error));
+    if (error == BRUIT_EUNSENT) /* the general sentence says that the member has stopped */
+        br_thread_fail(error, "no other member has confirmed all that this member has accepted", flushing.remains);
+    if (why != NULL)
+        (void)snprintf(why, why_size, "%s", error == 0 ? "" : bruit_thread_strerror(error));
     return error;
 }
 

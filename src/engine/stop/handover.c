@@ -22,7 +22,7 @@
 #define HANDOVER_LOOK_EVERY (10 * BRUIT_MILLISECOND)
 /* Time without progress after which we give up. It outlasts the replacement of a stalled link, which takes 5 s. */
 #define HANDOVER_PATIENCE (8 * BRUIT_SECOND)
-/* The same while nothing is known to be at stake, and modules only want to be sure. */
+/* The same for a stop while nothing is known to be at stake, and modules only want to be sure. */
 #define HANDOVER_SHORT_PATIENCE BRUIT_SECOND
 /* After so long without progress, we ask whether those for whom we wait still run. */
 #define HANDOVER_STANDSTILL (100 * BRUIT_MILLISECOND)
@@ -123,6 +123,14 @@ static bool does_anybody_stay(struct bruit_engine *engine)
 static bruit_time unreached_since(struct bruit_engine *engine)
 {
     return does_unmet_member_stay(engine) ? 0 : br_time_min(engine->stop.unreached_at, br_dials_silent_since(engine));
+}
+
+static bool is_anybody_restarting(const struct bruit_engine *engine)
+{
+    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
+        if (br_view_is_live(&engine->core.view, node) && br_process_is_restarting(&engine->core, node))
+            return true;
+    return false;
 }
 
 static bool is_alone_at_stop(struct bruit_engine *engine)
@@ -327,7 +335,9 @@ bool br_handover_look(struct bruit_engine *engine)
     bool lacks_join = br_unjoined_would_fail(engine);
     bool is_at_stake = lacks_join || (stop->remains > 0 && !is_alone_at_stop(engine));
     bruit_time since = lacks_join ? stop->began_at : stop->progress_at;
-    bruit_time patience = is_at_stake ? HANDOVER_PATIENCE : HANDOVER_SHORT_PATIENCE;
+    bruit_time patience = is_at_stake || !bruit_is_stopping(engine) ? HANDOVER_PATIENCE : HANDOVER_SHORT_PATIENCE;
+    /* Unlike a stop, a flush can wait for the only other member to return from its restart. */
+    is_waiting |= !bruit_is_stopping(engine) && held > 0 && !does_anybody_stay(engine) && is_anybody_restarting(engine);
     is_waiting &= br_time_since(since, now) < patience;
     is_waiting |= awaits_join && !stop->dials.is_own_seed;
     if (!is_waiting || now >= stop->limit_at)

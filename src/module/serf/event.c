@@ -477,6 +477,8 @@ static void event_on_flush(void *self)
 {
     struct events *e = self;
     e->heir = (struct br_flush_search){0};
+    if (e->later_count > 0 && !is_stopping(e))
+        br_flush_shun_coworkers(&e->heir, e->host);
     e->later_count = 0;
 }
 
@@ -494,7 +496,7 @@ static uint64_t owed_below(const struct events *e)
 
 /*
  * The flush is done when gossip has finished sending our events, and a member that stays has listed all that we
- * hold. For bruit_flush() it is enough that some member has shown each of our own.
+ * hold. For bruit_flush() it is enough that some member has shown each of our own, unless we are in a pool.
  */
 static void event_hand_over(void *self, struct bruit_handover *out)
 {
@@ -505,7 +507,8 @@ static void event_hand_over(void *self, struct bruit_handover *out)
     br_unseen_excuse(&e->unseen, out->spread_until, e->recall.oldest);
     uint64_t unsent = held + br_outbox_count_below(&e->outbox, owed_below(e)), unconfirmed = 0;
     uint64_t unseen = br_unseen_count_below(&e->unseen, owed_below(e));
-    bool is_owed = !e->heir.is_found && (is_stopping(e) ? e->newest_at > out->spread_until : unseen > 0);
+    bool is_owed = !e->heir.is_found &&
+                   (is_stopping(e) ? e->newest_at > out->spread_until : unseen > 0 || e->heir.shuns_coworkers);
     bool has_hope = is_owed && br_flush_is_possible(&e->heir, e->host);
     if (is_owed && is_stopping(e))
         unconfirmed = e->unheard > 0 ? e->unheard : has_hope || (out->has_unreached && bruit_host_owes_others(e->host));

@@ -32,7 +32,16 @@ static bool may_inherit_events(const struct br_flush_search *search, const struc
     for (uint32_t i = 0; i < search->passed_count; i++)
         if (search->passed[i] == node)
             return false;
-    return bruit_host_is_staying(host, node);
+    return bruit_host_is_staying(host, node) && !(search->shuns_coworkers && bruit_host_is_coworker(host, node));
+}
+
+void br_flush_shun_coworkers(struct br_flush_search *search, const struct bruit_host *host)
+{
+    bool stays[2] = {false, false}; /* by whether it is a coworker */
+    for (bruit_node node = 0; (node = bruit_member_next(bruit_host_engine(host), node)) != 0;)
+        if (bruit_host_is_staying(host, node))
+            stays[bruit_host_is_coworker(host, node)] = true;
+    search->shuns_coworkers = stays[0] && stays[1];
 }
 
 static void pass_over(struct br_flush_search *search, bruit_node node)

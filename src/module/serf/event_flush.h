@@ -29,6 +29,7 @@ struct br_flush_search {
     uint32_t lack_count; /* how many of its answers in a row lacked some */
     bool is_lacker_next;
     bool is_found;
+    bool shuns_coworkers; /* see br_flush_shun_coworkers() */
 };
 
 /* The value of the key "Stopping": our name, or nothing unless we stop. Returns 0 or BRUIT_ENOMEM. */
@@ -37,6 +38,10 @@ int br_flush_export(struct bruit_host *host, struct bruit_document *document);
 /* Reads the document of any sync, whose event clock is `clock`. `lacks`: it does not list all events that we owe. */
 void br_flush_merge(struct br_flush_search *search, struct bruit_host *host, const struct bruit_document *document,
                     uint64_t clock, bool lacks);
+
+/* A pool may kill its other workers together with us. So if one of them stays, and some other member too, the
+ * search takes only the latter kind. */
+void br_flush_shun_coworkers(struct br_flush_search *search, const struct bruit_host *host);
 
 /* Is there a member that may stay, as far as we know? */
 bool br_flush_is_possible(const struct br_flush_search *search, const struct bruit_host *host);

@@ -86,6 +86,7 @@ static void test_flush_names_what_no_member_has_confirmed(void **state)
     assert_int_equal(bruit_thread_put(job, bruit_text("report"), bruit_text("done"), 1, PATIENCE), 0);
     assert_int_equal(bruit_thread_flush(job, 50 * BRUIT_MILLISECOND, why, sizeof why), BRUIT_EUNSENT);
     assert_non_null(strstr(why, "writes: 1; this member could not join"));
+    assert_string_equal(bruit_thread_strerror(BRUIT_EUNSENT), why);
     bruit_thread_free(job);
 }
 

@@ -326,7 +326,7 @@ static bool is_outsider(void *self, bruit_node node)
 
 /*
  * A pool kills all its workers at once, right after their last flush. So a coworker's receipt only keeps the flush from
- * failing. We go on for a member outside the pool, with the engine's short patience.
+ * failing. We go on for a member outside the pool, for as long as the engine lets us.
  */
 static bool awaits_outsider(struct br_kv *kv)
 {
@@ -469,7 +469,7 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
     else if (br_kv_now(kv) >= h->ask_at)
         ask_round(kv);
     out->is_waiting |= peer != 0;
-    bool is_unjoined = br_host_lacks_only_seeds(kv->host);
+    bool is_unjoined = kv->is_leaving && br_host_lacks_only_seeds(kv->host);
     if (is_unjoined)
         out->count = count_lasting(kv);
     else if (peer != 0 || out->has_unreached)
