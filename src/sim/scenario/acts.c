@@ -126,6 +126,7 @@ static void read_seed(struct br_words *w, struct br_statement *s)
     br_words_expect(w, "with");
     br_words_nodes(w, &s->whom);
     s->has_whom = true;
+    s->is_public = br_words_accept(w, "publicly");
     br_words_end(w, NULL, 0);
 }
 
@@ -462,8 +463,10 @@ const struct br_form br_forms_act[] = {
      "kills and starts them again, with what they keep on disk; it wakes a host; a new value stays for later starts",
      read_restart, BR_ACT_RESTART},
     {"join", "join NODES to NODES [over D]", "asks them to join", read_join, BR_ACT_JOIN},
-    {"seed", "seed NODES with NODES",
-     "from now on they join through a name that lists those of the others that run", read_seed, BR_ACT_SEED},
+    {"seed", "seed NODES with NODES [publicly]",
+     "from now on they join through a name that lists those of the others that run; publicly: at second addresses, "
+     "which no cut blocks",
+     read_seed, BR_ACT_SEED},
     {"replace", "replace NODE [by NODE]",
      "ends a host for good, and starts one node more; or the second restarts at its address, without state",
      read_replace, BR_ACT_REPLACE},

@@ -155,6 +155,7 @@ struct br_statement {
     bool has_whom;
     bool with_state; /* restart */
     bool new_addresses;
+    bool is_public; /* SEED */
     bool if_absent; /* PUT, whose `text` is the key (`size` bytes) and then the value */
     bool resets;    /* FLUSH */
     bool prunes;    /* FORGET */

@@ -5,6 +5,7 @@
 #include "engine/engine.h"
 #include "sim/scenario/record.h"
 #include "sim/scenario/truth.h"
+#include "sim/world/process.h"
 
 #define LOOKUP_TIME BRUIT_MILLISECOND
 #define ADDRESSES_MAX 64
@@ -102,7 +103,8 @@ static void end_lookup(struct bruit_sim *sim, void *context)
     }
     for (uint32_t i = 0; i < run->count && count < ADDRESSES_MAX; i++)
         if (br_run_is_seed(run, entry->seeds, i)) {
-            found[count++] = (struct bruit_seed){.addr = bruit_sim_addr(sim, i)};
+            found[count++] =
+                (struct bruit_seed){.addr = entry->seeds->is_public ? br_sim_public_addr(i) : bruit_sim_addr(sim, i)};
             br_run_note_contact(run, node, i);
             if (i != node)
                 others[other_count++] = i;

@@ -31,6 +31,9 @@ bruit_time br_sim_line_drained_at(struct bruit_sim *sim, uint32_t node);
 /* bruit_sim_join(), but as an agent without -replay, which skips the user events from before. */
 int br_sim_join_as_agent(struct bruit_sim *sim, uint32_t node, const uint32_t *targets, size_t count);
 
+/* A second address of a node, which it does not advertise. No rule of the network applies to connections to it. */
+struct bruit_addr br_sim_public_addr(uint32_t node);
+
 /* The most ticks in a row after which a process of the node was due again at once. A real one would burn a core. */
 uint32_t br_sim_spins_max(const struct bruit_sim *sim, uint32_t node);
 

@@ -28,6 +28,8 @@
 #define GIVE_UP_UNHEARD (925 * BRUIT_SECOND) /* tcp(7): 15 retransmissions, the default of tcp_retries2 */
 #define WINDOW BR_SIM_STREAM_WINDOW
 #define WINDOW_STEP (WINDOW / 4)
+#define PUBLIC_NETWORK 11               /* the first byte of public addresses */
+#define PUBLIC_LINE (UINT64_C(1) << 31) /* in the number of a connection to one */
 #define KEEPALIVE BRUIT_SECOND /* idle time and interval, with one probe */
 #define PROXY_DIAL (20 * BRUIT_MILLISECOND) /* until a proxy has found that nobody listens behind it */
 
@@ -75,6 +77,25 @@ static void line_free(struct br_sim_node *node, struct br_sim_line *line)
 static bool ends_at_proxy(const struct br_sim_node *node, const struct br_sim_line *line)
 {
     return line->is_dialler && br_sim_node(node->sim, line->peer)->proxy == BRUIT_SIM_PROXY_RUNS;
+}
+
+struct bruit_addr br_sim_public_addr(uint32_t node)
+{
+    return (struct bruit_addr){
+        .ip = {PUBLIC_NETWORK, (uint8_t)(node >> 16), (uint8_t)(node >> 8), (uint8_t)node}, .size = 4, .port = 7946};
+}
+
+static uint32_t whose_public_addr(const struct bruit_sim *sim, const struct bruit_addr *addr)
+{
+    uint32_t node = (uint32_t)addr->ip[1] << 16 | (uint32_t)addr->ip[2] << 8 | addr->ip[3];
+    return addr->size == 4 && addr->ip[0] == PUBLIC_NETWORK && node < sim->count ? node : BRUIT_SIM_NOBODY;
+}
+
+static void effect_on_line(struct br_sim_node *node, uint32_t peer, uint64_t number, struct br_sim_effect *effect)
+{
+    *effect = (struct br_sim_effect){0};
+    if (!(number & PUBLIC_LINE))
+        br_sim_effect_of(node, peer, BRUIT_SIM_STREAMS, effect);
 }
 
 /* ---- sending ---- */
@@ -212,7 +233,7 @@ void br_sim_stream_transmit(struct br_sim_node *node, struct br_sim_packet *pack
     }
     const struct br_sim_way *way = br_sim_way_of(node->sim, node->index, packet->to);
     if (br_sim_has_effects(node->sim))
-        br_sim_effect_of(node, packet->to, BRUIT_SIM_STREAMS, &effect);
+        effect_on_line(node, packet->to, packet->line, &effect);
     enum br_sim_kind kind = (enum br_sim_kind)(packet->kind == BR_SIM_RETRY ? packet->is : packet->kind);
     if (effect.block && effect.refuse && kind == BR_SIM_CONNECT) {
         refuse_by_rule(node, line, packet);
@@ -238,6 +259,8 @@ static void open_line(struct br_sim_node *node, const struct bruit_stream_op *op
 {
     uint64_t number = (uint64_t)node->index << 32 | (uint32_t)++node->line_next;
     uint32_t to = br_sim_whose(node->sim, &op->to);
+    if (to == BRUIT_SIM_NOBODY && (to = whose_public_addr(node->sim, &op->to)) != BRUIT_SIM_NOBODY)
+        number |= PUBLIC_LINE;
     struct br_sim_line *line = line_new(node, number, op->stream, to);
     if (line == NULL)
         return;
@@ -325,7 +348,7 @@ static void answer_for_kernel(struct br_sim_node *node, const struct br_sim_pack
 {
     struct br_sim_line line = {.number = packet->line, .peer = packet->from};
     struct br_sim_effect effect;
-    br_sim_effect_of(node, packet->from, BRUIT_SIM_STREAMS, &effect);
+    effect_on_line(node, packet->from, packet->line, &effect);
     struct br_sim_packet *answer =
         effect.block || effect.lose ? NULL : packet_of(node, &line, kind, (struct bruit_bytes){0});
     if (answer == NULL)
@@ -372,7 +395,7 @@ static void end_at_peer(struct br_sim_node *node, const struct br_sim_line *line
     struct br_sim_effect effect;
     if (line->peer == BRUIT_SIM_NOBODY || line->passage != BR_SIM_PASSES)
         return;
-    br_sim_effect_of(node, line->peer, BRUIT_SIM_STREAMS, &effect);
+    effect_on_line(node, line->peer, line->number, &effect);
     struct br_sim_packet *packet =
         effect.block || effect.lose ? NULL : packet_of(node, line, BR_SIM_END, (struct bruit_bytes){0});
     if (packet == NULL)

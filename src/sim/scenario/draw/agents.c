@@ -168,5 +168,7 @@ void br_draw_agents(struct br_draw *d)
     }
     if (f.now % 8 == 0 && f.count <= 8)
         br_draw_loss_of_disks(&f);
+    else if (f.now % 8 == 1)
+        br_draw_far_newcomer(&f);
     br_draw_end(&f);
 }

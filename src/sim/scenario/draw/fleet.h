@@ -25,6 +25,8 @@ struct br_fleet {
 void br_draw_incident(struct br_fleet *f);
 /* All agents but one lose their disks while that one is away. */
 void br_draw_loss_of_disks(struct br_fleet *f);
+/* An agent returns without its disk, and reaches a seed and nobody else; perhaps only at the seed's public address. */
+void br_draw_far_newcomer(struct br_fleet *f);
 /* Lets the agent at `place` write a key of any lifetime, or publish, at `now`. */
 void br_draw_write(struct br_fleet *f, uint32_t place);
 void br_draw_messages(struct br_fleet *f, uint32_t place);

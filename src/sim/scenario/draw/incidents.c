@@ -384,6 +384,21 @@ static void isolate_for_long(struct br_fleet *f)
 }
 
 /* Each newcomer joins the one before it, and the first the agent that still has the state. */
+void br_draw_far_newcomer(struct br_fleet *f)
+{
+    struct br_draw *d = f->draw;
+    uint32_t place = between(d, 1, f->count - 1), far = f->nodes[place], seed = f->nodes[0];
+    uint32_t length = between(d, 20000, 90000);
+    bool is_public = one_in(d, 2);
+    end_process(f, "kill", place);
+    f->now += 10000;
+    say(d, "at %ums seed n%u with n%u%s\n", f->now, far, seed, is_public ? " publicly" : "");
+    say(d, "at %ums cut between n%u and all but n%u for %ums\n", f->now, far, is_public ? far : seed, length);
+    restart(f, place, " without state");
+    f->now += length;
+    say(d, "at %ums seed n%u with all\n", f->now, far);
+}
+
 void br_draw_loss_of_disks(struct br_fleet *f)
 {
     uint32_t holder = pick(f), length = between(f->draw, 20000, 90000);
