@@ -90,6 +90,15 @@ struct br_seed_tally br_host_tally_seeds(const struct bruit_host *host, bruit_ti
 /* When a seed that we had asked last became a member; 0 if none is one. Cost: a pass over the seeds. */
 bruit_time br_host_seed_met_at(const struct bruit_host *host);
 
+/* A kept seed whose last answer came from another member. */
+struct br_answering_seed {
+    struct bruit_addr addr;
+    struct bruit_addr advertised; /* by that member */
+    bruit_node node;              /* 0: we do not list it as live */
+};
+/* Start with *position 0, stop at false. Cost: a pass over the members for each. */
+bool br_host_next_answering_seed(const struct bruit_host *host, uint32_t *position, struct br_answering_seed *out);
+
 /* ---- the census ---- */
 
 /*

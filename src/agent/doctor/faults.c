@@ -169,9 +169,9 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "Bring that member back. If it is gone for good, remove it from the seeds and `bruit force-leave` it."},
     [BR_FAULT_HELD_BACK] =
         {"held-back", "so the agent stays unsynced and unready",
-         "Its store is empty, and it cannot ask the seeds whether the cluster has keys. No member that it has met "
-         "knows more.",
-         "Mend the seed or its lookup. Only for the first start of a cluster, give -start-empty."},
+         "Its store is empty, and it cannot ask the cluster whether that has keys. No member that it has met knows "
+         "more.",
+         "Mend the seed, its lookup or the route. Only for the first start of a cluster, give -start-empty."},
     [BR_FAULT_OWN_ADDRESS] =
         {"own-address", "nobody is reached at this address, not even this agent itself",
          "The agent advertises an address at which it cannot be reached, so others declare it failed again and again.",

@@ -55,16 +55,17 @@ static struct br_asked_seed *make_asked_room(struct bruit_engine *engine)
     return least;
 }
 
-static bool is_address_of_member(const struct bruit_engine *engine, const struct bruit_addr *addr)
+/* The live member at this address that we know by more than hearsay, or 0. */
+static uint32_t find_member_at(const struct bruit_engine *engine, const struct bruit_addr *addr)
 {
     const struct br_core *core = &engine->core;
     for (uint32_t place = 0; place < core->view.count; place++) {
         uint32_t slot = core->view.order[place];
         struct bruit_addr member = br_core_addr(core, slot);
         if (br_view_is_live(&core->view, slot) && br_addr_equal(&member, addr) && !br_census_is_hearsay(engine, slot))
-            return true;
+            return slot;
     }
-    return false;
+    return 0;
 }
 
 static bool is_loopback(const struct bruit_addr *addr)
@@ -97,7 +98,7 @@ static enum br_seed_state state_after_contact(const struct bruit_engine *engine,
                                               int error)
 {
     struct bruit_addr addr = br_addr_unmapped(&stream->peer);
-    if (error == 0 || is_address_of_member(engine, &addr))
+    if (error == 0 || find_member_at(engine, &addr) != 0)
         return BR_SEED_MET;
     /* After an open connection, any other error is an answer: an obstacle, or another cluster. */
     if (stream->has_opened && error != BRUIT_ETIMEOUT)
@@ -132,7 +133,7 @@ void br_unheard_note_gone(struct bruit_engine *engine, uint32_t slot)
 {
     struct bruit_addr addr = br_core_addr(&engine->core, slot);
     struct br_asked_seed *seed = find_asked_seed(engine, &addr);
-    if (seed != NULL && seed->state == BR_SEED_MET && !is_address_of_member(engine, &addr))
+    if (seed != NULL && seed->state == BR_SEED_MET && find_member_at(engine, &addr) == 0)
         br_unheard_note(engine, &addr, BR_SEED_APART);
 }
 
@@ -231,6 +232,22 @@ bruit_time br_host_seed_met_at(const struct bruit_host *host)
         if (search->asked[i].state == BR_SEED_MET)
             latest = br_time_max(latest, search->asked[i].since);
     return latest;
+}
+
+bool br_host_next_answering_seed(const struct bruit_host *host, uint32_t *position, struct br_answering_seed *out)
+{
+    const struct bruit_engine *engine = host->engine;
+    while (*position < engine->seeds.count) {
+        const struct br_seed *seed = &engine->seeds.items[(*position)++];
+        const struct br_asked_seed *asked = find_asked_seed(engine, &seed->addr);
+        if (seed->last_seen.addr.size == 0 || asked == NULL || asked->state != BR_SEED_MET)
+            continue;
+        *out = (struct br_answering_seed){seed->addr, seed->last_seen.addr,
+                                          find_member_at(engine, &seed->last_seen.addr)};
+        if (out->node != engine->core.self)
+            return true;
+    }
+    return false;
 }
 
 void br_unheard_fini(struct bruit_engine *engine)

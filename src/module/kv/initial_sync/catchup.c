@@ -388,7 +388,7 @@ static bool has_asked_enough(const struct br_kv *kv)
     if (!br_kv_catchup_is_awaited(kv) || br_kv_has_source(kv) || awaits_census(kv) || br_kv_obstacle_stands(kv))
         return false;
     struct br_seed_tally seeds = br_host_tally_seeds(kv->host, c->begun_at);
-    if (seeds.settled_at > br_kv_now(kv))
+    if (seeds.settled_at > br_kv_now(kv) || br_kv_obstacle_is_at_seed(kv))
         return false;
     bool has_copied = c->acceptor != 0 && !br_kv_contact_peek(kv, c->acceptor).has_source;
     return has_copied ||

@@ -7,13 +7,17 @@
  */
 #include "base/check.h"
 #include "base/text.h"
-#include "module/kv/initial_sync/state.h"
+#include "codec/addr.h"
+#include "module/kv/initial_sync/contacts.h"
 #include "module/kv_hidden.h"
 #include "module/search.h"
 
 /* How long a peer's BR_KV_HELD_BACK holds us back. The peer repeats it in each round, but is silent while it
  * restarts. */
 #define HELD_PEER_TIME (30 * BRUIT_SECOND)
+/* If the store of a seed is silent for so long, we hold other newcomers back. They might give up before we are
+ * overdue, and would then accept us. */
+#define SEED_STORE_TIME (2 * BRUIT_SECOND)
 #define HELD_WARNING_INTERVAL (60 * BRUIT_SECOND)
 
 /* Once our store serves, only a recent obstacle counts. Otherwise one old refusal by a seed would make us hold
@@ -55,6 +59,33 @@ bool br_kv_obstacle_stands(const struct br_kv *kv)
 }
 
 /*
+ * A seed may answer at a public address, and advertise one to which we have no route. Its members then fail in our
+ * view, and return with the next join, so at times we list none of them. The seed's answers show that they still run.
+ */
+static bool find_unreached_seed(const struct br_kv *kv, struct br_answering_seed *seed)
+{
+    if (!heeds_obstacles(kv) || kv->catchup->source != 0)
+        return false;
+    for (uint32_t position = 0; br_host_next_answering_seed(kv->host, &position, seed);)
+        if (seed->node == 0 ? kv->catchup->has_lost_store
+                            : bruit_host_is_peer(kv->host, seed->node) &&
+                                  !br_kv_contact_peek(kv, seed->node).has_answered)
+            return true;
+    return false;
+}
+
+bool br_kv_obstacle_is_at_seed(const struct br_kv *kv)
+{
+    return find_unreached_seed(kv, &(struct br_answering_seed){0});
+}
+
+/* Until the usual wait is over, the seed's store may only be slow. */
+static bool is_held_at_seed(const struct br_kv *kv)
+{
+    return br_kv_catchup_is_awaited(kv) && kv->catchup->give_up_at <= br_kv_now(kv) && br_kv_obstacle_is_at_seed(kv);
+}
+
+/*
  * A member that is still listed as alive answers our probes, at least indirectly. If its store never answers us,
  * the member cannot reach our address. Returns the part of a message that says so, or NULL.
  */
@@ -64,7 +95,7 @@ static const char *explain_silent_stores(const struct br_kv *kv)
     bool finds_failures = config->probe_interval > 0 || config->detector == BRUIT_DETECTOR_HEARTBEAT;
     if (!finds_failures)
         return NULL;
-    if (!kv->catchup->has_any_answer && br_kv_next_peer(kv, 0) != 0)
+    if (is_held_at_seed(kv) || (!kv->catchup->has_any_answer && br_kv_next_peer(kv, 0) != 0))
         return "the members that it has joined do not reach it: see to -advertise and the firewall";
     return br_host_is_anybody_unmet(kv->host)
                ? "only Serf agents reach a member that may have the state: \"bruit doctor\" names it"
@@ -104,7 +135,9 @@ bruit_time br_kv_obstacle_until(const struct br_kv *kv)
 /* Only our own obstacle counts, or two peers would hold each other back for ever. */
 bool br_kv_obstacle_holds_peers(const struct br_kv *kv)
 {
-    return heeds_obstacles(kv) && own_obstacle(kv).until > br_kv_now(kv);
+    bool is_seed_late = br_time_since(kv->catchup->begun_at, br_kv_now(kv)) >= SEED_STORE_TIME;
+    return (heeds_obstacles(kv) && own_obstacle(kv).until > br_kv_now(kv)) ||
+           (is_seed_late && br_kv_catchup_is_awaited(kv) && br_kv_obstacle_is_at_seed(kv));
 }
 
 void br_kv_obstacle_note_peer(struct br_kv *kv, bruit_node from, bool is_held)
@@ -145,17 +178,33 @@ bruit_time br_kv_obstacle_told_from(const struct br_kv *kv)
     return !is_held_back(kv) ? BRUIT_NEVER : obstacle_of(kv).is_certain ? 0 : kv->catchup->give_up_at;
 }
 
+static void write_obstacle(const struct br_kv *kv, struct br_text *text)
+{
+    struct br_answering_seed seed;
+    struct bruit_bytes clause = obstacle_of(kv).why;
+    if (own_obstacle(kv).until > br_kv_now(kv) || !is_held_at_seed(kv) || !find_unreached_seed(kv, &seed) ||
+        br_addr_equal(&seed.addr, &seed.advertised)) {
+        for (size_t i = 0; i < clause.size; i++)
+            br_text_char(text, (char)clause.data[i]);
+        return;
+    }
+    br_text_string(text, "its seed answers at ");
+    br_text_addr(text, &seed.addr);
+    br_text_string(text, ", but not at the address that it advertises, ");
+    br_text_addr(text, &seed.advertised);
+    br_text_string(text, ": this host probably has no route to the members' addresses, so add one, or give them "
+                         "another -advertise");
+}
+
 bool bruit_kv_is_held_back(const struct bruit_engine *engine, char *why, size_t why_size)
 {
     const struct br_kv *kv = br_kv_of(engine);
     struct br_text text;
     if (kv == NULL || br_kv_obstacle_told_from(kv) > br_kv_now(kv))
         return false;
-    struct bruit_bytes clause = obstacle_of(kv).why;
     br_text_init(&text, why, why_size);
     br_text_string(&text, "this member has an empty or incomplete store, and ");
-    for (size_t i = 0; i < clause.size; i++)
-        br_text_char(&text, (char)clause.data[i]);
+    write_obstacle(kv, &text);
     br_text_string(&text, ". A cluster may exist, so it waits until that is mended. -start-empty (start_empty in a "
                           "library) lets it into no cluster, and is only for founding one");
     (void)br_text_end(&text); /* a short buffer truncates the sentence */

@@ -98,6 +98,8 @@ void br_kv_review_last_mark(struct br_kv *kv);
 bruit_time br_kv_obstacle_until(const struct br_kv *kv);
 /* Is the store held back, if we disregard peers that say BR_KV_ACCEPTS? */
 bool br_kv_obstacle_stands(const struct br_kv *kv);
+/* Does a seed answer our joins, while its store is out of reach? We must not give up early then. */
+bool br_kv_obstacle_is_at_seed(const struct br_kv *kv);
 /* Do we tell our peers BR_KV_HELD_BACK? */
 bool br_kv_obstacle_holds_peers(const struct br_kv *kv);
 /* BR_KV_ACCEPTS or 0. */
