@@ -37,6 +37,13 @@ bool br_kv_may_lack_all(const struct bruit_engine *engine);
 bool br_kv_awaits_join(const struct bruit_engine *engine);
 /* Restarts the 30 s of an unsynced store that has never had its cluster's state. Returns false for any other store. */
 bool br_kv_prolong_wait(struct bruit_engine *engine, bruit_time now);
+/*
+ * Holds a store that has never been complete back until it has compared with a complete one, or br_kv_note_server().
+ * Returns false for any other store. `was_complete` overrides the mark on a loaded disk. Call it before the first
+ * write, and not with config.start_empty. For both functions, the engine must have the kv module.
+ */
+bool br_kv_await_server(struct bruit_engine *engine, bool was_complete, bruit_time now);
+void br_kv_note_server(struct bruit_engine *engine, bruit_time now);
 /* Has the store caught up with its cluster in this life? Beside busy peers, no comparison need have been complete. */
 bool br_kv_has_caught_up(const struct bruit_engine *engine);
 /* Of many members that came at once, the store has compared with a sample. It is catching up until this has run. */

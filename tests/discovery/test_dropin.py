@@ -209,6 +209,57 @@ client$ {leader} | grep -q 8300
 """)
 
 
+LEADER = "curl -s localhost:8500/v1/status/leader"
+STOP = "kill $(cat pid); while test -e pid; do sleep 0.05; done"
+
+
+@discovery(long=True)
+def test_a_server_that_expects_others_founds_no_cluster_alone(lab: Any) -> None:
+    """The keyless server `old` has been complete. It starts last, so the 30 s of the others are over when it leads."""
+    agent = "consul agent -data-dir=data -pid-file=pid -retry-interval=1s"
+    server = agent + " -server -bootstrap-expect=3"
+    site = Site(lab, lab.binaries["ours"])
+    site.play(f"""
+old& {server} -hcl='start_empty = true'
+old$ {LEADER} | grep -q 8300 && {{ {STOP}; }}
+old& {server} -retry-join=10.82.0.99
+old$ consul members > /dev/null && {{ {STOP}; }}
+seedless& {server}
+seedless$ bruit kv put a default > /dev/null && {{ {STOP}; }}
+seedless& {server} > log
+itself& {server} -retry-join=itself > log
+client& {agent} -retry-join=itself
+itself$ consul members | grep -q client
+old& {server} -retry-join=10.82.0.99
+old$ bruit wait -synced -timeout=20s > /dev/null 2>&1; true
+old$ {LEADER} | grep -q 8300
+""")
+    for host in ("seedless", "itself", "client"):
+        site.play(f"""
+{host}$ {LEADER}; echo; consul kv get b 2>&1 | grep -o 'No cluster leader'
+""
+No cluster leader
+""")
+    site.play(f"""
+seedless$ grep -q 'has met no other server' log
+itself$ consul join seedless > /dev/null
+client$ {LEADER} | grep -q 8300 && consul kv get a
+default
+seedless$ consul snapshot save all.snap > /dev/null
+""")
+
+
+@discovery()
+def test_a_new_server_is_content_with_a_complete_client(lab: Any) -> None:
+    Site(lab, lab.binaries["ours"]).play(f"""
+client& consul agent -data-dir=data
+client$ consul kv put a 1 > /dev/null
+server& consul agent -data-dir=data -server -bootstrap-expect=3 -retry-join=client
+server$ {LEADER} | grep -q 8300 && consul kv get a
+1
+""")
+
+
 @discovery()
 def test_a_refused_command_says_where_the_token_goes(lab: Any) -> None:
     Site(lab, lab.binaries["ours"]).play("""

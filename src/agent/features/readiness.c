@@ -9,10 +9,13 @@
  */
 #include "agent/features/list.h"
 
+#include "agent/consul/servers.h"
 #include "agent/core/caveat.h"
 #include "agent/core/gate.h"
+#include "agent/disk/file.h"
 #include "agent/disk/snapshot.h"
 #include "agent/dns/feature.h"
+#include "agent/dropin/settings.h"
 #include "agent/http/feature.h"
 #include "agent/http/server.h"
 #include "member/reach.h"
@@ -20,6 +23,8 @@
 #include "module/search.h"
 
 #include <bruit/status.h>
+
+#include <unistd.h>
 
 /* Postponed requests are executed again this often, so that they can give up. */
 #define RETRY_INTERVAL (100 * BRUIT_MILLISECOND)
@@ -35,7 +40,7 @@
 #define NAME_HELD "this agent's name was listed at another address: it waits until the members say that this has failed"
 
 struct readiness {
-    uv_timer_t retry_timer, discovery_timer;
+    uv_timer_t retry_timer, discovery_timer, server_timer;
     unsigned leads; /* enum br_lead: those that may still find a member */
     uint64_t lone_retries;
     bool was_ready;
@@ -114,6 +119,36 @@ static void hold_lone_client(struct br_agent *agent)
     br_agent_kick(agent);
 }
 
+/*
+ * A server that expects others founds no cluster alone: it may replace a server of a cluster that has keys. A store
+ * without keys marks its disk as incomplete at each start, so a file remembers that it has been complete before.
+ */
+static void hold_new_server(struct br_agent *agent)
+{
+    const struct br_options *options = &agent->options;
+    struct br_blob file = BR_BLOB_EMPTY;
+    if (!options->is_server || options->start_empty || br_setting_number(options->consul, "bootstrap_expect") <= 1)
+        return;
+    if (br_options_has_data(options))
+        br_blob_printf(&file, "%s/founded", options->data_dir);
+    const char *path = br_blob_string(&file);
+    bool was_complete = !br_file_is_absent(path);
+    if (br_kv_await_server(agent->engine, was_complete, br_agent_now(agent))) {
+        BR_LOG(agent, INFO, "bootstrap_expect is above 1: no leader until this new server has met another server");
+        (void)unlink(path); /* it is there only if the store was deleted */
+    } else if (!was_complete && file.size > 0) {
+        (void)br_file_commit(path, br_bytes_text(""), 0644); /* or the next start goes by the mark */
+    }
+    br_blob_release(&file);
+}
+
+static void on_server_met(uv_timer_t *timer)
+{
+    struct br_agent *agent = timer->data;
+    br_kv_note_server(agent->engine, br_agent_now(agent));
+    br_agent_kick(agent);
+}
+
 static void on_retry_timer(uv_timer_t *timer)
 {
     struct br_agent *agent = timer->data;
@@ -130,6 +165,10 @@ static void on_retry_timer(uv_timer_t *timer)
 static void on_readiness_event(struct br_agent *agent, const struct bruit_event *event)
 {
     struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
+    struct bruit_status_member member;
+    if (!br_agent_is_synced(agent) && bruit_status_event(event, &member) == 0 && !member.is_self &&
+        member.status == BRUIT_STATUS_ALIVE && br_consul_server_port(&member) != 0)
+        br_agent_start_timer(agent, &readiness->server_timer, on_server_met, 0); /* an input would end the event */
     if (!br_agent_is_synced(agent)) /* also later than the start, if a member that still lists us is joined */
         br_agent_ensure_timer(agent, &readiness->retry_timer, on_retry_timer, RETRY_INTERVAL);
     if (event->type != BRUIT_EVENT_KV_SYNCED)
@@ -177,6 +216,7 @@ static bool will_join(const struct br_agent *agent)
 /* Only a store that expects a join keeps service records back until it has its name. */
 static int expect_join_early(struct br_agent *agent)
 {
+    hold_new_server(agent);
     if (br_options_has_data(&agent->options) && will_join(agent))
         (void)bruit_kv_expect_join(agent->engine, true, br_agent_now(agent)); /* the agent has the module */
     return 0;

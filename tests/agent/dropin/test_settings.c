@@ -170,12 +170,12 @@ static void test_https_takes_the_most_specific_keys(void **state)
 static void test_one_line_names_all_that_is_not_needed(void **state)
 {
     (void)state;
-    assert_string_equal(READ("-bootstrap-expect=3",
+    assert_string_equal(READ("-bootstrap",
                              "-hcl=raft_protocol=3 ports{grpc_tls=1} connect{enabled=false} "
                              "telemetry{\"disable_compat_1.9\"=true} retry_join_wan=[]"),
                         "");
     assert_string_equal(br_blob_string(&notes),
-                        "Not needed without servers: -bootstrap-expect, raft_protocol, "
+                        "Not needed without servers: -bootstrap, raft_protocol, "
                         "ports.grpc_tls, telemetry.disable_compat_1.9\n");
     assert_string_equal(READ("-hcl=ui_dir=\"x\""), "");
     assert_has(br_blob_string(&notes), "'ui_dir' in line 1 of '-hcl' has no effect");

@@ -123,6 +123,7 @@ static void end_wait(struct br_kv *kv, enum br_kv_phase next)
 
 static void end_catchup(struct br_kv *kv, enum br_kv_phase next)
 {
+    kv->catchup->needs_server = false;
     forget_peers(kv);
     end_wait(kv, next);
     kv->sync.met_while_empty = br_kv_catchup_is_store_empty(kv); /* our source may be as new as we are */
@@ -372,7 +373,7 @@ static bool awaits_first_answers(const struct br_kv *kv)
 static bool is_only_store(const struct br_kv *kv)
 {
     bool awaits_return = kv->catchup->has_lost_store && br_kv_catchup_is_awaited(kv) && br_kv_doubt_flags(kv) != 0;
-    if (br_kv_next_peer(kv, 0) != 0 || awaits_census(kv) || awaits_return)
+    if (br_kv_next_peer(kv, 0) != 0 || awaits_census(kv) || awaits_return || kv->catchup->needs_server)
         return false;
     return (kv->has_joined && br_kv_knows_others(kv) && !awaits_first_answers(kv)) ||
            (has_nobody_to_ask(kv) && alone_synced_at(kv) <= br_kv_now(kv));
@@ -500,6 +501,27 @@ int bruit_kv_expect_join(struct bruit_engine *engine, bool is_expected, bruit_ti
     if (br_kv_catchup_is_active(kv) && is_only_store(kv))
         end_as_only_store(kv);
     return 0;
+}
+
+bool br_kv_await_server(struct bruit_engine *engine, bool was_complete, bruit_time now)
+{
+    struct br_kv *kv = br_kv_of(engine);
+    bruit_host_input(kv->host, now);
+    if (kv->is_loaded && (was_complete || !kv->catchup->was_incomplete || kv->disk.marked_limit != 0))
+        return false;
+    await_catchup(kv);
+    return kv->catchup->needs_server = br_kv_catchup_is_awaited(kv);
+}
+
+void br_kv_note_server(struct bruit_engine *engine, bruit_time now)
+{
+    struct br_kv *kv = br_kv_of(engine);
+    if (!kv->catchup->needs_server)
+        return;
+    bruit_host_input(kv->host, now);
+    kv->catchup->needs_server = false;
+    kv->catchup->round_at = now;
+    br_kv_catchup_on_progress(kv); /* or the store would give up before it has asked that server */
 }
 
 void bruit_kv_join_ended(struct bruit_engine *engine, bruit_time now)

@@ -115,6 +115,8 @@ uint8_t br_kv_doubt_flags(const struct br_kv *kv)
 {
     if (br_kv_health_has_lost_keys(kv) || (br_kv_can_doubt(kv) && has_lost_source(kv)))
         return BR_KV_IN_DOUBT | BR_KV_LOST_SOURCE;
+    if (kv->catchup->needs_server) /* or its clients would found the cluster, and be its complete stores */
+        return BR_KV_IN_DOUBT;
     return br_kv_can_doubt(kv) && br_kv_is_newcomer(kv) && has_unheard_seed(kv) ? BR_KV_IN_DOUBT : 0;
 }
 

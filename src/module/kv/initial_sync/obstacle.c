@@ -24,7 +24,14 @@
  * newcomers back for ever. */
 static struct br_obstacle own_obstacle(const struct br_kv *kv)
 {
-    return br_kv_catchup_is_awaited(kv) ? br_host_lasting_obstacle(kv->host) : br_host_obstacle(kv->host);
+    struct br_obstacle own =
+        br_kv_catchup_is_awaited(kv) ? br_host_lasting_obstacle(kv->host) : br_host_obstacle(kv->host);
+    if (!kv->catchup->needs_server)
+        return own;
+    if (own.until <= br_kv_now(kv))
+        own = (struct br_obstacle){.why = br_bytes_text("bootstrap_expect is above 1, but it has met no other server")};
+    own.until = BRUIT_NEVER;
+    return own;
 }
 
 /*
@@ -50,7 +57,7 @@ bool br_kv_prolong_wait(struct bruit_engine *engine, bruit_time now)
 
 static bool heeds_obstacles(const struct br_kv *kv)
 {
-    return kv->catchup->acceptor == 0 && has_no_state(kv);
+    return (kv->catchup->acceptor == 0 || kv->catchup->needs_server) && has_no_state(kv);
 }
 
 bool br_kv_obstacle_stands(const struct br_kv *kv)
@@ -117,7 +124,8 @@ static struct br_obstacle obstacle_of(const struct br_kv *kv)
     if (own.until > br_kv_now(kv) || own.until >= c->held_until)
         return own;
     return (struct br_obstacle){.until = c->held_until,
-                                .why = br_bytes_text("a member that it has joined cannot ask its own seeds")};
+                                .why = br_bytes_text("a member that it has joined cannot ask its own seeds, or is a "
+                                                     "server that has met no other server")};
 }
 
 static bool is_held_back(const struct br_kv *kv)

@@ -63,6 +63,7 @@ struct br_kv_catchup {
     bool has_lost_store;   /* one of those members runs release 0.4 or later */
 
     /* The obstacles. */
+    bool needs_server;     /* see br_kv_await_server() */
     bruit_node held_peer;  /* the last peer that said BR_KV_HELD_BACK */
     bruit_time held_until; /* until when that peer holds our store back too */
     bruit_node acceptor;   /* a peer that we have compared with, and that says BR_KV_ACCEPTS; or 0 */
