@@ -30,6 +30,9 @@ bool br_host_is_asking_anybody(const struct bruit_host *host);
 /* `error` is 0 after the join, or says why there was none. */
 typedef void (*br_attempt_fn)(void *self, uint32_t number, int error);
 
+/* The `number` of an attempt whose refusal is no obstacle. */
+#define BR_ATTEMPT_UNAWAITED (UINT32_MAX - 1)
+
 /*
  * Joins the member at `addr` if it has this name, with the `flags` of bruit_join() and without an event. All attempts
  * of an engine must come from one module, with the same `done`. That follows a result of 0, never within this call.

@@ -260,6 +260,29 @@ server$ {LEADER} | grep -q 8300 && consul kv get a
 """)
 
 
+@discovery({"marked": {"edit": "true"}, "of-0.6": {"edit": "sed -i /^#fate/d data/bruit/members.state"}})
+def test_a_copied_disk_serves_alone_until_its_original_answers(lab: Any, edit: str) -> None:
+    """The copy restarts once, and must still know the address of the original."""
+    server = "consul agent -data-dir=data -pid-file=pid -server -retry-interval=1s"
+    alone = f"""\
+copy& {server}
+copy$ {LEADER} | grep -q 0.2:8300 && consul kv get a && consul members | grep -o 'copy\\|original'
+1
+copy
+copy$ curl -s localhost:8500/v1/catalog/service/web | grep -o '"Node":"[a-z]*"'
+"Node":"copy"
+"""
+    Site(lab, lab.binaries["ours"]).play(f"""
+original& {server}
+original$ consul kv put a 1 > /dev/null && consul services register -name=web > /dev/null && {{ {STOP}; }}
+copy$ cp -r ../original/data . && {edit}
+{alone}copy$ {STOP}
+{alone}original& {server}
+copy$ curl -s localhost:8500/v1/health/service/web?passing | grep -o '"ServiceName":""' | wc -l
+2
+""")
+
+
 @discovery()
 def test_a_refused_command_says_where_the_token_goes(lab: Any) -> None:
     Site(lab, lab.binaries["ours"]).play("""

@@ -1,6 +1,7 @@
 /* What a member remembers across a restart, and what it does when a name or an address has changed hands. */
 #include "engine/engine.h"
 #include "module/search.h"
+#include "module/partition/remembered.h"
 #include "support/world.h"
 
 #include <bruit/seeds.h>
@@ -80,6 +81,30 @@ static void test_a_restart_does_not_end_a_cut(void **state)
     assert_int_equal(world_traced(w, 0, "Re-joined to previously known node: n1"), 1);
     assert_int_equal(status_at(w, 0, "n4"), BRUIT_STATUS_FAILED);
     assert_true(bruit_is_cut_off(w->nodes[0].engine));
+    world_free(w);
+}
+
+/* n1 starts on a copy of the disk of n0. For an hour, the address of n0 belongs to a cluster with another label. */
+static void test_a_copied_disk_joins_its_original_without_waiting_for_it(void **state)
+{
+    (void)state;
+    struct world *w = world_with_status(3);
+    assert_int_equal(world_start(w, world_add(w)), 0);
+    assert_int_equal(world_start(w, world_add(w)), 0);
+    struct br_remembered former = {.name = world_bytes("n0"), .addr = w->nodes[0].addr, .fate = {.is_own = true}};
+    assert_int_equal(br_remembered_add(w->nodes[1].engine, &former), 0);
+    world_kill(w, 0);
+    w->nodes[0].config.label = world_bytes("other");
+    assert_int_equal(world_start(w, 0), 0);
+    world_settle(w, 1);
+    world_run(w, 3600 * S);
+    assert_int_equal(br_search_obstacle(w->nodes[1].engine).until, 0);
+    assert_int_equal(status_at(w, 1, "n0"), BRUIT_STATUS_NONE);
+    assert_false(bruit_is_cut_off(w->nodes[1].engine));
+    w->nodes[0].config.label = w->config.label;
+    world_kill(w, 0);
+    assert_int_equal(world_start(w, 0), 0);
+    assert_true(world_wait_all_alive(w, 60 * S));
     world_free(w);
 }
 
@@ -406,6 +431,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_restart_does_not_end_a_cut),
+        cmocka_unit_test(test_a_copied_disk_joins_its_original_without_waiting_for_it),
         cmocka_unit_test(test_a_join_that_expects_a_name_tells_a_stranger_nothing),
         cmocka_unit_test(test_a_member_follows_its_address),
         cmocka_unit_test(test_a_restart_at_a_new_address_logs_no_conflict),

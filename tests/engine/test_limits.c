@@ -813,7 +813,7 @@ static void test_requests_about_addresses_and_stops(void **state)
     assert_non_null(world_last_event(w, 0, BRUIT_EVENT_ADDRESS_LOST));
 
     bruit_stop_hurry(engine, w->now);
-    assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART + 1, S, S, w->now), BRUIT_EINVAL);
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_FAIL + 1, S, S, w->now), BRUIT_EINVAL);
     assert_false(bruit_is_stopping(engine));
     assert_int_equal(bruit_stop(engine, BRUIT_STOP_LEAVE, S, S, w->now), 0);
     assert_true(bruit_is_stopping(engine));

@@ -9,6 +9,8 @@
 /* A name, an address and a keyword need 320 bytes; what is much longer is none of our lines. */
 #define LINE_MAX_SIZE 4096
 #define READ_SIZE 4096
+/* In place of DISCOUNTED, where release 0.4 also writes 2. */
+#define FATE_OWN 4u
 
 struct reader {
     struct br_snapshot_content *content;
@@ -148,7 +150,7 @@ static void take_fate(struct reader *r, struct bruit_bytes line)
         return;
     struct br_known_member *member = br_known_find(&r->content->known, line);
     if (member != NULL)
-        member->fate = (struct br_fate){cause, evidence, is_discounted != 0}; /* release 0.4 also writes 2 */
+        member->fate = (struct br_fate){cause, evidence, (is_discounted & ~FATE_OWN) != 0, is_discounted == FATE_OWN};
 }
 
 static void take_line(struct reader *r, struct bruit_bytes line)
@@ -215,7 +217,7 @@ void br_lines_add_not_alive(struct br_blob *out, struct bruit_bytes name)
 void br_lines_add_fate(struct br_blob *out, const struct br_known_member *member)
 {
     br_blob_printf(out, "#fate: %u %u %u ", member->fate.cause, member->fate.evidence,
-                   (unsigned)member->fate.is_discounted);
+                   member->fate.is_own ? FATE_OWN : (unsigned)member->fate.is_discounted);
     br_blob_add(out, br_known_name(member));
     br_blob_text(out, "\n");
 }

@@ -29,7 +29,7 @@ void br_lines_add_everything(struct br_blob *out, const struct br_snapshot_conte
 
 static inline bool br_fate_equal(struct br_fate a, struct br_fate b)
 {
-    return a.cause == b.cause && a.evidence == b.evidence && a.is_discounted == b.is_discounted;
+    return a.cause == b.cause && a.evidence == b.evidence && a.is_discounted == b.is_discounted && a.is_own == b.is_own;
 }
 
 #endif

@@ -12,6 +12,7 @@
  * is a comment to Serf and to earlier releases; `#fate: CAUSE EVIDENCE DISCOUNTED NAME` may follow it or `alive:`,
  * with the numbers of struct br_fate. So may `#joined: LAMPORT-TIME NAME`, `#timeout: SECONDS NAME` for rc_tm,
  * and `#lost: UNIX-SECONDS NAME` for a member that went out of reach before it failed; 0 takes that back.
+ * DISCOUNTED is 4 for the member that writes the file, and for its former names.
  * An incomplete last line is removed before new lines are appended.
  * Names with a line break are omitted, because the format cannot represent them.
  *

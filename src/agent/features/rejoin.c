@@ -53,11 +53,43 @@ static int add_previous_member(struct br_agent *agent, const struct br_snapshot 
     return 0;
 }
 
+/*
+ * The index of the member that has written the file last, or the count. Releases up to 0.6 do not mark it, but it is
+ * the only live member without the time of a join. A file of -snapshot may be Serf's, which has no such times.
+ */
+static size_t find_last_writer(const struct br_agent *agent, const struct br_snapshot *file)
+{
+    size_t guess = 0, guess_count = 0;
+    for (size_t i = 0; i < br_snapshot_count(file); i++) {
+        const struct br_known_member *known = br_snapshot_member(file, i);
+        if (known->failed_at_s == 0 && known->fate.is_own)
+            return i;
+        if (known->failed_at_s == 0 && known->status_time == 0) {
+            guess = i;
+            guess_count++;
+        }
+    }
+    return guess_count == 1 && agent->options.snapshot == NULL ? guess : br_snapshot_count(file);
+}
+
+/* With the time of a failure, the file forgets our former name after reconnect_timeout. */
+static void retire_former_self(struct br_agent *agent, struct br_snapshot *file)
+{
+    struct bruit_addr addr;
+    size_t index = find_last_writer(agent, file);
+    if (index == br_snapshot_count(file) || br_bytes_equal(br_snapshot_name(file, index), br_agent_self(agent).name) ||
+        br_addr_parse(&addr, br_snapshot_member(file, index)->addr, bruit_uv_bound(agent->uv).port) != 0)
+        return;
+    br_snapshot_failed(file, br_snapshot_name(file, index), &addr, br_agent_now(agent));
+    br_snapshot_set_fate(file, br_snapshot_name(file, index), (struct br_fate){.is_own = true}, br_agent_now(agent));
+}
+
 static void start_rejoin(struct br_agent *agent)
 {
-    const struct br_snapshot *file = br_agent_snapshot(agent);
+    struct br_snapshot *file = br_agent_snapshot(agent);
     if (file == NULL)
         return;
+    retire_former_self(agent, file);
     int error =
         br_remembered_begin(agent->engine, replays_events(agent) ? 0 : BRUIT_JOIN_IGNORE_OLD, br_agent_now(agent));
     for (size_t i = 0; i < br_snapshot_count(file) && error != BRUIT_ENOMEM; i++)

@@ -106,7 +106,7 @@ static void save_listing(struct br_agent *agent, struct br_snapshot *file)
         struct bruit_bytes name = br_snapshot_name(file, i);
         memcpy(copy, name.data, name.size);
         name.data = copy;
-        if (br_bytes_equal(name, br_agent_self(agent).name))
+        if (br_bytes_equal(name, br_agent_self(agent).name) || br_snapshot_member(file, i)->fate.is_own)
             continue;
         if (!br_remembered_find(agent->engine, name, &member))
             br_snapshot_forget(file, name, br_agent_now(agent));
@@ -162,6 +162,8 @@ static void save_event(struct br_agent *agent, const struct bruit_event *event)
             br_snapshot_not_alive(snapshot->file, member.name, now);
         else if (event->changes == BRUIT_MEMBER_REAP)
             br_snapshot_forget(snapshot->file, member.name, now);
+        if (member.is_self)
+            br_snapshot_set_fate(snapshot->file, member.name, (struct br_fate){.is_own = true}, now);
         save_fate(agent, member.name);
         save_member_clock(agent);
     } else if (event->type == BRUIT_EVENT_STATUS_LISTED) {

@@ -103,6 +103,9 @@ void br_obstacles_note_contact(struct bruit_engine *engine, const struct br_stre
     /* The holder of our name is no seed. If it hangs and is killed, its kernel resets the connection like a refusal. */
     if (stream->purpose == BR_STREAM_LOOK && stream->look.reason == BR_LOOK_RIVAL)
         return;
+    if (stream->purpose == BR_STREAM_LOOK && stream->look.reason == BR_LOOK_ATTEMPT &&
+        stream->look.index == BR_ATTEMPT_UNAWAITED)
+        return;
     /* A seed that we have revoked is in no cluster of ours, so it counts as silent. */
     bool is_revoked = error == BRUIT_EKEY && br_bytes_equal(text, br_bytes_text(BR_TLS_PEER_IS_REVOKED));
     bool is_refused = !is_revoked && is_refusal(stream, error);

@@ -53,10 +53,12 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
 
 /* ---- rejoin.c ---- */
 
-/* As br_remembered_add(), for a record of our own store, which never names ourselves. */
+/* As br_remembered_add(), for a record of our own store, where another name may have had our address. */
 int br_rejoin_add(struct br_status *s, const struct br_remembered *member);
 /* The remembered member at `index`. False after the last, and once rejoin.c has added them to the member table. */
 bool br_rejoin_describe_unlisted(const struct br_status *s, size_t index, struct br_remembered *out);
+/* Is this a former self that we still try to join? */
+bool br_rejoin_seeks_former_self(const struct br_status *s, struct bruit_bytes name);
 /* A peer reports how a remembered member has failed. We take that, unless we know of a later join of the member. */
 void br_rejoin_take_fate(struct br_status *s, const struct br_remembered *word);
 /* Iterates over the remembered members that will count as out of reach if they do not turn up. Start with 0. */

@@ -123,7 +123,7 @@ bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_by
     if (s == NULL)
         return false;
     if (bruit_status_find(engine, name, &member) != 0)
-        return !is_pruned(s, name) && s->reach.is_minority;
+        return !is_pruned(s, name) && (s->reach.is_minority || br_rejoin_seeks_former_self(s, name));
     if (member.status != BRUIT_STATUS_FAILED || member.cause == BRUIT_CAUSE_CRASHED)
         return false;
     bool has_acks = bruit_host_config(s->host)->detector == BRUIT_DETECTOR_SWIM;

@@ -12,6 +12,9 @@
  * Until then they are *presumed* out of reach. We show nothing of that, since most will answer. But our syncs tell it
  * (failed_lists.c), so that a newcomer lists them too.
  *
+ * A *former self* is neither awaited, presumed nor listed: usually it has ended, and we have its disk. But the disk may
+ * be a copy, so rounds go on trying it until the member table has it.
+ *
  * Timers:
  *   attempt   the next attempt, or the next round
  *   listing   lists the unknown members if no answer has come
@@ -122,6 +125,7 @@ int br_rejoin_add(struct br_status *s, const struct br_remembered *member)
         return BRUIT_EBUSY;
     bool is_too_old = member->age > s->options.reconnect_timeout && !br_fate_counts(member->fate);
     bool is_self = br_bytes_equal(member->name, br_host_self(s->host).name);
+    is_self |= member->fate.is_own && has_our_address(s, member);
     if (is_self || is_too_old || rejoin->count / 2 >= bruit_host_config(s->host)->members_max)
         return BRUIT_ECHANGED;
     struct br_buf *name = reserve_previous(alloc, rejoin) ? br_buf_new(alloc, member->name) : NULL;
@@ -130,6 +134,9 @@ int br_rejoin_add(struct br_status *s, const struct br_remembered *member)
     struct br_previous *previous = &rejoin->members[rejoin->count++];
     *previous = (struct br_previous){name, *member};
     previous->member.name = br_buf_bytes(name);
+    previous->member.fate.is_discounted |= member->fate.is_own;
+    if (member->fate.is_own)
+        return 0;
     s->is_newcomer = false;
     br_host_tell_search(s->host, BR_SEARCH_BEGUN);
     return 0;
@@ -183,14 +190,23 @@ bool br_rejoin_next_presumed(const struct br_status *s, size_t *position, struct
     return false;
 }
 
-/* Those that were alive go first. The order within both parts is random, so a restarted cluster spreads its joins. */
+bool br_rejoin_seeks_former_self(const struct br_status *s, struct bruit_bytes name)
+{
+    for (uint32_t i = 0; s->rejoin != NULL && i < s->rejoin->count; i++)
+        if (s->rejoin->members[i].member.fate.is_own && br_bytes_equal(s->rejoin->members[i].member.name, name))
+            return true;
+    return false;
+}
+
+/* Those that were alive go first, and former selves last. The order within each part is random, so a restarted cluster
+ * spreads its joins. */
 static void order_previous(struct br_status *s, struct br_rejoin *rejoin)
 {
     struct br_previous *members = rejoin->members;
     uint32_t placed = 0;
-    for (int has_failed = 0; has_failed <= 1; has_failed++)
+    for (int part = 0; part <= 2; part++)
         for (uint32_t first = placed, i = placed; i < rejoin->count; i++) {
-            if (members[i].member.has_failed != (has_failed != 0))
+            if ((members[i].member.fate.is_own ? 2 : members[i].member.has_failed) != part)
                 continue;
             struct br_previous next = members[i];
             uint32_t place = first + (uint32_t)bruit_host_random_below(s->host, placed - first + 1);
@@ -222,7 +238,7 @@ static void list_unknown_members(struct br_status *s, struct br_rejoin *rejoin)
         return;
     rejoin->listing_at = BRUIT_NEVER;
     bool has_missed = false;
-    for (uint32_t i = 0; i < rejoin->count; i++) {
+    for (uint32_t i = 0; i < rejoin->count && !rejoin->members[i].member.fate.is_own; i++) {
         struct br_remembered member = describe_as_failed(s, i);
         bool was_alive = !rejoin->members[i].member.has_failed;
         int status = br_status_list_failed(s, &member);
@@ -282,6 +298,8 @@ static void on_attempt_ended(void *self, uint32_t number, int error)
 {
     struct br_status *s = self;
     struct br_rejoin *rejoin = s->rejoin;
+    if (number == BR_ATTEMPT_UNAWAITED)
+        return;
     BR_ASSERT(rejoin != NULL);
     BR_ASSERT(number < rejoin->count);
     BR_ASSERT(rejoin->attempt_count > 0);
@@ -300,6 +318,8 @@ static bool is_worth_an_attempt(const struct br_status *s, const struct br_remem
     uint32_t entry = br_roll_find(&s->roll, member->name);
     enum bruit_status status =
         entry == BR_ROLL_NONE ? BRUIT_STATUS_NONE : (enum bruit_status)s->roll.entries[entry].status;
+    if (member->fate.is_own)
+        return entry == BR_ROLL_NONE && br_intents_find(&s->pruned, member->name) == NULL;
     if (entry == BR_ROLL_NONE && s->rejoin->listing_at == BRUIT_NEVER) /* it has left, or was removed */
         return false;
     if (has_our_address(s, member)) /* we would only reach ourselves */
@@ -313,9 +333,25 @@ static void attempt_rejoin(struct br_status *s, struct br_rejoin *rejoin, uint32
 {
     const struct br_remembered *member = &rejoin->members[index].member;
     struct bruit_join_target target = {.addr = member->addr, .name = member->name};
-    BR_TRACE(s->tracer, rejoining, .name = member->name, .addr = member->addr);
-    rejoin->attempt_count += br_host_attempt_join(s->host, &target, rejoin->flags, on_attempt_ended, index) == 0;
+    uint32_t number = member->fate.is_own ? BR_ATTEMPT_UNAWAITED : index;
+    if (number == index || rejoin->waited == 0) /* or a lone member would log it for ever */
+        BR_TRACE(s->tracer, rejoining, .name = member->name, .addr = member->addr);
+    int status = br_host_attempt_join(s->host, &target, rejoin->flags, on_attempt_ended, number);
+    rejoin->attempt_count += status == 0 && number == index;
     rejoin->attempt_at = br_time_add(bruit_host_now(s->host), REJOIN_PAUSE);
+}
+
+/* Reconnects try only listed members. Like them, a lone member never gives its former self up. */
+static void keep_former_selves(struct br_status *s, struct br_rejoin *rejoin)
+{
+    bool is_overdue = is_in_company(s) && rejoin->waited >= s->options.reconnect_timeout;
+    for (uint32_t i = rejoin->count; i-- > 0;) {
+        struct br_previous *previous = &rejoin->members[i];
+        if (previous->member.fate.is_own && !is_overdue && is_worth_an_attempt(s, &previous->member))
+            continue;
+        br_buf_drop(br_host_alloc(s->host), previous->name);
+        *previous = rejoin->members[--rejoin->count];
+    }
 }
 
 /*
@@ -326,12 +362,13 @@ static void end_rejoin_round(struct br_status *s, struct br_rejoin *rejoin)
 {
     bruit_time interval = bruit_host_config(s->host)->retry_interval;
     list_unknown_members(s, rejoin);
-    if (!rejoin->has_joined) {
+    if (!rejoin->has_joined && !rejoin->members[0].member.fate.is_own) {
         BR_TRACE(s->tracer, rejoin_failed, .count = rejoin->count);
         br_host_tell_search(s->host, rejoin->members[0].member.has_failed ? BR_SEARCH_FUTILE : BR_SEARCH_SILENT);
     }
-    if (rejoin->has_joined || is_in_company(s) || interval == 0 ||
-        rejoin->waited >= s->options.reconnect_timeout) {
+    if (rejoin->has_joined || is_in_company(s) || rejoin->waited >= s->options.reconnect_timeout)
+        keep_former_selves(s, rejoin);
+    if (rejoin->count == 0 || interval == 0) {
         br_rejoin_fini(s);
         return;
     }

@@ -17,6 +17,7 @@ struct br_fate {
     uint8_t cause;      /* enum bruit_cause; 0: it was not recorded */
     uint8_t evidence;   /* enum bruit_evidence */
     bool is_discounted; /* it did not count as out of reach */
+    bool is_own;        /* the disk is, or was, this member's own. Under another name it is our *former self* */
 };
 
 /* Does the member count as out of reach? Then we remember it however long ago it failed, because a partition may
@@ -55,8 +56,8 @@ bool br_remembered_find(const struct bruit_engine *engine, struct bruit_bytes na
 int br_remembered_begin(struct bruit_engine *engine, uint32_t join_flags, bruit_time now);
 /*
  * Adds a member, which is copied. Call it after the kv module has loaded its records, and before the next tick. Returns
- * 0, BRUIT_ENOMEM, BRUIT_EBUSY after that tick, or BRUIT_ECHANGED if the member is our former self, or too old or
- * too many to keep.
+ * 0, BRUIT_ENOMEM, BRUIT_EBUSY after that tick, or BRUIT_ECHANGED if the member has our name or address, or is too
+ * old or too many to keep.
  */
 int br_remembered_add(struct bruit_engine *engine, const struct br_remembered *member);
 

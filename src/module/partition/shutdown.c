@@ -45,7 +45,7 @@ void br_status_on_flush(void *self)
         if (s->roll.entries[entry].used)
             br_status_tell_stop(s, entry);
     for (size_t i = 0; br_rejoin_describe_unlisted(s, i, &member); i++)
-        if (br_roll_find(&s->roll, member.name) == BR_ROLL_NONE)
+        if (!member.fate.is_own && br_roll_find(&s->roll, member.name) == BR_ROLL_NONE)
             br_host_note_failed(s->host, member.name, &member.addr,
                                 member.has_failed && member.fate.cause == BRUIT_CAUSE_CRASHED ? BRUIT_NEVER : 0);
 }

@@ -67,11 +67,29 @@ static void test_the_listing_after_ten_seconds_ends_the_presumption(void **state
     }
 }
 
+static void test_a_former_self_is_neither_awaited_nor_listed_but_may_still_run(void **state)
+{
+    (void)state;
+    begin("");
+    remember("a", (struct br_remembered){.fate = {.is_own = true}});
+    begin_rejoin();
+    for (int hours = 0; hours < 2; hours++) {
+        assert_true(bruit_kv_is_synced(engine));
+        assert_false(bruit_is_cut_off(engine));
+        assert_int_equal(status_of("a"), BRUIT_STATUS_NONE);
+        assert_true(bruit_status_is_in_doubt(engine, br_bytes_text("a"))); /* so its values are not deleted */
+        assert_false(bruit_status_is_in_doubt(engine, br_bytes_text("b")));
+        world_run(w, 3600 * S);
+    }
+    assert_int_equal(sync_key(peer, "Unreached", NULL).count, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_a_remembered_member_is_presumed_lost_unless_it_has_ended_or_is_known),
         TEST(test_the_listing_after_ten_seconds_ends_the_presumption),
+        TEST(test_a_former_self_is_neither_awaited_nor_listed_but_may_still_run),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

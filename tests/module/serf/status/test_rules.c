@@ -660,7 +660,7 @@ static bool has_record(const char *key)
 static void test_remembered_members_that_stay_away_are_listed_with_their_fate(void **state)
 {
     const struct br_fate silent = {.cause = BRUIT_CAUSE_SILENT};
-    const struct br_fate settled = {BRUIT_CAUSE_SILENT, BRUIT_EVIDENCE_WITNESSED, true};
+    const struct br_fate settled = {BRUIT_CAUSE_SILENT, BRUIT_EVIDENCE_WITNESSED, true, false};
     struct bruit_reach reach;
     (void)state;
     options.reconnect_timeout = 100 * S;
