@@ -20,6 +20,9 @@ struct br_alloc *br_service_alloc(const struct bruit_engine *engine); /* for br_
 /* Whether that instance may change with its member's process although the store stays the same. */
 bool br_service_last_follows_process(const struct bruit_engine *engine);
 
+/* Deletes a record of another member, which restores it if it returns. False: the store cannot write now. */
+bool br_service_remove_foreign(struct bruit_engine *engine, struct bruit_bytes member, const char *id, bruit_time now);
+
 struct br_service_listener {
     /* A record with an ID comes or goes. The store is in mid-change, so the listener must not use the engine. */
     void (*on_record)(void *context, struct bruit_bytes member, struct bruit_bytes id);

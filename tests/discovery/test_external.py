@@ -201,3 +201,44 @@ def test_external_service_is_managed_by_opentofu(lab: Any) -> None:
         tofu("plan", "-detailed-exitcode")
     tofu("destroy", "-auto-approve")
     becomes(lambda: beta.read("bruit/keys")["Entries"], [])
+
+
+@discovery()
+def test_deregister_takes_a_failed_member_which_restores_its_own(lab: Any) -> None:
+    tokens = write_file(lab, "tokens", "write admin\nwrite web service:web\nwrite db service:db\nread look\n")
+    alpha = Node(lab)
+    guarded = Node(lab, "guarded", flags=["-http-token-file=" + tokens], join=alpha)
+    services = [{"name": "web", "id": "web-1"}, {"name": "db", "id": "web"}]
+    worker = Node(lab, "w1", flags=["-data-dir=" + folder(lab)], join=alpha, config={"services": services})
+
+    def ask(token: str, **fields: Any) -> Any:
+        return guarded.request("PUT", f"catalog/deregister?token={token}", {"Node": "W1", **fields})
+
+    def listed() -> Any:
+        return [sorted(node.read("catalog/services?token=admin")) for node in (alpha, guarded)]
+
+    def kill_worker() -> None:
+        becomes(listed, [["db", "web"]] * 2)
+        ask("admin", ServiceID="web-1").expect(400, "is a member")
+        worker.kill()
+        becomes(lambda: "w1" in bruit(guarded, "members", "-status=failed"), True)
+
+    kill_worker()
+    ask("web", ServiceID="web").expect(403, "service:db")
+    ask("web").expect(403, "removal of a member")
+    ask("look", ServiceID="web-1").expect(403)
+    ask("admin", CheckID="serfHealth").expect(400, "ServiceID")
+    ask("admin", ServcieID="web-1").expect(400, "whole node")
+    ask("admin", Datacenter="dc9").expect(500, "No path")
+    guarded.request("PUT", "catalog/register?token=admin", {**RDS, "Node": "w1"}).expect(400, "is a member")
+    same(listed(), [["db", "web"]] * 2)
+    watch = alpha.watch("health/service/web")
+    same([ask("web", ServiceID="web-1").json for _ in range(2)], [True, True])
+    watch.answer()
+    becomes(listed, [["db"]] * 2)
+    worker.start()
+    kill_worker()
+    same([ask("admin").json for _ in range(2)], [True, True])
+    becomes(lambda: (listed(), alpha.read("catalog/node/w1")), ([[], []], None))
+    worker.start()
+    becomes(listed, [["db", "web"]] * 2)

@@ -281,6 +281,8 @@ static void plan_removal(struct br_registration *plan, json_t *body)
     const char *check = service[0] != 0 ? "" : text_of(plan, body, "CheckID", BRUIT_SERVICE_ID_MAX);
     const char *prefix = BR_EXTERNAL_KEY(plan->node, service[0] != 0 ? service : NULL, "");
     struct br_external_path path;
+    plan->service_id = service;
+    plan->check_id = check;
     if (service[0] == 0 && check[0] == 0)
         refuse_stray_fields(plan, body);
     for (struct bruit_kv_entry entry = {0}; br_external_next(plan->engine, prefix, &entry, &path);)

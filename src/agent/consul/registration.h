@@ -7,6 +7,7 @@
 
 struct br_registration {
     const char *node, *node_id, *datacenter; /* in `file` */
+    const char *service_id, *check_id;       /* what a removal names: at most one of them is not "" */
     json_t *changes; /* keys in the order of writing: a string with the bytes of the value, or null for a delete */
     struct br_json_file file;
     struct br_schema_reader reader;

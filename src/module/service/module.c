@@ -3,7 +3,7 @@
  *
  *     the member                        its records are    and are deleted
  *     is alive                          shown              only by itself
- *     has failed                        see presence.c     no
+ *     has failed                        see presence.c     only on an operator's order
  *     has left                          hidden             by itself, or else by a sweep, unless it has joined since
  *     is not listed                     hidden             by a sweep, once it has been away for reconnect_timeout
  *     came back without this module     shown              by the first member that it answers
@@ -102,6 +102,16 @@ static void sweep_service_records(struct br_services *services)
             schedule_service_sweep(services);
     }
     services->review_at = 0; /* an absence ends with its last record */
+}
+
+bool br_service_remove_foreign(struct bruit_engine *engine, struct bruit_bytes member, const char *id, bruit_time now)
+{
+    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    struct br_service_key key;
+    BR_ASSERT(id[0] != 0); /* without the member's own record, which has its checks, the other services could pass */
+    br_service_key_make(&key, member, id);
+    bruit_host_input(services->host, now);
+    return br_service_delete(services, br_service_key_bytes(&key));
 }
 
 static void on_service_record(void *self, struct bruit_bytes key)
