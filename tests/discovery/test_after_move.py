@@ -88,6 +88,33 @@ client$ {GET}/status/peers | xargs; consul operator raft list-peers 2>&1 | grep 
 """)
 
 
+@discovery()
+def test_autopilot_is_unhealthy_until_a_failed_server_is_replaced(lab: Any) -> None:
+    agent = "consul agent -pid-file=pid -retry-interval=1s -retry-join=a"
+    health = (f"{GET}/operator/autopilot/health -w 'status:%{{http_code}}' | "
+              """grep -oE '^."Healthy[^[]*,|"failed"|status:.*' | xargs""")
+    new_site(lab).play(f"""
+a& {agent} -server -bootstrap-expect=3
+b& {agent} -server -bootstrap-expect=3
+c& {agent} -server -bootstrap-expect=3
+client& {agent}
+client$ {health}
+{{Healthy:true,FailureTolerance:1, status:200
+c$ kill -9 $(cat pid)
+a$ {health}
+{{Healthy:false,FailureTolerance:0, failed status:429
+client$ {health}
+{{Healthy:false,FailureTolerance:0, failed status:429
+d& {agent} -server -bootstrap-expect=3
+client$ {health}; consul members | grep -c failed
+{{Healthy:true,FailureTolerance:1, status:200
+1
+d$ kill -9 $(cat pid) $(cat ../a/pid) $(cat ../b/pid)
+client$ {health}
+{{Healthy:false,FailureTolerance:0, failed failed failed failed status:429
+""")
+
+
 @discovery(long=True)
 def test_a_host_is_forgotten_after_its_advertised_timeout(lab: Any) -> None:
     new_site(lab).play("""

@@ -8,17 +8,18 @@
 
 #include <stdlib.h>
 
-struct live_server {
+struct server {
     struct bruit_bytes name;
     char address[BRUIT_ADDR_TEXT_MAX]; /* with its ports.server */
-    bool is_self;
+    bool is_self, is_alive;
 };
 
 /* Sorted by name, so the leader is first. */
-struct live_servers {
+struct server_list {
     struct br_blob memory;
-    const struct live_server *items;
+    const struct server *items;
     size_t count;
+    uint64_t expected; /* the highest bootstrap_expect among them, or 0 */
 };
 
 uint16_t br_consul_server_port(const struct bruit_status_member *member)
@@ -36,33 +37,48 @@ uint16_t br_consul_server_port(const struct bruit_status_member *member)
     return is_port ? (uint16_t)port : BR_SERVER_PORT_DEFAULT;
 }
 
-static int compare_live_servers(const void *a, const void *b)
+/* Returns 0 if the member has no such number. */
+static uint64_t number_of_tag(const struct bruit_status_member *member, const char *tag)
 {
-    return br_bytes_compare(((const struct live_server *)a)->name, ((const struct live_server *)b)->name);
+    struct bruit_bytes value;
+    char text[24] = "";
+    uint64_t number;
+    if (br_serf_tags_find(member->meta, br_bytes_string(tag), &value))
+        (void)snprintf(text, sizeof text, "%.*s", BR_PRINT_BYTES(value));
+    return br_number_parse(text, &number) ? number : 0;
+}
+
+static int compare_servers(const void *a, const void *b)
+{
+    return br_bytes_compare(((const struct server *)a)->name, ((const struct server *)b)->name);
 }
 
 /* The caller releases `memory`. The list is empty if that has run out. */
-static struct live_servers list_live_servers(const struct br_agent *agent)
+static struct server_list list_servers(const struct br_agent *agent, enum bruit_status status)
 {
     struct br_blob memory = BR_BLOB_EMPTY;
     struct bruit_status_member member;
+    uint64_t expected = 0;
     for (size_t at = 0; bruit_status_next(agent->engine, &at, &member);) {
         member.addr.port = br_consul_server_port(&member);
-        if (member.status != BRUIT_STATUS_ALIVE || member.addr.port == 0)
+        if (member.status != status || member.addr.port == 0)
             continue;
-        struct live_server server = {.name = member.name, .is_self = member.is_self};
+        struct server server = {
+            .name = member.name, .is_self = member.is_self, .is_alive = status == BRUIT_STATUS_ALIVE};
+        uint64_t own = number_of_tag(&member, BR_SERVER_EXPECT_TAG);
+        expected = own > expected ? own : expected;
         br_addr_format(&member.addr, server.address);
         br_blob_add(&memory, br_bytes(&server, sizeof server));
     }
-    size_t count = memory.failed ? 0 : memory.size / sizeof(struct live_server);
+    size_t count = memory.failed ? 0 : memory.size / sizeof(struct server);
     if (count > 0)
-        qsort(memory.data, count, sizeof(struct live_server), compare_live_servers);
-    return (struct live_servers){memory, (const void *)memory.data, count};
+        qsort(memory.data, count, sizeof(struct server), compare_servers);
+    return (struct server_list){memory, (const void *)memory.data, count, expected};
 }
 
-static struct live_servers list_shown_servers(const struct br_agent *agent)
+static struct server_list list_shown_servers(const struct br_agent *agent, enum bruit_status status)
 {
-    return agent->options.consul != NULL ? list_live_servers(agent) : (struct live_servers){.memory = BR_BLOB_EMPTY};
+    return agent->options.consul != NULL ? list_servers(agent, status) : (struct server_list){.memory = BR_BLOB_EMPTY};
 }
 
 /* Scripts wait until the leader is not "", and then expect reads to work. */
@@ -73,7 +89,7 @@ static bool names_leader(const struct br_agent *agent)
 
 void br_consul_write_server_stats(struct br_json *json, const struct br_agent *agent)
 {
-    struct live_servers servers = list_live_servers(agent);
+    struct server_list servers = list_servers(agent, BRUIT_STATUS_ALIVE);
     bool has_leader = servers.count > 0 && names_leader(agent), is_leader = has_leader && servers.items[0].is_self;
     br_json_object(json, "consul");
     if (agent->options.is_server) {
@@ -95,7 +111,7 @@ void br_consul_write_server_stats(struct br_json *json, const struct br_agent *a
 /* Without a live server the agent still serves, so it names its own gossip address. */
 static void write_peers(struct br_http_request *request, size_t count_max)
 {
-    struct live_servers servers = list_shown_servers(request->agent);
+    struct server_list servers = list_shown_servers(request->agent, BRUIT_STATUS_ALIVE);
     for (size_t i = 0; i < servers.count && i < count_max; i++)
         br_json_string(&request->json, NULL, servers.items[i].address);
     if (servers.count == 0)
@@ -123,9 +139,9 @@ void br_consul_get_peers(struct br_http_request *request)
 /* ------------------------------------------------------------------ operator */
 
 /* Returns false if the request has been answered, or comes again. */
-static bool admit_operator_read(struct br_http_request *request, const struct live_servers *servers)
+static bool admit_operator_read(struct br_http_request *request, size_t server_count)
 {
-    if (servers->count == 0)
+    if (server_count == 0)
         br_consul_refuse(request, BR_LACKS_SERVERS);
     else if (!names_leader(request->agent))
         br_http_fail(request, 500, "No cluster leader: \"bruit doctor\" says what this agent waits for");
@@ -135,11 +151,11 @@ static bool admit_operator_read(struct br_http_request *request, const struct li
 }
 
 /* Opens the object of a server, and writes the fields that both views have. */
-static void begin_server(struct br_http_request *request, const struct live_servers *servers, size_t index,
+static void begin_server(struct br_http_request *request, const struct server_list *servers, size_t index,
                          const char *name_key)
 {
     BR_ASSERT(index < servers->count);
-    const struct live_server *server = &servers->items[index];
+    const struct server *server = &servers->items[index];
     char name[BRUIT_NAME_MAX + 1];
     (void)snprintf(name, sizeof name, "%.*s", BR_PRINT_BYTES(server->name));
     const struct br_catalog_node *node = br_catalog_find_node(br_agent_catalog(request->agent), name);
@@ -147,7 +163,7 @@ static void begin_server(struct br_http_request *request, const struct live_serv
     br_json_string(&request->json, "ID", node == NULL ? "" : node->id);
     br_json_text(&request->json, name_key, server->name);
     br_json_string(&request->json, "Address", server->address);
-    br_json_bool(&request->json, "Leader", index == 0);
+    br_json_bool(&request->json, "Leader", index == 0 && server->is_alive);
     br_json_bool(&request->json, "Voter", true);
 }
 
@@ -155,8 +171,8 @@ static void begin_server(struct br_http_request *request, const struct live_serv
 void br_consul_get_raft_configuration(struct br_http_request *request)
 {
     struct br_json *json = &request->json;
-    struct live_servers servers = list_shown_servers(request->agent);
-    if (admit_operator_read(request, &servers)) {
+    struct server_list servers = list_shown_servers(request->agent, BRUIT_STATUS_ALIVE);
+    if (admit_operator_read(request, servers.count)) {
         br_json_object(json, NULL);
         br_json_uint(json, "Index", 1);
         br_json_array(json, "Servers");
@@ -169,27 +185,43 @@ void br_consul_get_raft_configuration(struct br_http_request *request)
     br_blob_release(&servers.memory);
 }
 
-/* Rolling restarts wait for FailureTolerance, so it is that of a quorum among the live servers. */
+static void write_health_of_servers(struct br_http_request *request, const struct server_list *servers)
+{
+    struct br_json *json = &request->json;
+    for (size_t i = 0; i < servers->count; i++) {
+        begin_server(request, servers, i, "Name");
+        br_json_string(json, "SerfStatus", servers->items[i].is_alive ? "alive" : "failed");
+        br_json_string(json, "Version", BR_CONSUL_API_VERSION);
+        br_json_string(json, "LastContact", "0s");
+        br_json_uint(json, "LastTerm", 1);
+        br_json_uint(json, "LastIndex", 1);
+        br_json_bool(json, "Healthy", servers->items[i].is_alive);
+        br_json_string(json, "StableSince", "1970-01-01T00:00:00Z");
+        br_json_close(json);
+    }
+}
+
+/*
+ * A failed server stays listed for days, so it counts only until others have taken its place. Rolling restarts wait
+ * for FailureTolerance: how many live servers a quorum of the listed ones could spare.
+ */
 void br_consul_get_autopilot_health(struct br_http_request *request)
 {
     struct br_json *json = &request->json;
-    struct live_servers servers = list_shown_servers(request->agent);
-    if (admit_operator_read(request, &servers)) {
+    struct server_list live = list_shown_servers(request->agent, BRUIT_STATUS_ALIVE);
+    struct server_list failed = list_shown_servers(request->agent, BRUIT_STATUS_FAILED);
+    if (live.count > 0 && live.count >= live.expected)
+        failed.count = 0;
+    size_t quorum = (live.count + failed.count) / 2 + 1;
+    if (admit_operator_read(request, live.count + failed.count)) {
+        request->status = failed.count == 0 ? 200 : 429;
         br_json_object(json, NULL);
-        br_json_bool(json, "Healthy", true);
-        br_json_uint(json, "FailureTolerance", (servers.count - 1) / 2);
+        br_json_bool(json, "Healthy", failed.count == 0);
+        br_json_uint(json, "FailureTolerance", live.count > quorum ? live.count - quorum : 0);
         br_json_array(json, "Servers");
-        for (size_t i = 0; i < servers.count; i++) {
-            begin_server(request, &servers, i, "Name");
-            br_json_string(json, "SerfStatus", "alive");
-            br_json_string(json, "Version", BR_CONSUL_API_VERSION);
-            br_json_string(json, "LastContact", "0s");
-            br_json_uint(json, "LastTerm", 1);
-            br_json_uint(json, "LastIndex", 1);
-            br_json_bool(json, "Healthy", true);
-            br_json_string(json, "StableSince", "1970-01-01T00:00:00Z");
-            br_json_close(json);
-        }
+        write_health_of_servers(request, &live);
+        write_health_of_servers(request, &failed);
     }
-    br_blob_release(&servers.memory);
+    br_blob_release(&live.memory);
+    br_blob_release(&failed.memory);
 }

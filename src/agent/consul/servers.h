@@ -12,6 +12,9 @@
 
 /* A server gossips another ports.server in this tag. With Consul's tag "port", Consul would take it for its own. */
 #define BR_SERVER_PORT_TAG "server_at"
+
+/* A server's bootstrap_expect, if that is above 1. Clients answer for the servers, and lack the setting. */
+#define BR_SERVER_EXPECT_TAG "expect"
 #define BR_SERVER_PORT_DEFAULT 8300
 
 /* The member's ports.server, or 0 if it is no server. */

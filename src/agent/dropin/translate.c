@@ -483,6 +483,10 @@ static void translate_role(struct translation *t)
     if (!is_server)
         return;
     add_consul_service(t);
+    long long expected = br_setting_number(t->settings, "bootstrap_expect");
+    if (expected > 1)
+        check_memory(t, br_values_add(&options->tags,
+                                      derive_text(t, "bootstrap_expect", BR_SERVER_EXPECT_TAG "=%lld", expected)));
     unsigned port = read_port(t, "ports.server");
     if (port != BR_SERVER_PORT_DEFAULT)
         check_memory(t, br_values_add(&options->tags, derive_text(t, "ports.server", BR_SERVER_PORT_TAG "=%u", port)));
