@@ -26,9 +26,8 @@ CANNOT_RUN = 77
 ISOLATED = ["unshare", "--map-root-user", "--net", "--pid", "--mount-proc", "--kill-child",
             "sh", "-c", 'ip link set lo up && "$@"', "sh"]
 
-# The tests run `consul agent -config-file FILE`. Each file switches the mesh on, which bruit refuses.
+# The tests run `consul agent -config-file FILE`.
 CONSUL = """#!/bin/sh
-sed -i 's/,"connect":{"ca_config":{[^}]*},"enabled":true}//' "$3"
 exec "$BRUIT" consul "$@"
 """
 

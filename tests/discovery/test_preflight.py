@@ -23,7 +23,6 @@ SHOWN = {
     "cloud": {"Cloud": {"ResourceID": "cluster1"}},
     "config_entries.bootstrap": {"ConfigEntryBootstrap": [{"Kind": "proxy-defaults"}]},
     "connect.enable_mesh_gateway_wan_federation": {"ConnectMeshGatewayWANFederationEnabled": True},
-    "connect.enabled": {"ConnectEnabled": True, "DevMode": False},
     "http_config.block_endpoints": {"HTTPBlockEndpoints": ["/v1/kv"]},
     "primary_datacenter": {"PrimaryDatacenter": "far"},
     "primary_gateways": {"PrimaryGateways": ["127.0.0.5:443"]},
@@ -82,7 +81,7 @@ def test_preflight_blocks_each_running_setting_that_the_start_refuses(lab: Any) 
 
 
 @discovery()
-def test_preflight_does_not_block_a_mesh_that_is_only_on_by_default(lab: Any) -> None:
+def test_preflight_does_not_block_a_mesh_without_sidecars(lab: Any) -> None:
     answers: Any = {"catalog/services": {}, "catalog/datacenters": ["dc1"]}
 
     def is_blocked(version: str, text: str = "") -> bool:
@@ -93,8 +92,9 @@ def test_preflight_does_not_block_a_mesh_that_is_only_on_by_default(lab: Any) ->
 
     with mock_consul(lab, answers) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        same([is_blocked(version) for version in ("1.9.17", "1.13.9", "1.14.0", "2.0.0")], [True, True, False, False])
-        same(is_blocked("1.14.0", "connect { enabled = true }"), True)
+        same([is_blocked(version) for version in ("1.9.17", "1.13.9", "1.14.0", "2.0.0")], [False] * 4)
+        same(is_blocked("1.14.0", "connect { enabled = true }"), False)
+        same(is_blocked("1.14.0", 'service { name = "a" connect { sidecar_service {} } }'), True)
         server.shutdown()
 
 
@@ -170,6 +170,8 @@ def test_validate_gives_the_warnings_of_the_start(lab: Any) -> None:
             ('encrypt = "AAAAAAAAAAAAAAAAAAAAAA=="', "overrides", True),
             ('encrypt = "Z2dnZ2dnZ2dnZ2dnZ2dnZw=="', "Warning", False),
             ('client_addr = "0.0.0.0"', "without a token", True),
+            ("connect { enabled = true }", "no service mesh", True),
+            ('connect { enabled = "false" }', "no service mesh", False),
             ("ports { http = -1 }", "cannot reach this agent", True)):
         (data / "a.hcl").write_text(f'data_dir = "{data}"\n{text}\n')
         code, _, error = lab.command("ours", "consul", "validate", str(data / "a.hcl"))

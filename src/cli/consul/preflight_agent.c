@@ -39,7 +39,6 @@ static const struct running_setting {
     {"AutoEncryptTLS", "auto_encrypt.tls", false},
     {"Cloud.ResourceID", "cloud.resource_id", false},
     {"ConfigEntryBootstrap", "config_entries.bootstrap", false},
-    {"ConnectEnabled", "connect.enabled", false},
     {"ConnectMeshGatewayWANFederationEnabled", "connect.enable_mesh_gateway_wan_federation", false},
     {"DNSAltDomain", "alt_domain", false},
     {"DNSDomain", "domain", false},
@@ -114,15 +113,6 @@ static bool is_set_by_file(const json_t *settings, const char *key)
     return br_schema_has(json_object_get(settings, key), "line");
 }
 
-/* Consul turns the mesh on by itself with -dev, and always since 1.14. bruit does not, so it would start. */
-static bool has_mesh_by_default(const json_t *self)
-{
-    char *rest;
-    long major = strtol(br_schema_text(json_object_get(self, "Config"), "Version"), &rest, 10);
-    return json_is_true(find_running_field(self, "DebugConfig.DevMode")) || major > 1 ||
-           (major == 1 && *rest == '.' && strtol(rest + 1, NULL, 10) >= 14);
-}
-
 /*
  * Writes one line of HCL: all that the agent runs with, or only what its files may rely on. It overrides the files, so
  * it leaves out what a file has set in `spared`, which may be NULL.
@@ -136,8 +126,7 @@ static void print_running_settings(struct br_blob *out, const json_t *self, bool
         br_blob_text(out, "encrypt = \"AAAAAAAAAAAAAAAAAAAAAA==\" ");
     for (size_t i = 0; i < sizeof running_settings / sizeof running_settings[0]; i++) {
         const struct running_setting *setting = &running_settings[i];
-        bool is_implied = strcmp(setting->field, "ConnectEnabled") == 0 && has_mesh_by_default(self);
-        if (!is_implied && (setting->affects_files || !is_for_files) && !is_set_by_file(spared, setting->key))
+        if ((setting->affects_files || !is_for_files) && !is_set_by_file(spared, setting->key))
             print_running_setting(out, setting->key, find_running_field(config, setting->field));
     }
     if (is_for_files)

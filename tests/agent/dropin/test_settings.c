@@ -176,7 +176,7 @@ static void test_one_line_names_all_that_is_not_needed(void **state)
                         "");
     assert_string_equal(br_blob_string(&notes),
                         "Not needed without servers: -bootstrap, raft_protocol, "
-                        "ports.grpc_tls, telemetry.disable_compat_1.9\n");
+                        "ports.grpc_tls, connect.enabled, telemetry.disable_compat_1.9\n");
     assert_string_equal(READ("-hcl=ui_dir=\"x\""), "");
     assert_has(br_blob_string(&notes), "'ui_dir' in line 1 of '-hcl' has no effect");
     assert_string_equal(READ("-hcl=tls_name=\"x\" syslog_facility=\"DAEMON\""), "");
@@ -207,8 +207,9 @@ static void test_each_refusal_names_its_cause(void **state)
         {"acl_datacenter = \"dc1\"", "turns ACLs on"},
         {"partition = \"default\" segment = \"\" primary_datacenter = \"\"", ""},
         {"acl_datacenter = \"dc1\" acl { enabled = false, default_policy = \"deny\" }", ""},
-        {"connect { enabled = true }\nretry_join_wan = [\"a\"]", "no service mesh"},
-        {"connect { enabled = true }\nretry_join_wan = [\"a\"]",
+        {"connect { enabled = true }", ""},
+        {"connect { enabled = true } service { name = \"a\" connect { sidecar_service {} } }", "mesh"},
+        {"acl { enabled = true }\nretry_join_wan = [\"a\"]",
          "line 2 of '-hcl' is refused: bruit has no federation"},
         {"primary_datacenter = \"other\"", "differs from datacenter"},
         {"primary_datacenter = \"DC1\"", ""},
@@ -258,7 +259,7 @@ static void test_no_mistake_hides_another(void **state)
     static const char *const parts[] = {"'script' is not supported",
                                         "invalid config key nonsense",
                                         "no ACL",
-                                        "no service mesh",
+                                        "steer a service mesh",
                                         "no federation",
                                         "no audit log",
                                         "asks no cloud",
@@ -267,8 +268,9 @@ static void test_no_mistake_hides_another(void **state)
     (void)state;
     const char *result =
         READ("-hcl=check { name = \"a\" script = \"true\" interval = \"1s\" } nonsense = 1",
-             "-hcl=acl { enabled = true } connect { enabled = true } audit { enabled = true }", "-join-wan=a",
-             "-retry-join=provider=aws", "-segment=a", "-dns-port=70000");
+             "-hcl=acl { enabled = true } config_entries { bootstrap = [{ kind = \"a\" }] }",
+             "-hcl=audit { enabled = true }", "-join-wan=a", "-retry-join=provider=aws", "-segment=a",
+             "-dns-port=70000");
     br_blob_text(&notes, result); /* what does not fit into the error is a note */
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
         assert_has(br_blob_string(&notes), parts[i]);
