@@ -242,3 +242,23 @@ def test_deregister_takes_a_failed_member_which_restores_its_own(lab: Any) -> No
     becomes(lambda: (listed(), alpha.read("catalog/node/w1")), ([[], []], None))
     worker.start()
     becomes(listed, [["db", "web"]] * 2)
+
+
+@discovery()
+def test_external_check_with_a_definition_is_named(lab: Any) -> None:
+    alpha, beta = cluster(lab, 2)
+
+    def named() -> Any:
+        return [row["who"] for row in beta.read("bruit/doctor")["findings"] if row["id"] == "unrun-check"]
+
+    empty = {"HTTP": "", "TCP": "", "Header": None, "Interval": "0s", "Timeout": "0s"}
+    for status in ("passing", "warning"):
+        register(alpha, Service=DB, Checks=[
+            {"Name": "sql", "ServiceID": "db", "Status": status, "Definition": {"TCP": "10.9.0.7:5432"}},
+            {"Name": "h2", "Definition": {"H2PING": "10.9.0.7:443", "Interval": "5s"}},
+            {"Name": "pushed"}, {"Name": "from-go", "Definition": empty}])
+    becomes(named, ["h2 on rds, sql on rds"])
+    assert "Warning: h2 on rds, sql on rds: nobody runs" in bruit(beta, "doctor")
+    becomes(lambda: [line.split('"')[1] for line in alpha.log_since(0, "Nobody runs .* node rds")], ["sql", "h2"])
+    alpha.put("catalog/deregister", {"Node": "rds"})
+    becomes(named, [])

@@ -81,6 +81,13 @@ static bool decode_external(struct bruit_bytes value, const char *id, size_t che
            out->service.check_count == check_count;
 }
 
+const char *br_external_definition(struct bruit_bytes value)
+{
+    struct br_decoded_service check;
+    bool has_one = decode_external(value, "", 1, &check) && check.service.address_count > 0;
+    return has_one ? check.service.addresses[0].address : "";
+}
+
 const char *br_tagged_address(const struct bruit_service_address *addresses, size_t count, const char *tag)
 {
     for (size_t i = 0; i < count; i++)

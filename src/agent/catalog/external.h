@@ -65,6 +65,9 @@ struct br_external_space {
 const struct bruit_service *br_external_read(const struct bruit_engine *engine, const char *node, const char *id,
                                              struct br_external_space *space);
 
+/* The JSON of the definition in the record of a check, or "". It points into `value`. */
+const char *br_external_definition(struct bruit_bytes value);
+
 /* The address with this tag, or "". */
 const char *br_tagged_address(const struct bruit_service_address *addresses, size_t count, const char *tag);
 

@@ -473,6 +473,7 @@ void br_consul_write_records(struct br_http_request *request, json_t *changes, b
     }
     request->on_close = free_kv_write;
     write->may_miss = may_miss;
+    br_consul_log_unrun_checks(request->agent, changes);
     br_json_bool(&request->json, NULL, true);
     br_http_suspend(request, &consul->kv_writes, 0, NULL);
     json_object_foreach(changes, key, change)

@@ -154,6 +154,9 @@ void br_diagnose_setup(struct br_diagnosis *diagnosis, struct br_reply stats)
     struct bruit_bytes not_applied = br_reply_text(br_reply_field(stats, "reload"), "not_applied");
     struct bruit_bytes placeholder = br_reply_text(br_reply_field(stats, "placeholder"), "token");
     struct bruit_bytes changed_file = br_reply_text(br_reply_field(stats, "unapplied"), "file");
+    struct bruit_bytes unrun = br_reply_text(br_reply_field(stats, "unrun"), "checks");
+    if (unrun.size > 0)
+        br_diagnosis_add(diagnosis, BR_FAULT_UNRUN_CHECK, "%.*s", BR_PRINT_BYTES(unrun));
     if (placeholder.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_PLACEHOLDER, "%.*s", BR_PRINT_BYTES(placeholder));
     if (changed_file.size > 0 && not_applied.size == 0)

@@ -289,6 +289,11 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"no-effect", "these settings have no effect",
          "The agent runs as if they were not there, so it may be slower or less protected than its files suggest.",
          "Add what they need, or remove them."},
+    [BR_FAULT_UNRUN_CHECK] =
+        {"unrun-check", "nobody runs these checks of external nodes",
+         "Each keeps the status of its last catalog/register, also if its target is down. consul-esm does not work.",
+         "Define the service at an agent, with its address and check. Or let a monitor register each new status, and "
+         "leave the Definition out."},
     [BR_FAULT_OPEN_RPC] =
         {"open-rpc", "the RPC needs no token at this address",
          "Every host that reaches it may read the gossip keys, change all data, and stop this agent.",
