@@ -670,6 +670,42 @@ a/new:d
 """)
 
 
+@discovery(long=True)
+def test_external_services_move_from_consul_and_back(lab: Any) -> None:
+    node = {"Node": "rds", "Address": "10.9.0.7", "NodeMeta": {"cloud": "yes"}, "TaggedAddresses": {"wan": "192.0.2.1"}}
+    first = {**node, "Service": {"Service": "db", "Port": 5432, "Tags": ["main"], "Meta": {"engine": "pg"}}, "Checks": [
+        {"Name": "ping", "Status": "passing"},
+        {"Name": "sql", "ServiceID": "db", "Status": "warning", "Definition": {"TCP": "db:5432", "Interval": "5s"}}]}
+    later = {"Node": "mq", "Address": "mq.example.com", "Service": {"Service": "queue"},
+             "Check": {"Name": "from-go", "Definition": {"GRPC": "", "TCPUseTLS": False, "Header": {"a": ["b"]}}}}
+    facts = (f"{API}/health/service/db | grep -oE 'cloud|192.0.2.1|engine|:5432,|db:5432|5s|passing|warning' | "
+             "LC_ALL=C sort | xargs\n192.0.2.1 5s :5432, cloud db:5432 engine passing warning")
+    save, load = inline_code(PAGE, "bruit consul catalog export >"), inline_code(PAGE, "bruit consul catalog import")
+    Site(lab, real_consul()).play(f"""
+old& consul {SERVER} > log
+old$ {PUT}/catalog/register -d '{json.dumps(first)}' && {save}
+new& bruit consul {SERVER} > log
+new$ bruit consul kv export && cp ../old/external.json .
+[]
+new$ {load}
+Imported 2 of 2 nodes and services
+new$ {facts}
+new$ bruit consul kv export 2>&1 > keys.json | grep -o 'leaves out the external'; bruit consul kv export a/
+leaves out the external
+[]
+new$ {PUT}/catalog/register -d '{json.dumps(later)}' && {save} && cp external.json ../old
+old$ {PUT}/catalog/deregister -d '{{"Node": "rds", "ServiceID": "db"}}' && {load} && consul catalog services | xargs
+Imported 4 of 4 nodes and services
+consul db queue
+old$ {facts}
+new$ bruit consul catalog import '[{{"key": "a"}}]' 2>&1 | grep -o 'write a list'
+write a list
+new$ bruit consul catalog import '[{{"Node": "new"}}, {json.dumps(later)}]' 2> errors; echo $?
+Imported 1 of 2 nodes and services
+1
+""")
+
+
 @discovery()
 def test_a_start_that_fails_to_join_does_not_use_up_the_takeover(lab: Any) -> None:
     """Consul runs on after that start: a service goes, another comes, and the node's maintenance ends."""

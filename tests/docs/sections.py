@@ -158,6 +158,9 @@ def run_beside_consul(network: Lan, agent: str) -> None:
     host.run("curl -fsS localhost:9500/v1/agent/members      # prints 9301")
     host.run(inline_code("operating/from-consul.md", "consul kv export |"))
     host.run("bruit kv get colour      # prints green")
+    host.run("""curl -fsS -X PUT localhost:8500/v1/catalog/register -d '{"Node": "rds", "Address": "10.9.0.7"}'""")
+    host.run(inline_code("operating/from-consul.md", "bruit consul catalog export |"))
+    host.run("curl -fsS localhost:9500/v1/catalog/nodes      # prints rds")
 
 
 @follows("from-consul.md", "Addresses")

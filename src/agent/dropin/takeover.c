@@ -449,7 +449,7 @@ void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
         &agent->log,
         "Took over from Consul's files in %s, which stay untouched: services %zu, checks %zu, maintenance "
         "%zu. Its keys were not taken over: move them with \"consul kv export\" and \"consul kv import\"; "
-        "see " BR_CONSUL_PAGE,
+        "for external services too, see " BR_CONSUL_PAGE,
         data_dir, tally.services, tally.checks, tally.maintenance);
     *takeover = (struct br_takeover){.agent = agent,
                                      .is_complete = is_complete,

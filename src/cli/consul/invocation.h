@@ -112,6 +112,15 @@ int br_autocomplete_set(bool is_wanted);
 /* catalog.c */
 br_invocation_fn br_invoke_members, br_invoke_datacenters, br_invoke_nodes, br_invoke_services, br_invoke_peers;
 
+/* external.c */
+br_invocation_fn br_invoke_catalog_export, br_invoke_catalog_import;
+
+/* The nodes without an agent, by name. The caller frees them. Returns NULL with the cause in call->why. */
+json_t *br_invocation_external_nodes(struct br_invocation *call);
+
+/* kv.c: reads the JSON that the first word stands for. The caller frees it. Returns NULL after an error. */
+json_t *br_invocation_read_export(struct br_invocation *call);
+
 /* kv.c */
 br_invocation_fn br_invoke_kv_get, br_invoke_kv_put, br_invoke_kv_delete, br_invoke_kv_export,
     br_invoke_kv_import;

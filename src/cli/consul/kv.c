@@ -109,6 +109,16 @@ static bool fetch_export_page(struct br_invocation *call, struct br_blob *last, 
     }
 }
 
+/* An export of all keys is easily taken for a copy of all data. */
+static void warn_of_external_nodes(struct br_invocation *call)
+{
+    json_t *nodes = br_invocation_external_nodes(call);
+    if (nodes == NULL || json_object_size(nodes) > 0)
+        (void)br_invocation_fail("Warning: the export leaves out %s external nodes and their services: "
+                                 "\"bruit consul catalog export\" prints them", nodes == NULL ? "any" : "the");
+    json_decref(nodes);
+}
+
 /* After an error the list stays open, so that no import takes it for a whole one. */
 int br_invoke_kv_export(struct br_invocation *call)
 {
@@ -134,6 +144,8 @@ int br_invoke_kv_export(struct br_invocation *call)
         (void)br_invocation_fail("Warning: the agent %s, so the export may lack writes", br_caveat_clause(worst));
     if (is_sound && call->is_filtered)
         (void)br_invocation_fail("Warning: the export has only the keys within the scopes of its token");
+    else if (is_sound && key_argument(call)[0] == 0)
+        warn_of_external_nodes(call);
     if (is_sound && hidden > 0)
         (void)br_invocation_fail("Warning: the export lacks values that are hidden while their owner is away: %" PRIu64
                                  " in the whole store. Take another when the owner is back",
@@ -291,22 +303,25 @@ static void escape_utf16(struct br_blob *text)
     *text = plain;
 }
 
-int br_invoke_kv_import(struct br_invocation *call)
+json_t *br_invocation_read_export(struct br_invocation *call)
 {
     struct br_blob text = BR_BLOB_EMPTY;
-    if (call->word_count == 0)
-        return br_invocation_fail("Error! Missing DATA argument");
-    bool is_read = br_invocation_read_data(call->words[0], BR_DATA_EXPORT, &text);
+    bool is_read = call->word_count == 0 ? br_invocation_fail("Error! Missing DATA argument") == 0
+                                         : br_invocation_read_data(call->words[0], BR_DATA_EXPORT, &text);
     escape_utf16(&text);
     json_t *entries = is_read ? br_invocation_parse(br_blob_bytes(&text), call->why) : NULL;
     br_blob_release(&text);
-    if (entries == NULL)
-        return !is_read ? 1
-                        : br_invocation_fail(
-                              "Cannot unmarshal data: %s%s", call->why,
-                              strchr("@-[", call->words[0][0]) != NULL ? "" : ": write @FILE for a file");
+    if (is_read && entries == NULL)
+        (void)br_invocation_fail("Cannot unmarshal data: %s%s", call->why,
+                                 strchr("@-[", call->words[0][0]) != NULL ? "" : ": write @FILE for a file");
+    return entries;
+}
+
+int br_invoke_kv_import(struct br_invocation *call)
+{
+    json_t *entries = br_invocation_read_export(call);
     call->waits_at_429 = true;
-    int code = import_entries(call, entries);
+    int code = entries == NULL ? 1 : import_entries(call, entries);
     json_decref(entries);
     return code;
 }
