@@ -482,7 +482,6 @@ BLOCKS   keys
 BLOCKS   locks
 BLOCKS   sessions
 BLOCKS   queries
-BLOCKS   nodes
 BLOCKS   mesh
 BLOCKS   checks
 BLOCKS   files

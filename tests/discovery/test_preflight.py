@@ -207,3 +207,39 @@ def test_preflight_names_the_commands_of_checks_and_watches_that_bruit_lacks(lab
                 same(named(config), (2 if wanted else 0, wanted))
         same(named({"watches": [{"type": "nodes", "handler": "consul exec a"}] * 12}), (2, ["exec"] * 12))
         server.shutdown()
+
+
+@discovery()
+def test_preflight_blocks_nothing_that_bruit_serves(lab: Any) -> None:
+    agent = {"Config": {"NodeName": "a", "Datacenter": "dc1"}, "DebugConfig": {"DevMode": True, "ACLsEnabled": False}}
+    answers: Any = {}
+
+    def blocks(more: Any, text: str = "") -> Any:
+        answers.clear()
+        answers.update({"catalog/services": {}, "catalog/datacenters": ["dc1"], "agent/self": agent,
+                        "agent/members": [{"Name": "a"}], "catalog/nodes": [{"Node": "a"}, {"Node": "rds"}], **more})
+        code, out, _ = lab.command("ours", "consul", "preflight", f"-http-addr={lab.block.address(1)}:8500",
+                                   write_file(lab, "a.hcl", text))
+        assert code != 1 and "catalog export" in out, out
+        return re.findall(r"(?m)^BLOCKS +(\w+)", out)
+
+    def query(name: str, kind: str = "", **service: Any) -> Any:
+        return blocks({"query": [{"Name": name, "Template": {"Type": kind}, "Service": service}]})
+
+    def store(key_size: int, notes_size: int) -> Any:
+        keys = [{"Key": str(n), "Value": base64.b64encode(bytes(key_size)).decode()} for n in range(4)]
+        return blocks({"kv/": keys, "health/state/any": [{"Node": "a", "Notes": "n" * notes_size}]},
+                      'kv_memory = "1MiB"')
+
+    with mock_consul(lab, answers) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        same([blocks({"health/state/any": [{"Node": node, "Type": "udp"}]}) for node in ("rds", "a")], [[], ["checks"]])
+        same([query("web", Service="web"), query("", "name_prefix_match", Service="${name.full}")], [[], []])
+        same([query("near", Service="web"), query("web", Service="web", Tags=["main"]),
+              query("web", Service="web", OnlyPassing=True), query("web", "name_prefix_match", Service="web"),
+              query("geo-", "name_prefix_match", Service="${name.suffix}")], [["queries"]] * 5)
+        same([store(260000, 50000), store(260000, 90000), store(265000, 0)], [[], ["memory"], ["memory"]])
+        verifying = {"agent/self": {**agent, "DebugConfig": {"DevMode": True, "ACLsEnabled": False,
+                                                             "VerifyOutgoing": True}}}
+        same([blocks(verifying, text) for text in ('encrypt = "Z2dnZ2dnZ2dnZ2dnZ2dnZw=="', "")], [[], ["flags"]])
+        server.shutdown()

@@ -27,6 +27,7 @@ struct br_preflight {
     unsigned blocker_count, unknown_count;
     bool uses[BR_USES_COUNT];
     bool may_see_part; /* ACLs may hide entries from the checks */
+    bool is_protected; /* the files give bruit a gossip key, or require TLS between agents */
     size_t definition_counts[3]; /* the services, checks and watches in the files that were tried */
     json_t *checks, *watches; /* owned: the definitions with which bruit would start; or NULL */
     uint64_t kv_memory; /* with the agent's files */

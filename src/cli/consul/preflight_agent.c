@@ -23,6 +23,8 @@
 /* How the start cites a setting that we have given it. */
 #define OUR_PLACE " in line 1 of '-hcl'"
 
+#define ZERO_KEY "encrypt = \"AAAAAAAAAAAAAAAAAAAAAA==\" "
+
 /*
  * Consul does not show its flags, but the settings that result from them, in "DebugConfig" of agent/self. The names are
  * those of Consul 1.7 and 1.16. A test demands a row for each key that consul_keys.def refuses.
@@ -123,7 +125,7 @@ static void print_running_settings(struct br_blob *out, const json_t *self, bool
                  *gossip = json_object_get(json_object_get(self, "Stats"), "serf_lan");
     /* Consul hides its key. Some settings are refused without any, so one of zeros stands in for it. */
     if (strcmp(br_schema_text(gossip, "encrypted"), "true") == 0 && !is_set_by_file(spared, "encrypt"))
-        br_blob_text(out, "encrypt = \"AAAAAAAAAAAAAAAAAAAAAA==\" ");
+        br_blob_text(out, ZERO_KEY);
     for (size_t i = 0; i < sizeof running_settings / sizeof running_settings[0]; i++) {
         const struct running_setting *setting = &running_settings[i];
         if ((setting->affects_files || !is_for_files) && !is_set_by_file(spared, setting->key))
@@ -182,6 +184,8 @@ static void inspect_start(void *context, const struct br_options *options)
                              json_object_size(json_object_get(set, "checks")),
                              json_array_size(br_setting(options->consul, "watches"))};
     memcpy(preflight->definition_counts, counts, sizeof counts);
+    preflight->is_protected =
+        options->encrypt != NULL || strcmp(br_setting_text(options->consul, "tls_mode"), "require") == 0;
     keep_checks(preflight, set);
     if (preflight->watches == NULL) /* the files are tried first */
         preflight->watches = json_incref(br_setting(options->consul, "watches"));
@@ -192,6 +196,8 @@ static void try_start(struct br_preflight *preflight, const json_t *self, struct
 {
     struct br_blob hcl = BR_BLOB_EMPTY;
     print_running_settings(&hcl, self, paths.count > 0, NULL);
+    if (paths.count == 0 && preflight->is_protected && strstr(br_blob_string(&hcl), ZERO_KEY) == NULL)
+        br_blob_text(&hcl, ZERO_KEY); /* or verify_incoming would be refused for what only the files have */
     struct br_trial_start start = {.paths = paths,
                                    .hcl = br_blob_string(&hcl),
                                    .note = keep_start_error,

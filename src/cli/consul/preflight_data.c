@@ -9,6 +9,7 @@
 #include <bruit/kv.h>
 
 #include <inttypes.h>
+#include <strings.h>
 
 /* kv_memory allows one key for so many bytes. */
 #define BYTES_PER_KEY 64
@@ -183,15 +184,31 @@ static void check_store(struct br_preflight *preflight)
 
 /* ------------------------------------------------------------------ the catalogue */
 
+/* bruit answers NAME.query.consul and query/NAME/execute for each service, but knows no filter of a stored query. */
+static bool is_built_in(const json_t *query)
+{
+    const json_t *service = json_object_get(query, "Service"), *template = json_object_get(query, "Template");
+    const char *name = br_schema_text(query, "Name"), *target = br_schema_text(service, "Service");
+    bool is_named = br_schema_text(template, "Type")[0] == 0
+                        ? strcasecmp(name, target) == 0
+                        : br_word_is_one_of(target, name[0] == 0 ? "${name.full}|${name.suffix}" : "${name.full}");
+    return is_named && json_array_size(json_object_get(service, "Tags")) == 0 &&
+           json_array_size(json_object_get(service, "IgnoreCheckIDs")) == 0 &&
+           json_object_size(json_object_get(service, "NodeMeta")) == 0 &&
+           json_object_size(json_object_get(service, "ServiceMeta")) == 0 &&
+           !json_is_true(json_object_get(service, "OnlyPassing")) && !json_is_true(json_object_get(service, "Connect"));
+}
+
 static void check_queries(struct br_preflight *preflight)
 {
     json_t *queries = br_preflight_ask(preflight, "query", "", JSON_ARRAY);
     for (size_t i = 0; i < json_array_size(queries); i++) {
         const json_t *query = json_array_get(queries, i);
         const char *name = br_schema_text(query, "Name");
-        br_preflight_block(preflight, "the prepared query \"%s\", for the service %s",
-                           name[0] != 0 ? name : "(no name)",
-                           br_schema_text(json_object_get(query, "Service"), "Service"));
+        (is_built_in(query) ? br_preflight_note : br_preflight_block)(
+            preflight, "the prepared query \"%s\", for the service %s%s", name[0] != 0 ? name : "(no name)",
+            br_schema_text(json_object_get(query, "Service"), "Service"),
+            is_built_in(query) ? ": bruit answers it by name, but not by ID, with the nearest zone's instances" : "");
     }
     json_decref(queries);
     br_preflight_report(
@@ -200,7 +217,8 @@ static void check_queries(struct br_preflight *preflight)
         "?filter. Then delete the queries.");
 }
 
-static void check_nodes(struct br_preflight *preflight)
+/* `external` gets the names of the nodes without an agent. */
+static void check_nodes(struct br_preflight *preflight, json_t *external)
 {
     char content[60];
     json_t *nodes = br_preflight_ask(preflight, "catalog/nodes", "", JSON_ARRAY);
@@ -211,18 +229,17 @@ static void check_nodes(struct br_preflight *preflight)
     preflight->stored_size += json_dumpb(nodes, NULL, 0, JSON_COMPACT);
     for (size_t i = 0; members != NULL && i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
-        if (!br_schema_has(names, br_schema_text(node, "Node")))
-            br_preflight_block(preflight, "the external node %s at %s", br_schema_text(node, "Node"),
-                               br_schema_text(node, "Address"));
+        if (br_schema_has(names, br_schema_text(node, "Node")))
+            continue;
+        (void)json_object_set_new(external, br_schema_text(node, "Node"), json_true()); /* or its checks may block */
+        br_preflight_note(preflight, "the external node %s at %s: move it with \"bruit consul catalog export\"",
+                          br_schema_text(node, "Node"), br_schema_text(node, "Address"));
     }
     (void)snprintf(content, sizeof content, "%zu, each with an agent", json_array_size(nodes));
     json_decref(nodes);
     json_decref(members);
     json_decref(names);
-    br_preflight_report(
-        preflight, "nodes", content,
-        "The move does not copy them. Deregister them, and repeat their catalog/register or \"terraform apply\" "
-        "after the move.");
+    br_preflight_report(preflight, "nodes", content, "");
 }
 
 static bool is_of_mesh(const json_t *service)
@@ -302,7 +319,7 @@ static void check_services(struct br_preflight *preflight)
     json_decref(instances);
 }
 
-static void check_health_checks(struct br_preflight *preflight)
+static void check_health_checks(struct br_preflight *preflight, const json_t *external)
 {
     char kinds[BR_CHECK_LIST_MAX], advice[BR_WHY_MAX];
     json_t *checks = br_preflight_ask(preflight, "health/state/any", "", JSON_ARRAY);
@@ -314,6 +331,8 @@ static void check_health_checks(struct br_preflight *preflight)
         if (strncmp(br_schema_text(check, "Notes"), "RabbitMQ Consul-based peer discovery", 36) == 0) {
             preflight->uses[BR_USES_RABBITMQ] = true;
             br_preflight_block(preflight, "%s on the node %s is of RabbitMQ's peer discovery", id, node);
+        } else if (br_schema_has(external, node)) {
+            br_preflight_note(preflight, "nobody will run %s on the external node %s: it keeps its status", id, node);
         } else if (br_word_is_one_of(br_schema_text(check, "Type"), BR_CHECK_LACKING_TYPES)) {
             br_preflight_block(preflight, "%s on the node %s has the type %s", id, node,
                                br_schema_text(check, "Type"));
@@ -327,15 +346,20 @@ static void check_health_checks(struct br_preflight *preflight)
     br_preflight_report(preflight, "checks", "bruit has all their types", advice);
 }
 
-/* Keys and the catalogue share one limit. JSON is longer than bruit's records, so the sum errs upwards. */
-static void check_room(struct br_preflight *preflight, bool has_counted_all)
+static uint64_t needed_so_far(const struct br_preflight *preflight)
+{
+    uint64_t for_count = preflight->stored_count * BYTES_PER_KEY;
+    return preflight->stored_size > for_count ? preflight->stored_size : for_count;
+}
+
+/* The catalogue has a sixteenth on top, and what keys leave free. JSON is longer than records: the sum errs upwards. */
+static void check_room(struct br_preflight *preflight, uint64_t for_keys, bool has_counted_all)
 {
     char content[80];
-    uint64_t for_count = preflight->stored_count * BYTES_PER_KEY;
-    uint64_t needed = preflight->stored_size > for_count ? preflight->stored_size : for_count;
+    uint64_t needed = needed_so_far(preflight), limit = preflight->kv_memory;
     (void)snprintf(content, sizeof content, "keys and services need about %" PRIu64 " KiB", (needed + 1023) / 1024);
     if (needed > preflight->kv_memory / 4 * 3) /* later writes need room too */
-        (needed > preflight->kv_memory ? br_preflight_block : br_preflight_note)(
+        (for_keys > limit || needed > limit + limit / 16 ? br_preflight_block : br_preflight_note)(
             preflight, "%s: each agent holds them all, so raise kv_memory from %" PRIu64 " KiB to %" PRIu64 " MiB",
             content, preflight->kv_memory >> 10, (needed >> 19) + 1);
     if (!has_counted_all)
@@ -347,10 +371,13 @@ static void check_room(struct br_preflight *preflight, bool has_counted_all)
 void br_preflight_check_data(struct br_preflight *preflight)
 {
     unsigned unknown_count = preflight->unknown_count;
+    json_t *external = json_object();
     check_store(preflight);
+    uint64_t for_keys = needed_so_far(preflight);
     check_queries(preflight);
-    check_nodes(preflight);
+    check_nodes(preflight, external);
     check_services(preflight);
-    check_health_checks(preflight);
-    check_room(preflight, preflight->unknown_count == unknown_count);
+    check_health_checks(preflight, external);
+    check_room(preflight, for_keys, preflight->unknown_count == unknown_count);
+    json_decref(external);
 }
