@@ -43,6 +43,8 @@
     X(void *, X509_get_serialNumber, (void *))                                                   \
     X(void *, X509_getm_notBefore, (void *))                                                     \
     X(void *, X509_getm_notAfter, (void *))                                                      \
+    X(int, X509_set1_notBefore, (void *, const void *))                                          \
+    X(int, X509_set1_notAfter, (void *, const void *))                                           \
     X(void *, X509_time_adj_ex, (void *, int, long, void *))                                     \
     X(int, X509_NAME_add_entry_by_txt, (void *, const char *, int, const char *, int, int, int)) \
     X(void, X509V3_set_ctx, (void *, void *, void *, void *, void *, int))                       \
@@ -409,6 +411,16 @@ static bool add_extensions(struct br_issue *issue, void *certificate, void *issu
     return is_added;
 }
 
+/* A group's host issues its certificate while it boots, when its clock may still be hours ahead. */
+static bool set_dates(const struct br_issue *issue, void *made, void *issuer)
+{
+    if (issue->role == BR_ISSUE_GROUP_HOST)
+        return crypto.X509_set1_notBefore(made, crypto.X509_getm_notBefore(issuer)) == 1 &&
+               crypto.X509_set1_notAfter(made, crypto.X509_getm_notAfter(issuer)) == 1;
+    return crypto.X509_time_adj_ex(crypto.X509_getm_notBefore(made), 0, -BACKDATED_SECONDS, NULL) != NULL &&
+           crypto.X509_time_adj_ex(crypto.X509_getm_notAfter(made), (int)issue->days, 0, NULL) != NULL;
+}
+
 /* `issuer` is `own` for an authority, whose name has its serial number so that no two are alike. */
 static bool make_pair(struct br_issue *issue, struct key_pair *own, const struct key_pair *issuer)
 {
@@ -427,9 +439,8 @@ static bool make_pair(struct br_issue *issue, struct key_pair *own, const struct
     is_made = is_made && crypto.X509_set_version(made, VERSION_3) == 1 && crypto.X509_set_pubkey(made, own->key) == 1 &&
               crypto.ASN1_INTEGER_set_uint64(crypto.X509_get_serialNumber(made), serial) == 1 &&
               crypto.X509_set_issuer_name(made, crypto.X509_get_subject_name(issuer->certificate)) == 1 &&
-              crypto.X509_time_adj_ex(crypto.X509_getm_notBefore(made), 0, -BACKDATED_SECONDS, NULL) != NULL &&
-              crypto.X509_time_adj_ex(crypto.X509_getm_notAfter(made), (int)issue->days, 0, NULL) != NULL &&
-              add_extensions(issue, made, issuer->certificate) && crypto.X509_sign(made, issuer->key, NULL) > 0;
+              set_dates(issue, made, issuer->certificate) && add_extensions(issue, made, issuer->certificate) &&
+              crypto.X509_sign(made, issuer->key, NULL) > 0;
     return is_made || refuse(issue, "OpenSSL could not make or sign the certificate");
 }
 

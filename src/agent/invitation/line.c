@@ -53,6 +53,20 @@ bool br_items_take(struct bruit_bytes *list, struct bruit_bytes *item)
     return !r.failed;
 }
 
+size_t br_items_subtract(struct bruit_bytes list, struct bruit_bytes other, struct br_blob *out)
+{
+    size_t count = 0;
+    for (struct bruit_bytes item; br_items_take(&list, &item);) {
+        bool is_found = false;
+        for (struct bruit_bytes rest = other, one; !is_found && br_items_take(&rest, &one);)
+            is_found = br_bytes_equal(item, one);
+        count += !is_found;
+        if (!is_found && out != NULL)
+            br_items_add(out, item);
+    }
+    return count;
+}
+
 size_t br_items_count(struct bruit_bytes list)
 {
     size_t count = 0;

@@ -39,6 +39,8 @@ void br_items_add(struct br_blob *list, struct bruit_bytes item);
 /* Takes the first item off `list`. Returns false at the end, and for a rest that is no item. */
 bool br_items_take(struct bruit_bytes *list, struct bruit_bytes *item);
 size_t br_items_count(struct bruit_bytes list);
+/* Counts the items of `list` that `other` lacks, and adds them to `out` unless that is NULL. */
+size_t br_items_subtract(struct bruit_bytes list, struct bruit_bytes other, struct br_blob *out);
 
 /* A host, with or without a port, or srv://NAME. An invitation must not make its host run a command or read a file. */
 bool br_invitation_is_seed(struct bruit_bytes seed);

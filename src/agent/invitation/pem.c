@@ -1,6 +1,7 @@
 /* Blocks of PEM; see pem.h. */
 #include "agent/invitation/pem.h"
 
+#include "agent/syntax/json.h"
 #include "codec/tls/note.h"
 
 #define BYTES_PER_LINE 48
@@ -76,6 +77,14 @@ int br_pem_read_list(struct bruit_bytes text, const char *label, struct br_blob 
         br_items_add(list, br_blob_bytes(&content));
     br_blob_release(&content);
     return list->failed ? BRUIT_ENOMEM : error == BRUIT_ENOENT ? 0 : error;
+}
+
+void br_pem_read_certificates(const char *path, struct br_blob *list)
+{
+    struct br_json_file file;
+    if (br_json_file_read(&file, path, (char[BR_WHY_MAX]){0}) == 0)
+        (void)br_pem_read_list(br_blob_bytes(&file.text), BR_PEM_CERTIFICATE, list);
+    br_json_file_release(&file);
 }
 
 /* Blanks, lines that begin with #, and the byte order mark of an editor. */

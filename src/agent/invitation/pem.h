@@ -21,6 +21,9 @@ int br_pem_take(struct bruit_bytes *text, const char *label, struct br_blob *con
 /* Adds all blocks with this label to `list`. Returns 0, BRUIT_EFORMAT or BRUIT_ENOMEM. */
 int br_pem_read_list(struct bruit_bytes text, const char *label, struct br_blob *list);
 
+/* Adds the certificates of a file to `list`, as far as it is readable. */
+void br_pem_read_certificates(const char *path, struct br_blob *list);
+
 /*
  * Adds the notes of a file to `list`: blocks as `bruit revoke` collects them, or the one note of `bruit revoke -out`.
  * Returns 0, or an error with a sentence in `why`. Any other text is an error, because it may be a ban that got lost.

@@ -150,26 +150,20 @@ static bool has_content(struct br_blob *path, struct bruit_bytes content)
 static bool has_an_authority_of(const struct br_invitation *invitation, struct bruit_bytes text)
 {
     struct br_blob list = BR_BLOB_EMPTY;
-    bool is_found = false;
     (void)br_pem_read_list(text, BR_PEM_CERTIFICATE, &list); /* what is damaged is no match */
-    for (struct bruit_bytes ours = br_blob_bytes(&list), one; !list.failed && br_items_take(&ours, &one);)
-        for (struct bruit_bytes theirs = invitation->authorities, other; br_items_take(&theirs, &other);)
-            is_found |= br_bytes_equal(one, other);
+    bool is_found = br_items_subtract(invitation->authorities, br_blob_bytes(&list), NULL) <
+                    br_items_count(invitation->authorities);
     br_blob_release(&list);
     return is_found;
 }
 
 static bool is_host_of_group(const struct br_invitation *invitation, const char *path)
 {
-    char why[BR_WHY_MAX];
-    struct br_json_file file;
     struct br_blob list = BR_BLOB_EMPTY;
     bool is_found = false;
-    if (br_json_file_read(&file, path, why) == 0 &&
-        br_pem_read_list(br_blob_bytes(&file.text), BR_PEM_CERTIFICATE, &list) == 0)
-        for (struct bruit_bytes rest = br_blob_bytes(&list), one; br_items_take(&rest, &one);)
-            is_found |= br_group_is_authority(invitation, one);
-    br_json_file_release(&file);
+    br_pem_read_certificates(path, &list);
+    for (struct bruit_bytes rest = br_blob_bytes(&list), one; br_items_take(&rest, &one);)
+        is_found |= br_group_is_authority(invitation, one);
     br_blob_release(&list);
     return is_found;
 }
@@ -193,7 +187,8 @@ static int judge_earlier_member(const struct br_invitation *invitation, const ch
     if (error == 0 && !has_an_authority_of(invitation, br_blob_bytes(&authorities.text)))
         error = br_why(why, BRUIT_EINVAL,
                        "the invitation is from another cluster than the files in %.300s, which stay: its CA differs. "
-                       "To join that cluster, first remove " BR_MEMBER_SETTINGS ", ca.pem, member.pem, member-key.pem "
+                       "A host that moves to another cluster brings its keys along, unless you remove its state.db. "
+                       "To move it, first remove " BR_MEMBER_SETTINGS ", ca.pem, member.pem, member-key.pem "
                        "and revocations.pem there",
                        folder);
     br_json_file_release(&settings);
@@ -241,6 +236,114 @@ static int write_files(const struct br_unpacking *how, struct member_files *file
     return error;
 }
 
+/* ---- replacing ---- */
+
+/* The operator may have edited the settings, so only those change that belong to the invitation. */
+static int merge_settings(struct member_files *files, char *why)
+{
+    static const char *const keys[] = {"node_name",     "retry_join",   "tls_name",      "tls_ca_file",
+                                       "tls_cert_file", "tls_key_file", "tls_notes_file"};
+    struct br_blob *text = &files->texts[SETTINGS];
+    struct br_json_file old = {.skips_lines = true}, fresh = {.skips_lines = true};
+    bool is_same = true;
+    br_blob_add(&fresh.text, br_blob_bytes(text));
+    int error = br_json_file_read(&old, br_blob_string(&files->paths[SETTINGS]), why);
+    if (error == 0 && (br_json_file_parse(&old, why) != 0 || json_object_get(old.root, "node_name") == NULL))
+        error = br_why(why, BRUIT_EINVAL, "%.300s is not from an invitation: give it another name",
+                       br_blob_string(&files->paths[SETTINGS]));
+    error = error != 0 ? error : br_json_file_parse(&fresh, why);
+    for (size_t i = 0; error == 0 && i < sizeof keys / sizeof keys[0]; i++) {
+        is_same &= json_equal(json_object_get(old.root, keys[i]), json_object_get(fresh.root, keys[i])) != 0;
+        text->failed |= json_object_set(old.root, keys[i], json_object_get(fresh.root, keys[i])) != 0;
+    }
+    char *merged = error == 0 && !is_same ? json_dumps(old.root, JSON_INDENT(2)) : NULL;
+    text->size = 0;
+    text->failed |= !is_same && merged == NULL;
+    br_blob_printf(text, is_same ? "%s" : "%s\n", merged != NULL ? merged : br_blob_string(&old.text));
+    free(merged);
+    br_json_file_release(&old);
+    br_json_file_release(&fresh);
+    return error;
+}
+
+/* An invitation that is older than the file must not take a ban away. */
+static int merge_notes(const struct br_invitation *invitation, struct member_files *files, char *why)
+{
+    const char *path = br_blob_string(&files->paths[NOTES]);
+    struct br_blob known = BR_BLOB_EMPTY, added = BR_BLOB_EMPTY, *text = &files->texts[NOTES];
+    struct br_json_file file;
+    int error = br_json_file_read(&file, path, why);
+    error = error != 0 ? error : br_pem_read_notes(br_blob_bytes(&file.text), path, &known, why);
+    text->size = 0;
+    br_blob_add(text, br_blob_bytes(&file.text));
+    br_blob_text(text, br_items_subtract(invitation->notes, br_blob_bytes(&known), &added) > 0 ? "\n" : "");
+    br_pem_write_list(text, BR_PEM_NOTE, br_blob_bytes(&added));
+    text->failed |= added.failed;
+    br_blob_release(&known);
+    br_blob_release(&added);
+    br_json_file_release(&file);
+    return error;
+}
+
+/* Takes the key and certificates that this host has made from this very invitation, if they work under its name. */
+static bool reuse_pair(const struct br_invitation *group, struct member_files *files, struct br_invitation *own)
+{
+    char why[BR_WHY_MAX];
+    struct bruit_tls_provider trial;
+    struct br_json_file key;
+    br_pem_read_certificates(br_blob_string(&files->paths[CERTIFICATE]), &own->decoded);
+    size_t size = own->decoded.size;
+    bool is_good = br_json_file_read(&key, br_blob_string(&files->paths[KEY]), why) == 0;
+    struct bruit_bytes text = br_blob_bytes(&key.text), first;
+    is_good = is_good && br_pem_take(&text, BR_PEM_KEY, &own->decoded) == 0;
+    br_secret_release(&key.text);
+    br_json_file_release(&key);
+    struct br_blob decoded = own->decoded;
+    *own = *group;
+    own->decoded = decoded;
+    own->group[0] = 0;
+    own->certificates = text = br_bytes(decoded.data, size);
+    own->key = is_good ? br_bytes(decoded.data + size, decoded.size - size) : br_bytes(NULL, 0);
+    is_good = is_good && br_items_take(&text, &first) && br_bytes_equal(text, group->certificates) &&
+              br_invitation_try(own, &trial, why) == 0;
+    if (is_good)
+        bruit_tls_openssl_close(&trial);
+    else
+        br_invitation_release(own);
+    return is_good;
+}
+
+/* Writes all new contents before it renames the first, so a full disk changes nothing. Owners and modes stay. */
+static int replace_files(const struct br_unpacking *how, struct member_files *files, char *why)
+{
+    char staged[FILE_COUNT][PATH_MAX] = {""};
+    int result = BR_UNPACKED_BEFORE;
+    for (int i = 0; i < FILE_COUNT && result >= 0; i++) {
+        const char *path = br_blob_string(&files->paths[i]);
+        struct bruit_bytes text = br_blob_bytes(&files->texts[i]);
+        struct stat old;
+        if (files->texts[i].failed || files->paths[i].failed)
+            result = br_why(why, BRUIT_ENOMEM, "out of memory, or of random bytes");
+        else if (stat(path, &old) != 0)
+            result = i != TOKENS ? BR_UNPACKED_NOW : result;
+        else if (i == TOKENS ? how->renews_token && (size_t)old.st_size == text.size
+                             : !has_content(&files->paths[i], text)) {
+            (void)snprintf(staged[i], PATH_MAX, "%s.new", path);
+            (void)unlink(staged[i]); /* an interrupted attempt may have left it */
+            result = br_invitation_create_file(staged[i], text, old.st_mode & 0777, old.st_uid, old.st_gid)
+                         ? BR_UNPACKED_NOW
+                         : br_why_errno(why, "write", staged[i]);
+        }
+    }
+    for (int i = 0; i < FILE_COUNT; i++) {
+        if (staged[i][0] != 0 && result >= 0 && rename(staged[i], br_blob_string(&files->paths[i])) != 0)
+            result = br_why_errno(why, "rename", staged[i]);
+        if (staged[i][0] != 0 && result < 0)
+            (void)unlink(staged[i]);
+    }
+    return result == BR_UNPACKED_NOW ? write_files(how, files, why) : result;
+}
+
 static int write_member(const struct br_invitation *invitation, const struct br_unpacking *how,
                         struct member_files *files, char *why)
 {
@@ -255,7 +358,13 @@ static int write_member(const struct br_invitation *invitation, const struct br_
     br_pem_write_list(&files->texts[NOTES], BR_PEM_NOTE, invitation->notes);
     format_token(&files->texts[TOKENS]);
     format_settings(invitation, how, files);
-    return write_files(how, files, why);
+    if (!how->replaces)
+        return write_files(how, files, why);
+    if (exists(&files->paths[SETTINGS]))
+        error = merge_settings(files, why);
+    if (error == 0 && exists(&files->paths[NOTES]))
+        error = merge_notes(invitation, files, why);
+    return error != 0 ? error : replace_files(how, files, why);
 }
 
 static int fill_folder(const struct br_invitation *invitation, const struct br_unpacking *how, char *why)
@@ -269,13 +378,15 @@ static int fill_folder(const struct br_invitation *invitation, const struct br_u
     for (int i = 0; i < FILE_COUNT; i++)
         br_blob_printf(&files.paths[i], "%s/%s", folder, kinds[i].name);
     /* An invitation that has expired must not stop an agent whose files were renewed, so it is tried only if new. */
-    if (exists(&files.paths[SETTINGS])) {
+    if (!how->replaces && exists(&files.paths[SETTINGS])) {
         format_certificates(invitation, files.texts);
         result = judge_earlier_member(invitation, folder, &files, why);
     } else if (invitation->group[0] == 0) {
         result = write_member(invitation, how, &files, why);
-    } else if ((result = br_group_issue_host(invitation, &own, why)) == 0) {
-        result = write_member(&own, how, &files, why);
+    } else {
+        br_blob_text(&files.texts[CERTIFICATE], how->remark != NULL ? how->remark : "");
+        result = how->replaces && reuse_pair(invitation, &files, &own) ? 0 : br_group_issue_host(invitation, &own, why);
+        result = result != 0 ? result : write_member(&own, how, &files, why);
     }
     br_invitation_release(&own);
     release_files(&files);

@@ -1,4 +1,4 @@
-/* Turns an invitation into the files of a member. It replaces no file, and writes all of them or none. */
+/* Turns an invitation into the files of a member. It writes all of them or none, and replaces one only if asked. */
 #ifndef BR_AGENT_INVITATION_UNPACK_H
 #define BR_AGENT_INVITATION_UNPACK_H
 
@@ -14,6 +14,9 @@ struct br_unpacking {
     const char *data_dir, *http_addr; /* settings to add, or NULL */
     const char *interface;            /* likewise */
     bool makes_token;                 /* a file of tokens that exists already is used as it is */
+    bool replaces;                    /* the files that differ; the tokens, revocations and other settings stay */
+    bool renews_token;                /* with `replaces`: also a file of tokens that nobody has edited */
+    const char *remark;               /* a line for the head of a group's member.pem, or NULL */
     bool has_owner;                   /* the agent runs as another user, who must read the secrets */
     uid_t user;
     gid_t group;

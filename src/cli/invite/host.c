@@ -3,6 +3,7 @@
 
 #include "driver/uv/lookup.h"
 #include "agent/disk/file.h"
+#include "agent/syntax/json.h"
 #include "codec/addr.h"
 #include "codec/tls/pattern.h"
 
@@ -35,21 +36,68 @@ static bool is_short_for(struct bruit_bytes label, struct bruit_bytes name)
            (label.size == name.size || name.data[label.size] == '.');
 }
 
+/* A name that the operator has set in another file is not the invitation's to change. */
+static bool has_name_of_invitation(const struct br_host *host)
+{
+    const struct br_options *options = &host->options;
+    const struct br_config_value *origin =
+        options->node == NULL ? NULL : br_config_origin(&options->files, options, options->node);
+    const char *file = origin == NULL ? NULL : strrchr(origin->path, '/');
+    return file != NULL && strcmp(file + 1, BR_MEMBER_SETTINGS) == 0;
+}
+
 static int choose_name(struct br_host *host, const char *node, char *why)
 {
     const char *configured = host->options.node, *given = configured != NULL ? configured : node;
     /* An earlier accept with the same -node may have appended the group. */
     if (node != NULL && configured != NULL && strcmp(node, configured) != 0 &&
+        !(host->replaces && has_name_of_invitation(host)) &&
         !(host->is_member && is_short_for(br_bytes_string(node), br_bytes_string(configured))))
         return br_options_cite(&host->options, configured,
-                               br_why(why, BRUIT_EINVAL, "the settings name this member %.128s", configured), why);
+                               br_why(why, BRUIT_EINVAL, "the settings name this member %.128s%s", configured,
+                                      has_name_of_invitation(host) ? ", which \"bruit accept -replace\" changes" : ""),
+                               why);
     host->is_named = given != NULL;
-    if (given != NULL && strlen(given) > BRUIT_NAME_MAX)
+    if ((given != NULL && strlen(given) > BRUIT_NAME_MAX) || (node != NULL && strlen(node) > BRUIT_NAME_MAX))
         return br_why(why, BRUIT_EINVAL, "a member's name has at most %d characters", BRUIT_NAME_MAX);
-    if (given != NULL)
-        memcpy(host->name, given, strlen(given) + 1);
-    else if (gethostname(host->name, BRUIT_NAME_MAX) != 0 || host->name[0] == 0)
+    if (node != NULL)
+        memcpy(host->own_name, node, strlen(node) + 1);
+    else if ((gethostname(host->own_name, BRUIT_NAME_MAX) != 0 || host->own_name[0] == 0) && given == NULL)
         return br_why(why, BRUIT_ENOENT, "this host has no name: give one with -node");
+    (void)snprintf(host->name, sizeof host->name, "%s", given != NULL ? given : host->own_name);
+    return 0;
+}
+
+/* This line in member.pem tells a name that was chosen with -node from one that an image has brought along. */
+static const char *format_remark(struct bruit_bytes member, char out[BR_WHY_MAX])
+{
+    char host[BRUIT_NAME_MAX + 1] = "";
+    (void)gethostname(host, BRUIT_NAME_MAX); /* an empty name serves too */
+    (void)snprintf(out, BR_WHY_MAX, "# %.*s on the host %s\n", BR_PRINT_BYTES(member), host);
+    return out;
+}
+
+static bool was_named_here(const struct br_host *host)
+{
+    char text[BR_WHY_MAX], path[PATH_MAX];
+    struct br_json_file file;
+    (void)snprintf(path, sizeof path, "%s/member.pem", host->folder);
+    bool is_here = br_json_file_read(&file, path, text) == 0 &&
+                   strstr(br_blob_string(&file.text), format_remark(br_bytes_string(host->name), text)) != NULL;
+    br_json_file_release(&file);
+    return is_here;
+}
+
+int br_host_name_member(struct br_host *host, struct br_invitation *invitation, char why[BR_WHY_MAX])
+{
+    (void)br_group_name_host(invitation, host->own_name, false, why); /* only a setting is refused */
+    bool differs = has_name_of_invitation(host) && !br_bytes_equal(br_bytes_string(host->name), invitation->name);
+    bool is_in_group = invitation->group[0] != 0 && br_issue_is_in_domain(host->name, invitation->group);
+    host->is_foreign = differs && is_in_group && !was_named_here(host);
+    if (!host->replaces || !differs || (is_in_group && !host->has_node && !host->is_foreign))
+        return br_group_name_host(invitation, host->name, host->options.node != NULL, why);
+    memcpy(host->name, host->own_name, sizeof host->name);
+    host->is_named = host->has_node;
     return 0;
 }
 
@@ -68,9 +116,10 @@ static int choose_data_dir(struct br_host *host, char *why)
     return size < PATH_MAX ? 0 : br_why(why, BRUIT_EINVAL, "the path of the data directory is too long");
 }
 
-int br_host_open(struct br_host *host, const char *folder, const char *node, char why[BR_WHY_MAX])
+int br_host_open(struct br_host *host, const char *folder, const char *node, bool replaces, char why[BR_WHY_MAX])
 {
-    *host = (struct br_host){.folder = folder, .options.files.warn = br_ignore_warning};
+    *host = (struct br_host){
+        .folder = folder, .has_node = node != NULL, .replaces = replaces, .options.files.warn = br_ignore_warning};
     if (folder[0] == 0)
         return br_why(why, BRUIT_EINVAL, "-config-dir is empty: name a directory, or leave the flag out");
     bool is_new = br_file_is_absent(folder);
@@ -128,10 +177,14 @@ int br_host_settle(const struct br_host *host, const struct br_invitation *invit
                                      .http_addr = options->http_addr == NULL ? HTTP_ADDR : NULL,
                                      .interface = host->interface[0] != 0 ? host->interface : NULL,
                                      .makes_token = options->token_file == NULL,
+                                     .replaces = host->replaces,
+                                     .renews_token = host->is_foreign,
+                                     .remark = format_remark(invitation->name, (char[BR_WHY_MAX]){0}),
                                      .has_owner = user != NULL,
                                      .user = user != NULL ? user->pw_uid : 0,
                                      .group = user != NULL ? user->pw_gid : 0};
-    int error = host->is_member || invitation->group[0] != 0 ? 0 : check_name(host, invitation->name, why);
+    bool keeps_name = host->is_member && !host->replaces;
+    int error = keeps_name || invitation->group[0] != 0 ? 0 : check_name(host, invitation->name, why);
     return error != 0 ? error : br_invitation_unpack(invitation, &how, why);
 }
 

@@ -169,7 +169,7 @@ static int run_init(struct br_cli *cli)
 {
     char why[BR_WHY_MAX];
     struct founding job = {.options = cli->options};
-    int error = br_host_open(&job.host, job.options->config_dir, job.options->node, why);
+    int error = br_host_open(&job.host, job.options->config_dir, job.options->node, false, why);
     if (error == 0)
         error = found_cluster(&job, cli, why);
     if (error == 0)

@@ -43,6 +43,9 @@ struct br_host {
     const char *folder;
     struct br_options options; /* what the folder has so far */
     char name[BRUIT_NAME_MAX + 1];
+    char own_name[BRUIT_NAME_MAX + 1]; /* -node or the host name, whatever the settings have */
+    bool has_node, replaces;           /* the flags -node and -replace */
+    bool is_foreign;                   /* the files are those of a group's member on another host */
     bool is_named;  /* by -node or by the settings; otherwise `name` is the host name */
     bool is_member; /* the folder has the files of an invitation */
     char data_dir[PATH_MAX];
@@ -50,7 +53,9 @@ struct br_host {
 };
 
 /* Reads the settings in `folder`, and refuses those that do not go with an invitation. Close `host` in any case. */
-int br_host_open(struct br_host *host, const char *folder, const char *node, char why[BR_WHY_MAX]);
+int br_host_open(struct br_host *host, const char *folder, const char *node, bool replaces, char why[BR_WHY_MAX]);
+/* Sets `is_foreign`, and the name of the member: that of a group's invitation, and with `replaces` that of `host`. */
+int br_host_name_member(struct br_host *host, struct br_invitation *invitation, char why[BR_WHY_MAX]);
 /* The address at which the others will reach this host, as a seed. */
 int br_host_find_address(const struct br_host *host, char out[BRUIT_ADDR_TEXT_MAX], char why[BR_WHY_MAX]);
 /* Sets `interface` if the agent would choose one that leads to none of this list of seeds. */
