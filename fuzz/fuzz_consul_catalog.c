@@ -4,6 +4,7 @@
  */
 #include "fuzz.h"
 
+#include "agent/access/rights.h"
 #include "agent/consul/registration.h"
 #include "agent/consul/schema.h"
 #include "base/check.h"
@@ -33,7 +34,7 @@ static void apply_line(struct bruit_engine *engine, uint8_t kind, struct br_read
         br_blob_release(&name);
         return;
     }
-    if (br_registration_plan(&plan, engine, read_until(r, '\n'), kind == '-', why) == 0) {
+    if (br_registration_plan(&plan, engine, &br_token_unasked, read_until(r, '\n'), kind == '-', why) == 0) {
         BR_ASSERT(br_registration_is_allowed(&plan, &(struct br_token){.writes_all = true}, why));
         json_object_foreach(plan.changes, key, change)
         {

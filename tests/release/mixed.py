@@ -94,7 +94,7 @@ class ExternalServices(Cluster):
         new.put("catalog/register", {"Node": "rds", "Address": "10.9.0.7", "Service": {"Service": "db"}})
         new.put("agent/service/register", {"Name": "web"})
         new.put("kv/colour", "red")
-        wait_until(lambda: len(old.json("kv", "list")["entries"]) == 3 and old.read("catalog/services") == {"web": []})
+        wait_until(lambda: len(old.json("kv", "list")["entries"]) == 4 and old.read("catalog/services") == {"web": []})
         size = old.json("kv", "stat")["bytes"]
         new.kill()
         until(lambda: old.json("kv", "stat")["bytes"] < size, 300, "the sweep of the records of the killed agent")

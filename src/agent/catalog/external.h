@@ -9,6 +9,10 @@
  * NODE is the name in lower case, the others are IDs, and "%" and "/" in them are %25 and %2F. A value is the byte 1
  * and an encoded service (codec/service.h). Only the record of a service has an ID, and only that of a check has a
  * check. Readers pass over a record that is malformed or does not match its key.
+ *
+ * PREFIX NODE//bruit:maker has the byte 0, and then texts that each end with a zero: the service with which the node
+ * was made, or none, and the `service:` scopes that its maker could write. Release 0.6 takes it for a malformed check:
+ * it shows nothing of it, keeps it when it updates the node, and removes it with the node.
  */
 #ifndef BR_AGENT_CATALOG_EXTERNAL_H
 #define BR_AGENT_CATALOG_EXTERNAL_H
@@ -33,6 +37,7 @@ static inline bool br_is_external_key(struct bruit_bytes key)
 
 #define BR_TAG_NODE_NAME BR_TAG_RESERVED "node" /* as the client spelt it */
 #define BR_TAG_NODE_ID BR_TAG_RESERVED "id"
+#define BR_EXTERNAL_MAKER BR_TAG_RESERVED "maker" /* in the place of the ID of a check */
 #define BR_TAG_DEFINITION BR_TAG_RESERVED "check:" /* followed by the ID of a check; the address is JSON */
 
 struct br_external_path {

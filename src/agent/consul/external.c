@@ -93,7 +93,8 @@ void br_consul_change_external(struct br_http_request *request)
     if (!br_consul_check_scope(request) || !br_gate_http(request) ||
         (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request)))
         return;
-    int error = br_registration_plan(&plan, request->agent->engine, request->body, is_removal, why);
+    int error = br_registration_plan(&plan, request->agent->engine, br_http_token(request), request->body, is_removal,
+                                     why);
     const struct br_catalog_node *node = br_catalog_find_node(br_agent_catalog(request->agent), plan.node);
     const struct br_catalog_node *holder =
         plan.node_id[0] == 0 ? NULL : br_catalog_find_node_by_id(br_agent_catalog(request->agent), plan.node_id);

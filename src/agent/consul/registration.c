@@ -186,6 +186,8 @@ static void plan_check(struct br_registration *plan, json_t *given, json_t *owne
     check.id = check.id[0] != 0 ? check.id : text_of(plan, given, "Name", BRUIT_SERVICE_ID_MAX);
     if (check.id[0] == 0)
         br_schema_fail(&plan->reader, "Invalid check: give it a CheckID or a Name");
+    if (strcmp(check.id, BR_EXTERNAL_MAKER) == 0)
+        br_schema_fail(&plan->reader, "The CheckID \"%s\" is reserved: choose another", check.id);
     if (node[0] != 0 && strcasecmp(node, plan->node) != 0)
         br_schema_fail(&plan->reader, "The check \"%s\" names another node: leave its Node out", check.id);
     if (br_schema_has(owners, check.id) && strcmp(br_schema_text(owners, check.id), service) != 0)
@@ -225,6 +227,28 @@ static void require_place_for_checks(struct br_registration *plan, const char *s
     }
     if (count > EXTERNAL_CHECKS_MAX)
         br_schema_fail(&plan->reader, "A service or node has at most %d checks", EXTERNAL_CHECKS_MAX);
+}
+
+/* It is written before the node, which would otherwise be open to every team for a moment. */
+static void plan_maker(struct br_registration *plan, const struct br_token *token, json_t *body)
+{
+    struct br_blob value = BR_BLOB_EMPTY;
+    const struct bruit_bytes end = br_bytes("", 1);
+    br_blob_add(&value, end);
+    br_blob_text(&value, text_of(plan, field_of(body, "Service"), "Service", BRUIT_SERVICE_ID_MAX));
+    br_blob_add(&value, end);
+    if (token->writes_all)
+        br_blob_add(&value, br_bytes("*", 2));
+    for (size_t i = 0; !token->writes_all && i < token->grant_count; i++) {
+        const struct br_grant *grant = &token->grants[i];
+        if (grant->kind != BR_SCOPE_SERVICE || !grant->may_write)
+            continue;
+        br_blob_add(&value, grant->scope.size > 0 ? grant->scope : br_bytes_text("*"));
+        br_blob_add(&value, end);
+    }
+    br_schema_set(&plan->reader, plan->changes, BR_EXTERNAL_KEY(plan->node, "", BR_EXTERNAL_MAKER),
+                  value.failed ? NULL : json_stringn_nocheck((const char *)value.data, value.size));
+    br_blob_release(&value);
 }
 
 /* The checks are written first, or other agents would show a critical service as passing for a moment. */
@@ -286,12 +310,18 @@ static void plan_removal(struct br_registration *plan, json_t *body)
     if (service[0] == 0 && check[0] == 0)
         refuse_stray_fields(plan, body);
     for (struct bruit_kv_entry entry = {0}; br_external_next(plan->engine, prefix, &entry, &path);)
-        if (check[0] == 0 || strcmp(path.check, check) == 0)
+        if (check[0] == 0 || (strcmp(path.check, check) == 0 && strcmp(check, BR_EXTERNAL_MAKER) != 0))
             plan_delete(plan, &path);
 }
 
-int br_registration_plan(struct br_registration *plan, const struct bruit_engine *engine, struct bruit_bytes body,
-                         bool is_removal, char why[BR_WHY_MAX])
+static bool has_node(const struct br_registration *plan)
+{
+    struct br_external_space space;
+    return br_external_read(plan->engine, plan->node, "", &space) != NULL;
+}
+
+int br_registration_plan(struct br_registration *plan, const struct bruit_engine *engine, const struct br_token *token,
+                         struct bruit_bytes body, bool is_removal, char why[BR_WHY_MAX])
 {
     *plan = (struct br_registration){
         .engine = engine, .changes = json_object(), .reader = {.file = &plan->file, .why = why}};
@@ -301,6 +331,8 @@ int br_registration_plan(struct br_registration *plan, const struct bruit_engine
     plan->datacenter = text_of(plan, plan->file.root, "Datacenter", BRUIT_NAME_MAX);
     if (plan->node[0] == 0)
         br_schema_fail(&plan->reader, "Must provide node");
+    if (plan->reader.error == 0 && !is_removal && !has_node(plan))
+        plan_maker(plan, token, plan->file.root);
     if (plan->reader.error == 0)
         (is_removal ? plan_removal : plan_addition)(plan, plan->file.root);
     return plan->reader.error;
@@ -330,6 +362,23 @@ static bool allows_stored(const struct bruit_engine *engine, const struct br_tok
     return true;
 }
 
+/* A scope such as shop-* is asked for like a name, which only that scope or a wider one covers. */
+static bool allows_node(const struct br_token *token, struct bruit_bytes maker, char *why)
+{
+    bool is_valid = maker.size > 3 && maker.data[0] == 0 && maker.data[maker.size - 1] == 0;
+    const char *service = is_valid ? (const char *)maker.data + 1 : "", *end = (const char *)maker.data + maker.size;
+    if (service[0] != 0 && br_token_allows(token, BR_WRITE_SERVICE, br_bytes_string(service), why))
+        return true;
+    const char *scope = is_valid && br_service_next_text(service) < end ? br_service_next_text(service) : NULL;
+    bool is_covered = br_token_allows(token, BR_WRITE_SERVICE, br_bytes_string(scope != NULL ? scope : "*"), why);
+    for (; is_covered && scope != NULL && scope < end; scope = br_service_next_text(scope))
+        is_covered = br_token_allows(token, BR_WRITE_SERVICE, br_bytes_string(scope), why);
+    if (!is_covered)
+        (void)br_why(why, BRUIT_EINVAL, "%s, which the maker of this node had. To add only a service, set "
+                                        "SkipNodeUpdate", why);
+    return is_covered;
+}
+
 bool br_registration_is_allowed(const struct br_registration *plan, const struct br_token *token,
                                 char why[BR_WHY_MAX])
 {
@@ -337,6 +386,12 @@ bool br_registration_is_allowed(const struct br_registration *plan, const struct
     json_t *change;
     char allowed[BRUIT_SERVICE_ID_MAX + 1] = ""; /* the keys of one service follow each other */
     bool changes_node = false;
+    struct bruit_kv_entry maker;
+    /* Release 0.6 stored no maker. Such a node, and a new one, needs the scope of each service that is stored on it. */
+    key = BR_EXTERNAL_KEY(plan->node, "", BR_EXTERNAL_MAKER);
+    bool has_maker = has_node(plan) && bruit_kv_get(plan->engine, br_bytes_string(key), 0, &maker) == 0;
+    if (has_maker && json_is_null(json_object_get(plan->changes, key))) /* the whole node goes, with others' services */
+        return allows_node(token, maker.value, why);
     if (name != NULL && !br_token_allows(token, BR_WRITE_SERVICE, br_bytes_string(name), why))
         return false;
     json_object_foreach(plan->changes, key, change)
@@ -353,5 +408,7 @@ bool br_registration_is_allowed(const struct br_registration *plan, const struct
             return false;
         memcpy(allowed, path.service, strlen(path.service) + 1);
     }
+    if (changes_node && has_maker)
+        return allows_node(token, maker.value, why);
     return !changes_node || allows_stored(plan->engine, token, BR_EXTERNAL_KEY(plan->node, NULL, NULL), why);
 }

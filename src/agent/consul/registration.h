@@ -15,11 +15,11 @@ struct br_registration {
 };
 
 /* Changes nothing. Returns 0, or BRUIT_EINVAL or BRUIT_ENOMEM with a sentence. Release `plan` in any case. */
-int br_registration_plan(struct br_registration *plan, const struct bruit_engine *engine, struct bruit_bytes body,
-                         bool is_removal, char why[BR_WHY_MAX]);
+int br_registration_plan(struct br_registration *plan, const struct bruit_engine *engine, const struct br_token *token,
+                         struct bruit_bytes body, bool is_removal, char why[BR_WHY_MAX]);
 void br_registration_release(struct br_registration *plan);
 
-/* Whether the token has the scope of each service that the changes affect. If not, `why` names one that it lacks. */
+/* Whether the token may change the node, and each service that is affected. If not, `why` names what it lacks. */
 bool br_registration_is_allowed(const struct br_registration *plan, const struct br_token *token,
                                 char why[BR_WHY_MAX]);
 
