@@ -24,7 +24,8 @@ def test_running_hosts_follow_a_change_of_the_ca(lab: Any) -> None:
     a, b = site.a, site.b
     b.accept(site.invite("-group=worker"))
     settings, tokens = b.folder / "member.json", b.tokens.read_text()
-    settings.write_text(json.dumps(json.loads(settings.read_text()) | {"tags": {"edited": "yes"}, "retry_max_attempts": 50}))
+    edits = {"tags": {"edited": "yes"}, "retry_max_attempts": 50}
+    settings.write_text(json.dumps(json.loads(settings.read_text()) | edits))
     a.start()
     b.start()
     a.await_members(2)
