@@ -13,7 +13,7 @@ static void write_member_services(struct br_json *json, const struct br_catalog 
 {
     char text[BRUIT_NAME_MAX + 1];
     (void)snprintf(text, sizeof text, "%.*s", BR_PRINT_BYTES(name));
-    const struct br_catalog_node *node = br_catalog_find_node(catalog, text);
+    const struct br_catalog_node *node = catalog == NULL ? NULL : br_catalog_find_node(catalog, text);
     bool is_same = node != NULL && node->is_external == is_external &&
                    strcmp(node->name, text) == 0; /* the catalogue ignores case */
     br_json_array(json, "Services");

@@ -5,7 +5,7 @@
 #include "agent/api/command.h"
 #include "agent/catalog/catalog.h"
 
-/* Writes a member as an object. An unknown member has only its Name and the Status "none". */
+/* Writes a member, without services if `catalog` is NULL. An unknown one has only its Name and the Status "none". */
 void br_api_write_member(struct br_json *json, const struct br_agent *agent, const struct br_catalog *catalog,
                          struct bruit_bytes name);
 

@@ -128,7 +128,9 @@ static void serve_command(struct br_http_request *request)
 
 static bool write_next_member(struct br_http_request *request)
 {
-    const struct br_catalog *catalog = br_agent_catalog(request->agent);
+    char why[BR_WHY_MAX];
+    bool shows_services = br_token_allows(br_http_token(request), BR_READ_SERVICES, br_bytes(NULL, 0), why);
+    const struct br_catalog *catalog = shows_services ? br_agent_catalog(request->agent) : NULL;
     struct bruit_status_member member;
     if (!bruit_status_next(request->agent->engine, request->context, &member))
         return true;
