@@ -183,6 +183,14 @@ def test_no_file_is_replaced_and_no_foreign_invitation_taken(lab: Any) -> None:
     site.refuses("has the files of b", "accept", "-config-dir=b", text=site.invite("c"))
 
 
+@discovery()
+def test_the_log_warns_of_a_comma_in_a_signed_token(lab: Any) -> None:
+    site = two_members(lab)
+    for name, scope in ("shop", "key:shop/,"), ("other", "key:other/"):
+        site.a.ask("token add", name, "write", scope)
+    until(lambda: site.b.log.read_text().count("ends in a comma") == 1, SECONDS, site.b.log.read_text)
+
+
 def wrapped(line: str, start: str = "", end: str = "\n") -> str:
     return "".join(start + part + end for part in textwrap.wrap(line, 72))
 

@@ -119,6 +119,23 @@ def test_a_scope_covers_a_family_of_services(lab: Any) -> None:
 
 
 @discovery()
+def test_the_log_warns_of_a_comma_after_a_scope_and_of_a_hash_in_clear(lab: Any) -> None:
+    node = Guarded(lab, ADMIN + "write one name=shop key:shop/, key:a,b/")
+    node.await_line("'key:shop/,' of the token 'shop' ends in a comma")
+    node.change(ADMIN + "write sha256:c0ffee name=hashed")
+    node.await_line("the token 'hashed' begins with sha256:")
+    assert not node.log_since(0, "c0ffee|key:a,b")
+
+
+@discovery()
+def test_the_members_have_services_only_for_tokens_that_read_services(lab: Any) -> None:
+    node = Guarded(lab, ADMIN + TEAM + "write keys key:*\nread scraper metrics\nread all")
+    node.put("agent/service/register", {"Name": "payroll"})
+    for token, count in ("te4m", 1), ("all", 1), ("keys", 0), ("scraper", 0):
+        same(len(node.ask(token, "GET", "bruit/members").json["Members"][0]["Services"]), count)
+
+
+@discovery()
 def test_the_log_names_removed_unknown_and_guessable_tokens(lab: Any) -> None:
     node = Guarded(lab, ADMIN + TEAM + "write ${A} name=a\nread {{b}} name=b\nread <c> name=c\nread CHANGE_ME name=d")
     for name in "abcd":

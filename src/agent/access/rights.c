@@ -4,6 +4,7 @@
 #include "agent/common/text.h"
 #include "base/check.h"
 
+#include <strings.h>
 #include <uv.h>
 
 /* A program with a wrong scope may retry without a pause, and must not fill the disk. */
@@ -128,14 +129,33 @@ void br_access_log_stranger(struct br_access *access, const char *protocol, cons
         br_log(access->log, BRUIT_TRACE_WARN, "agent", "Refused an unknown token over %s from %s", protocol, peer);
 }
 
+void br_access_log_mistakes(const struct br_access *access, const struct br_token *token)
+{
+    if (br_secret_is_placeholder(token->secret))
+        br_log(access->log, BRUIT_TRACE_WARN, "agent",
+               "Others may guess %s, which looks like a placeholder: replace it with one of \"bruit keygen\"",
+               token->label);
+    if (token->secret.size >= strlen("sha256:") &&
+        strncasecmp((const char *)token->secret.data, "sha256:", strlen("sha256:")) == 0)
+        br_log(access->log, BRUIT_TRACE_WARN, "agent",
+               "The secret of %s begins with sha256:, but counts as it stands, and anyone who reads the file can use "
+               "it. For a hash, write 'read-hash HEX' or 'write-hash HEX'",
+               token->label);
+    for (size_t i = 0; i < token->grant_count; i++) {
+        struct bruit_bytes scope = token->grants[i].scope;
+        if (scope.size >= 2 && memcmp(scope.data + scope.size - 2, "/,", 2) == 0)
+            br_log(access->log, BRUIT_TRACE_WARN, "agent",
+                   "The scope 'key:%s' of %s ends in a comma, which is part of the prefix: separate scopes only by "
+                   "blanks",
+                   BR_ESCAPED(scope), token->label);
+    }
+}
+
 void br_access_log_tokens(const struct br_access *access, const struct br_tokens *old)
 {
     for (size_t i = 0; old != NULL && i < old->count; i++)
         if (br_tokens_find_hash(&access->tokens, &old->items[i].hash) == NULL)
             br_log(access->log, BRUIT_TRACE_INFO, "agent", "The reload has removed %s", old->items[i].label);
     for (size_t i = 0; i < access->tokens.count; i++)
-        if (br_secret_is_placeholder(access->tokens.items[i].secret))
-            br_log(access->log, BRUIT_TRACE_WARN, "agent",
-                   "Others may guess %s, which looks like a placeholder: replace it with one of \"bruit keygen\"",
-                   access->tokens.items[i].label);
+        br_access_log_mistakes(access, &access->tokens.items[i]);
 }

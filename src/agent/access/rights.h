@@ -79,7 +79,10 @@ void br_access_log_refusal(struct br_access *access, const char *request, const 
 /* The same for a client of "HTTP" or "RPC" whose token the agent does not know. */
 void br_access_log_stranger(struct br_access *access, const char *protocol, const char *peer);
 
-/* Logs each token that looks like a placeholder, and each of `old` that has gone. `old` is NULL at the start. */
+/* Warns of a secret or scope that is valid, but hardly what the operator meant. */
+void br_access_log_mistakes(const struct br_access *access, const struct br_token *token);
+
+/* Logs the mistakes of the file's tokens, and each of `old` that has gone. `old` is NULL at the start. */
 void br_access_log_tokens(const struct br_access *access, const struct br_tokens *old);
 
 #endif

@@ -69,6 +69,8 @@ static void apply_signed(struct br_agent *agent)
         if (state != BR_TOKEN_LIVE || br_blob_reserve(&fresh, sizeof one) == NULL)
             continue;
         fresh.failed = br_tokens_parse_signed(&one, record.hash, record.name, record.rights, why) == BRUIT_ENOMEM;
+        if (one.count > 0 && br_access_find(&agent->access, &one.items->hash) == NULL)
+            br_access_log_mistakes(&agent->access, one.items);
         br_access_inherit_uses(&agent->access, &one);
         br_blob_add(&fresh, br_bytes(&one, one.count * sizeof one));
     }
