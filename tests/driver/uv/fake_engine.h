@@ -290,6 +290,12 @@ void bruit_seeds_offer(struct bruit_engine *engine, const struct bruit_addr *add
     (void)engine, (void)addrs, (void)count, (void)is_last, (void)now;
 }
 
+bool bruit_is_flushing(const struct bruit_engine *engine)
+{
+    (void)engine;
+    return false;
+}
+
 bool bruit_is_stopping(const struct bruit_engine *engine)
 {
     (void)engine;
