@@ -30,7 +30,7 @@ bool br_host_is_asking_anybody(const struct bruit_host *host);
 /* `error` is 0 after the join, or says why there was none. */
 typedef void (*br_attempt_fn)(void *self, uint32_t number, int error);
 
-/* The `number` of an attempt whose refusal is no obstacle. */
+/* The `number` of an attempt that nobody waits for: a refusal is no obstacle, and `done` ignores the result. */
 #define BR_ATTEMPT_UNAWAITED (UINT32_MAX - 1)
 
 /*

@@ -249,6 +249,23 @@ seedless$ consul snapshot save all.snap > /dev/null
 """)
 
 
+@discovery(long=True)
+def test_a_server_that_has_met_another_restarts_alone(lab: Any) -> None:
+    """The third seed never answers, so the stores stay incomplete. `two` loses the file that release 0.6 lacked."""
+    server = ("consul agent -data-dir=data -pid-file=pid -server -bootstrap-expect=3 -retry-join=10.82.0.1 "
+              "-retry-join=10.82.0.2 -retry-join=10.82.0.99")
+    Site(lab, lab.binaries["ours"]).play(f"""
+one& {server}
+two& {server}
+one$ {LEADER} | grep -q 8300 && test -e data/bruit/founded && {{ {STOP}; }}
+two$ {LEADER} | grep -q 8300 && consul kv put a 1 > /dev/null && {{ {STOP}; }} && rm data/bruit/founded
+two& {server}
+two$ bruit wait -synced -timeout=20s > /dev/null 2>&1; true
+two$ {LEADER} | grep -q 8300 && consul kv get a
+1
+""")
+
+
 @discovery()
 def test_a_new_server_is_content_with_a_complete_client(lab: Any) -> None:
     Site(lab, lab.binaries["ours"]).play(f"""

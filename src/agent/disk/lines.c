@@ -9,7 +9,7 @@
 /* A name, an address and a keyword need 320 bytes; what is much longer is none of our lines. */
 #define LINE_MAX_SIZE 4096
 #define READ_SIZE 4096
-/* In place of DISCOUNTED, where release 0.4 also writes 2. */
+/* The third number of a `#fate` line, for the owner of the disk. 1 and 2 mean a discounted member. */
 #define FATE_OWN 4u
 
 struct reader {

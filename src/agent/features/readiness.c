@@ -119,25 +119,51 @@ static void hold_lone_client(struct br_agent *agent)
     br_agent_kick(agent);
 }
 
+static bool expects_servers(const struct br_options *options)
+{
+    return options->is_server && !options->start_empty && br_setting_number(options->consul, "bootstrap_expect") > 1;
+}
+
+/* The caller releases the path, which is empty without a data directory. */
+static struct br_blob path_of_founded(const struct br_options *options)
+{
+    struct br_blob file = BR_BLOB_EMPTY;
+    if (br_options_has_data(options))
+        br_blob_printf(&file, "%s/founded", options->data_dir);
+    return file;
+}
+
+static void note_founded(const struct br_agent *agent)
+{
+    struct br_blob file = path_of_founded(&agent->options);
+    if (file.size > 0 && br_file_is_absent(br_blob_string(&file))) /* after a failure, the next start may wait */
+        (void)br_file_commit(br_blob_string(&file), br_bytes_text(""), 0644);
+    br_blob_release(&file);
+}
+
+/* Release 0.6 wrote no file `founded`. A disk with keys and other members has served a cluster. */
+static bool has_served_cluster(const struct br_agent *agent)
+{
+    const struct br_snapshot *members = br_agent_snapshot(agent);
+    return members != NULL && br_snapshot_count(members) > 1 &&
+           bruit_kv_list(agent->engine, bruit_text(""), bruit_text(""), &(struct bruit_kv_entry){0});
+}
+
 /*
- * A server that expects others founds no cluster alone: it may replace a server of a cluster that has keys. A store
- * without keys marks its disk as incomplete at each start, so a file remembers that it has been complete before.
+ * A server that expects others founds no cluster alone: it may replace a server of a cluster that has keys. The file
+ * `founded` remembers the end of that wait, because a store stays marked as incomplete while any seed is down.
  */
 static void hold_new_server(struct br_agent *agent)
 {
-    const struct br_options *options = &agent->options;
-    struct br_blob file = BR_BLOB_EMPTY;
-    if (!options->is_server || options->start_empty || br_setting_number(options->consul, "bootstrap_expect") <= 1)
+    if (!expects_servers(&agent->options))
         return;
-    if (br_options_has_data(options))
-        br_blob_printf(&file, "%s/founded", options->data_dir);
-    const char *path = br_blob_string(&file);
-    bool was_complete = !br_file_is_absent(path);
-    if (br_kv_await_server(agent->engine, was_complete, br_agent_now(agent))) {
+    struct br_blob file = path_of_founded(&agent->options);
+    bool is_founded = !br_file_is_absent(br_blob_string(&file)) || has_served_cluster(agent);
+    if (br_kv_await_server(agent->engine, is_founded, br_agent_now(agent))) {
         BR_LOG(agent, INFO, "bootstrap_expect is above 1: no leader until this new server has met another server");
-        (void)unlink(path); /* it is there only if the store was deleted */
-    } else if (!was_complete && file.size > 0) {
-        (void)br_file_commit(path, br_bytes_text(""), 0644); /* or the next start goes by the mark */
+        (void)unlink(br_blob_string(&file)); /* it is there only if the store was deleted */
+    } else {
+        note_founded(agent);
     }
     br_blob_release(&file);
 }
@@ -146,6 +172,8 @@ static void on_server_met(uv_timer_t *timer)
 {
     struct br_agent *agent = timer->data;
     br_kv_note_server(agent->engine, br_agent_now(agent));
+    if (expects_servers(&agent->options))
+        note_founded(agent);
     br_agent_kick(agent);
 }
 
@@ -168,7 +196,7 @@ static void on_readiness_event(struct br_agent *agent, const struct bruit_event 
     struct bruit_status_member member;
     if (!br_agent_is_synced(agent) && bruit_status_event(event, &member) == 0 && !member.is_self &&
         member.status == BRUIT_STATUS_ALIVE && br_consul_server_port(&member) != 0)
-        br_agent_start_timer(agent, &readiness->server_timer, on_server_met, 0); /* an input would end the event */
+        br_agent_start_timer(agent, &readiness->server_timer, on_server_met, 0); /* an input now would free `event` */
     if (!br_agent_is_synced(agent)) /* also later than the start, if a member that still lists us is joined */
         br_agent_ensure_timer(agent, &readiness->retry_timer, on_retry_timer, RETRY_INTERVAL);
     if (event->type != BRUIT_EVENT_KV_SYNCED)

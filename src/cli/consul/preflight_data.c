@@ -352,7 +352,10 @@ static uint64_t needed_so_far(const struct br_preflight *preflight)
     return preflight->stored_size > for_count ? preflight->stored_size : for_count;
 }
 
-/* The catalogue has a sixteenth on top, and what keys leave free. JSON is longer than records: the sum errs upwards. */
+/*
+ * Services may use a sixteenth of kv_memory beyond that limit, and whatever the keys leave free. We measure their JSON,
+ * which is longer than our records, so the sum errs upwards.
+ */
 static void check_room(struct br_preflight *preflight, uint64_t for_keys, bool has_counted_all)
 {
     char content[80];

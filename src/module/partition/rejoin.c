@@ -341,7 +341,10 @@ static void attempt_rejoin(struct br_status *s, struct br_rejoin *rejoin, uint32
     rejoin->attempt_at = br_time_add(bruit_host_now(s->host), REJOIN_PAUSE);
 }
 
-/* Reconnects try only listed members. Like them, a lone member never gives its former self up. */
+/*
+ * Drops all remembered members but our former selves. Reconnects go on trying the others, which are listed by now. A
+ * former self is not listed, so our rounds dial it: for reconnect_timeout, or for as long as we are alone.
+ */
 static void keep_former_selves(struct br_status *s, struct br_rejoin *rejoin)
 {
     bool is_overdue = is_in_company(s) && rejoin->waited >= s->options.reconnect_timeout;
