@@ -56,6 +56,8 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(int, X509_check_ca, (void *))                                                                \
     X(int, X509_self_signed, (void *, int))                                                        \
     X(int, X509_subject_name_cmp, (const void *, const void *))                                    \
+    X(void *, X509_get_subject_name, (const void *))                                               \
+    X(int, X509_NAME_get_text_by_NID, (const void *, int, char *, int))                            \
     X(int, X509_verify, (void *, void *))                                                          \
     X(int, X509_pubkey_digest, (const void *, const void *, uint8_t *, unsigned *))                \
     X(void *, X509_get0_pubkey, (const void *))                                                    \

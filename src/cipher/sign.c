@@ -165,6 +165,19 @@ bool br_signer_verify(struct br_signer *signer, const struct bruit_tls_proof *pr
     return br_ssl_verify_note(&signer->ssl, proof, &(struct bruit_tls_crl){0}) == 0;
 }
 
+struct br_signer_label br_signer_label_of(struct br_signer *signer, const struct bruit_tls_proof *proof)
+{
+    enum { NID_COMMON_NAME = 13 };
+    struct br_ssl *ssl = &signer->ssl;
+    struct br_signer_label label = {.name = ""};
+    const void *certificate = br_ssl_read_signer(ssl, proof->chain);
+    if (certificate != NULL && br_ssl_mark_key(ssl, certificate, label.key)) /* without a name it writes nothing */
+        (void)ssl->X509_NAME_get_text_by_NID(ssl->X509_get_subject_name(certificate), NID_COMMON_NAME, label.name,
+                                             sizeof label.name);
+    ssl->ERR_clear_error();
+    return label;
+}
+
 /* Do signatures lead from the first certificate up to `key`? The list may have any order, and foreign certificates. */
 static bool is_below_key(const struct br_ssl *ssl, const void *list, void *key)
 {

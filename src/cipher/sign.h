@@ -35,6 +35,14 @@ const char *br_signer_sign(const struct br_signer *signer, struct bruit_bytes te
 const char *br_signer_trust(struct br_signer *signer, struct bruit_bytes authorities);
 bool br_signer_verify(struct br_signer *signer, const struct bruit_tls_proof *proof);
 
+/* Who has signed a proof. The issuer of a certificate chooses its name, so only the key tells signers apart. */
+struct br_signer_label {
+    uint8_t key[BRUIT_TLS_MARK_SIZE];
+    char name[65]; /* the common name, which is foreign text; or empty */
+};
+/* It verifies nothing. The label is all zero if the certificate is unreadable. */
+struct br_signer_label br_signer_label_of(struct br_signer *signer, const struct bruit_tls_proof *proof);
+
 /* The names and marks of the first certificate in `pem`, which must be no authority's. The signer owns them. */
 const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem, struct bruit_tls_identity *out);
 

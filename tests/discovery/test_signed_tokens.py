@@ -256,3 +256,15 @@ def test_a_removal_by_name_tells_of_a_token_that_got_the_name_meanwhile(lab: Any
         beta.reload()
         removal.result()
     becomes(lambda: beta.writes(first, second), [403, 200])
+
+
+@discovery()
+def test_the_list_has_the_signer(lab: Any) -> None:
+    alpha, = cluster(lab, 1)
+    tokens = alpha.add(), alpha.token("add", "b", "read", signer=Pair(lab, alpha.root, "URI:urn:bruit:admin"))["token"]
+    by_ca, by_administrator, of_file = (alpha.listed()[id_of(token)] for token in (*tokens, "f1le"))
+    same((by_ca["signer_id"], by_administrator["authority"]), (by_ca["authority"],) * 2)
+    assert by_administrator["signer_id"] != by_ca["signer_id"]
+    assert by_ca["signer"] and "signer" not in of_file
+    alpha.says(0, by_administrator["signer_id"], "token list", "-detailed")
+    same(alpha.says(0, "", "token list").split()[:6], ["Name", "ID", "State", "Last", "used", "Rights"])

@@ -1,7 +1,8 @@
 /*
  * Puts the cluster's signed tokens in force at this agent, and serves `bruit token`.
  *
- *     token-list                     -> {Asks, Login, Tokens: [{Hash, Name, Rights, State, Used}]}
+ *     token-list                     -> {Asks, Login, Tokens: [{Hash, Name, Rights, State, Used}]};
+ *                                       a token that has a record also has Authority, Signer and SignerName
  *     token-records                  -> {Authorities, Records: [the bytes of each]}
  *     token-give {Records, Restored}    each record follows its size, a u32
  */
@@ -11,6 +12,7 @@
 #include "agent/http/server.h"
 #include "agent/rpc/caller.h"
 #include "agent/trust/feature.h"
+#include "cipher/sign.h"
 #include "engine/tls/tokens.h"
 
 struct give_args {
@@ -95,12 +97,20 @@ static void on_change(void *agent)
 
 /* ---- commands ---- */
 
-static void write_token(struct br_request *request, const struct br_token_record *record, const char *state)
+/* `reader` is NULL for a token of the file, and without OpenSSL. */
+static void write_token(struct br_request *request, const struct br_token_record *record, const char *state,
+                        struct br_signer *reader)
 {
     struct br_sha256 hash;
     memcpy(&hash, record->hash, sizeof hash);
     const struct br_token *token = br_access_find(&request->agent->access, &hash);
-    br_pack_map(request->out, NULL, 5);
+    br_pack_map(request->out, NULL, reader != NULL ? 8 : 5);
+    if (reader != NULL) {
+        struct br_signer_label signer = br_signer_label_of(reader, &record->proof);
+        br_rpc_write_bytes(request->out, "Authority", br_bytes(record->proof.authority, BRUIT_TLS_MARK_SIZE));
+        br_rpc_write_bytes(request->out, "Signer", br_bytes(signer.key, sizeof signer.key));
+        br_pack_string(request->out, "SignerName", signer.name);
+    }
     br_rpc_write_bytes(request->out, "Hash", br_bytes(&hash, sizeof hash));
     br_pack_text(request->out, "Name", record->name);
     br_pack_text(request->out, "Rights", record->rights);
@@ -113,7 +123,7 @@ static void write_token_of_file(struct br_request *request, const struct br_toke
     struct br_blob rights = BR_BLOB_EMPTY;
     struct br_token_record record = {.hash = token->hash.bytes, .name = br_token_describe(token, &rights)};
     record.rights = br_blob_bytes(&rights);
-    write_token(request, &record, "file");
+    write_token(request, &record, "file", NULL);
     br_blob_release(&rights);
 }
 
@@ -125,13 +135,16 @@ static const char *execute_token_list(struct br_request *request)
     const struct br_tokens *file = &agent->access.tokens;
     struct br_token_record record;
     enum br_token_state state;
+    struct br_signer *reader = NULL;
+    bool can_read = br_tls_token_at(agent->engine, 0, &record) && br_signer_open(&reader) == NULL;
     review_clients(agent); /* which counts an open stream as a use */
     br_pack_map(request->out, NULL, 3);
     br_pack_bool(request->out, "Asks", file->count > 0 || br_options_guards_rpc(&agent->options));
     br_rpc_write_bytes(request->out, "Login", br_bytes(&request->client->login, sizeof request->client->login));
     size_t list = br_rpc_begin(request->out, "Tokens");
     for (size_t i = 0; (state = next_token(agent, &i, &record)) != BR_TOKEN_UNKNOWN;)
-        write_token(request, &record, words[state]);
+        write_token(request, &record, words[state], can_read ? reader : NULL);
+    br_signer_close(reader);
     for (size_t i = 0; i < file->count; i++)
         if (!br_access_is_removed(&agent->access, &file->items[i].hash))
             write_token_of_file(request, &file->items[i]);

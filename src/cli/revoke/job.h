@@ -33,6 +33,7 @@ struct options {
     const char *signer_file, *signer_key_file, *cert_file, *crl_file, *group, *out_file;
     bool list, undo, readmit, shared;
     bruit_time timeout;
+    bool is_detailed; /* for `bruit token` */
 };
 
 struct br_revoke {
