@@ -55,6 +55,18 @@ static int refresh_members(struct br_reports *reports, struct br_session *sessio
     return 0;
 }
 
+int br_reports_ask(struct br_session *session, const struct br_members *members, const char *question, size_t size,
+                   bruit_time timeout)
+{
+    bool is_direct = br_members_count(members, "alive") <= DIRECT_MEMBERS_MAX;
+    return br_cli_query_send(session, &(struct br_cli_query){.name = BR_TLS_QUERY,
+                                                             .payload = question,
+                                                             .payload_size = size,
+                                                             .timeout = timeout + (is_direct ? 0 : GOSSIP_TIME),
+                                                             .is_direct = is_direct,
+                                                             .until = "responded"});
+}
+
 int br_reports_gather(struct br_reports *reports, struct br_session *session, const uint8_t *note, const char *name,
                       bruit_time timeout)
 {
@@ -67,13 +79,7 @@ int br_reports_gather(struct br_reports *reports, struct br_session *session, co
     if (note != NULL)
         memcpy(question, note, BRUIT_TLS_MARK_SIZE);
     memcpy(question + BRUIT_TLS_MARK_SIZE, name, strlen(name) + 1);
-    bool is_direct = br_members_count(&reports->members, "alive") <= DIRECT_MEMBERS_MAX;
-    error = br_cli_query_send(session, &(struct br_cli_query){.name = BR_TLS_QUERY,
-                                                              .payload = question,
-                                                              .payload_size = BRUIT_TLS_MARK_SIZE + strlen(name),
-                                                              .timeout = timeout + (is_direct ? 0 : GOSSIP_TIME),
-                                                              .is_direct = is_direct,
-                                                              .until = "responded"});
+    error = br_reports_ask(session, &reports->members, question, BRUIT_TLS_MARK_SIZE + strlen(name), timeout);
     while (error == 0 && br_cli_query_next(session, &answer))
         keep_report(find_report(reports, answer.from), answer.payload);
     return error == 0 && session->state != BR_SESSION_OPEN ? BRUIT_EIO : error;

@@ -26,6 +26,10 @@ int br_reports_gather(struct br_reports *reports, struct br_session *session, co
                       bruit_time timeout);
 void br_reports_release(struct br_reports *reports);
 
+/* Only sends a question. br_cli_query_next() reads the answers. */
+int br_reports_ask(struct br_session *session, const struct br_members *members, const char *question, size_t size,
+                   bruit_time timeout);
+
 /*
  * "All members" are those that the agent lists. One that no member has synced, or that has given up waiting for that,
  * may list only a few of them. Ask this before the members. Returns 0, or an error of the session.

@@ -9,10 +9,11 @@ from typing import Any
 
 from harness import SECONDS, becomes, discovery, folder, same, write_file
 from processes import Wrapped
+from programs import start
 from rig.rpc import Rpc
 from support import until
 from test_tokens import error_of, is_closed, login
-from trust import NAMES, Pair, Peer, text_of, trusting_cluster
+from trust import NAMES, Pair, Peer, replace, text_of, trusting_cluster
 
 FILE = "write adm1n name=admin\nwrite f1le name=legacy key:shop/\n"
 
@@ -268,3 +269,59 @@ def test_the_list_has_the_signer(lab: Any) -> None:
     assert by_ca["signer"] and "signer" not in of_file
     alpha.says(0, by_administrator["signer_id"], "token list", "-detailed")
     same(alpha.says(0, "", "token list").split()[:6], ["Name", "ID", "State", "Last", "used", "Rights"])
+
+
+@discovery()
+def test_sign_names_what_it_signs(lab: Any) -> None:
+    alpha, = cluster(lab, 1)
+    old, new = alpha.root, Pair(lab, days=60)
+    alpha.add()
+    alpha.trust(old, new)
+    alpha.reload()
+    alpha.token("sign", old.certificate, signer=new)
+    alpha.add("intruder")
+    for flags, is_new in (["-dry-run"], True), ([], True), ([], False):
+        named = alpha.token("sign", *flags, old.certificate, signer=new)["tokens"]
+        same({row["name"]: row["new"] for row in named}, {"shop": False, "intruder": is_new})
+    code, out, error = lab.command("ours", "token", "sign", "-rpc-addr=" + alpha.rpc_text, "-rpc-auth=adm1n",
+                                   "-signer=" + new.certificate, old.certificate)
+    same((code, "intruder" in out, "intruder" in error), (0, False, True))
+
+
+@discovery()
+def test_list_and_remove_know_of_a_use_at_another_member(lab: Any) -> None:
+    alpha, beta, gamma = cluster(lab, 3)
+    many = [f"many-{number}" for number in range(150)]      # three questions
+    for host in alpha, beta:
+        with open(host.settings["token_file"], "a", encoding="utf-8") as file:
+            file.writelines(f"write {token} key:shop/\n" for token in many)
+        host.reload()
+    shop, streaming, unused = alpha.add(), alpha.add("streaming"), alpha.add("unused")
+    same(beta.writes(shop, *many), [200] * 151)
+    rpc = login(gamma, streaming)
+    listed = alpha.listed()
+    same([listed[id_of(token)].get("last_member") for token in (streaming, unused, shop, *many)],
+         ["gamma", None] + ["beta"] * 151)
+    rpc.close()
+    alpha.says(0, "s ago, at beta", "token remove", "-signer=" + alpha.root.certificate, "shop")
+    gamma.pause()
+    same(json.loads(alpha.says(0, "", "token list", "-format=json"))["uses_unknown"], ["gamma"])
+    gamma.resume()
+
+
+@discovery()
+def test_a_given_secret_is_added_once_and_never_after_its_removal(lab: Any) -> None:
+    alpha, = cluster(lab, 1)
+    secret = "a-secret-from-a-vault"
+    given = "-secret-file=" + write_file(lab, "secret", secret + "\n")
+    results = [alpha.token("add", given, "shop", "write", "key:shop/") for _ in range(2)]
+    same([(each["added"], each["complete"], "token" in each) for each in results],
+         [(True, True, False), (False, True, False)])
+    for words in ("shop", "write"), ("shop", "write", "key:z/"), ("other", "write", "key:shop/"):
+        assert "never changes" in alpha.token("add", given, *words)["error"]
+    for text in "", "${TOKEN}", "one\ntwo", "write abc key:a/":
+        assert "error" in alpha.token("add", "-secret-file=" + write_file(lab, "wrong", text), "a", "write"), text
+    same(alpha.writes(secret) + alpha.writes(secret, key="z/a"), [200, 403])
+    alpha.token("remove", "shop")
+    assert "removed for good" in alpha.token("add", given, "shop", "write", "key:shop/")["error"]
+    same(alpha.writes(secret), [403])

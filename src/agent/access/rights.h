@@ -14,6 +14,9 @@
 /* The start of each refusal. Consul's clients look for it. */
 #define BR_DENIED "Permission denied: "
 
+/* The answer to a token for which br_access_may_learn() holds. Commands look for it. */
+#define BR_TOKEN_TOO_EARLY "This agent has not got the tokens of its cluster yet: try again"
+
 enum br_right {
     BR_WRITE_ALL, /* zero, so that a row without a rule admits no scoped token */
     BR_READ_ALL,
@@ -43,6 +46,7 @@ struct br_access {
     struct br_tokens tokens;      /* of the file */
     struct br_blob signed_tokens; /* a struct br_tokens for each, in the order of their hashes */
     struct br_blob removed;       /* the hashes of signed removals, in order. If `failed`, no token counts */
+    bool awaits_signed;           /* the agent has started empty, and has not heard from its cluster (P62) */
     struct br_log *log;
     struct br_token_bucket refusals; /* lines for the log */
     struct br_token_bucket strangers; /* those about unknown tokens, which must not crowd the others out */
@@ -52,8 +56,14 @@ struct br_access {
 struct br_token *br_access_find(const struct br_access *access, const struct br_sha256 *hash);
 bool br_access_is_removed(const struct br_access *access, const struct br_sha256 *hash);
 
+/* Whether this token is unknown, and may be among the signed ones that the agent awaits. It only chooses a refusal. */
+bool br_access_may_learn(const struct br_access *access, const struct br_sha256 *hash);
+
 /* Finds the token of a client unless it has been removed, and notes the time. */
 const struct br_token *br_access_use(struct br_access *access, const struct br_sha256 *hash);
+
+/* That time for the token whose hash begins with `id`, or 0. */
+uint64_t br_access_last_use(const struct br_access *access, struct bruit_bytes id);
 
 /* Copies those times to tokens that are about to replace the present ones. */
 void br_access_inherit_uses(const struct br_access *access, struct br_tokens *fresh);

@@ -78,6 +78,11 @@ bool br_access_is_removed(const struct br_access *access, const struct br_sha256
            (count > 0 && bsearch(hash, access->removed.data, count, sizeof *hash, compare_with_removed) != NULL);
 }
 
+bool br_access_may_learn(const struct br_access *access, const struct br_sha256 *hash)
+{
+    return access->awaits_signed && br_access_find(access, hash) == NULL && !br_access_is_removed(access, hash);
+}
+
 const struct br_token *br_access_use(struct br_access *access, const struct br_sha256 *hash)
 {
     struct br_token *token = br_access_find(access, hash);
@@ -85,6 +90,23 @@ const struct br_token *br_access_use(struct br_access *access, const struct br_s
         return NULL;
     token->used_at = (uint64_t)time(NULL);
     return token;
+}
+
+static int compare_id_with_signed(const void *key, const void *one)
+{
+    const struct bruit_bytes *id = key;
+    return memcmp(id->data, &((const struct br_tokens *)one)->items->hash, id->size);
+}
+
+uint64_t br_access_last_use(const struct br_access *access, struct bruit_bytes id)
+{
+    for (size_t i = 0; i < access->tokens.count; i++)
+        if (memcmp(id.data, &access->tokens.items[i].hash, id.size) == 0)
+            return access->tokens.items[i].used_at;
+    size_t count = access->signed_tokens.size / sizeof(struct br_tokens);
+    const struct br_tokens *one =
+        count == 0 ? NULL : bsearch(&id, access->signed_tokens.data, count, sizeof *one, compare_id_with_signed);
+    return one != NULL ? one->items->used_at : 0;
 }
 
 void br_access_inherit_uses(const struct br_access *access, struct br_tokens *fresh)

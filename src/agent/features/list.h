@@ -67,6 +67,8 @@ enum br_lead { BR_LEAD_JOIN = 1, BR_LEAD_RETRY_JOIN = 2, BR_LEAD_DISCOVER = 4 };
 void br_readiness_drop_lead(struct br_agent *agent, enum br_lead lead);
 /* Whether this agent has never been ready, reaches no majority, and has a seed that refuses it or gets no lookup. */
 bool br_readiness_is_shut_out(struct br_agent *agent);
+/* Whether this agent is synced only because it has given up on its seeds, and still lists no other member. */
+bool br_readiness_has_met_nobody(const struct br_agent *agent);
 
 /* systemd.c: the first join is over, or there is nobody to join. `join_failure` is its reason, or NULL. */
 extern const struct br_feature br_feature_systemd;

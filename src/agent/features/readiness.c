@@ -177,6 +177,12 @@ static void on_server_met(uv_timer_t *timer)
     br_agent_kick(agent);
 }
 
+bool br_readiness_has_met_nobody(const struct br_agent *agent)
+{
+    struct bruit_kv_stat stat;
+    return !lists_other_member(agent) && bruit_kv_stat(agent->engine, &stat) == 0 && stat.has_given_up;
+}
+
 static void on_retry_timer(uv_timer_t *timer)
 {
     struct br_agent *agent = timer->data;

@@ -1,19 +1,26 @@
 /*
  * Puts the cluster's signed tokens in force at this agent, and serves `bruit token`.
  *
- *     token-list                     -> {Asks, Login, Tokens: [{Hash, Name, Rights, State, Used}]};
+ *     token-list                     -> {Asks, Login, Tokens: [{Hash, Name, Rights, State, Scoped, Used}]};
  *                                       a token that has a record also has Authority, Signer and SignerName
  *     token-records                  -> {Authorities, Records: [the bytes of each]}
  *     token-give {Records, Restored}    each record follows its size, a u32
  */
 #include "agent/features/list.h"
 
+#include "agent/core/gate.h"
+#include "agent/disk/snapshot.h"
 #include "agent/http/feature.h"
 #include "agent/http/server.h"
 #include "agent/rpc/caller.h"
 #include "agent/trust/feature.h"
 #include "cipher/sign.h"
+#include "codec/tls/report.h"
 #include "engine/tls/tokens.h"
+
+#include <bruit/query.h>
+
+#include <time.h>
 
 struct give_args {
     struct bruit_bytes records;
@@ -49,6 +56,15 @@ static void review_clients(struct br_agent *agent)
         br_rpc_review_clients(agent->rpc, NULL);
     if (br_agent_http(agent) != NULL)
         br_http_review_requests(br_agent_http(agent));
+}
+
+/* A member's tokens precede its keys. An agent that has given up on its seeds waits on, unless it was given tokens. */
+static void review_wait(struct br_agent *agent)
+{
+    struct br_token_record record;
+    if (agent->access.awaits_signed && br_agent_is_synced(agent) &&
+        !uv_is_active(br_feature_state(agent, &br_feature_tokens))) /* else apply_signed() is due */
+        agent->access.awaits_signed = !br_tls_token_at(agent->engine, 0, &record) && br_readiness_has_met_nobody(agent);
 }
 
 static void on_timer(uv_timer_t *timer);
@@ -87,12 +103,38 @@ static void apply_signed(struct br_agent *agent)
 static void on_timer(uv_timer_t *timer)
 {
     apply_signed(timer->data);
+    review_wait(timer->data);
     br_agent_kick(timer->data);
 }
 
 static void on_change(void *agent)
 {
     br_agent_start_timer(agent, br_feature_state(agent, &br_feature_tokens), on_timer, 0);
+}
+
+static void answer_uses(struct br_agent *agent, const struct bruit_query *query)
+{
+    uint8_t buffer[1 + BR_USES_IDS_MAX * sizeof(uint32_t)];
+    uint64_t now = (uint64_t)time(NULL);
+    struct br_writer w;
+    review_clients(agent); /* which counts an open stream as a use */
+    br_writer_init(&w, buffer, sizeof buffer);
+    br_write_u8(&w, BR_USES_ANSWER);
+    for (size_t at = BRUIT_TLS_MARK_SIZE; at + BR_USES_ID_SIZE <= query->payload.size; at += BR_USES_ID_SIZE) {
+        uint64_t used_at = br_access_last_use(&agent->access, br_bytes(query->payload.data + at, BR_USES_ID_SIZE));
+        br_write_u32(&w, used_at == 0 ? 0 : 1 + (uint32_t)(now > used_at ? now - used_at : 0));
+    }
+    if (!w.failed) /* after a failure, the asker lists us as silent */
+        (void)bruit_query_respond(agent->engine, query->handle, br_writer_bytes(&w), br_agent_now(agent));
+}
+
+static void on_tokens_event(struct br_agent *agent, const struct bruit_event *event)
+{
+    struct bruit_query query;
+    review_wait(agent);
+    if (bruit_query_read(event, &query) == 0 && br_bytes_equal(query.name, br_bytes_text(BR_TLS_QUERY)) &&
+        br_tls_asks_for_uses(query.payload) && br_trust_provider(agent) != NULL)
+        answer_uses(agent, &query);
 }
 
 /* ---- commands ---- */
@@ -104,7 +146,7 @@ static void write_token(struct br_request *request, const struct br_token_record
     struct br_sha256 hash;
     memcpy(&hash, record->hash, sizeof hash);
     const struct br_token *token = br_access_find(&request->agent->access, &hash);
-    br_pack_map(request->out, NULL, reader != NULL ? 8 : 5);
+    br_pack_map(request->out, NULL, reader != NULL ? 9 : 6);
     if (reader != NULL) {
         struct br_signer_label signer = br_signer_label_of(reader, &record->proof);
         br_rpc_write_bytes(request->out, "Authority", br_bytes(record->proof.authority, BRUIT_TLS_MARK_SIZE));
@@ -114,6 +156,7 @@ static void write_token(struct br_request *request, const struct br_token_record
     br_rpc_write_bytes(request->out, "Hash", br_bytes(&hash, sizeof hash));
     br_pack_text(request->out, "Name", record->name);
     br_pack_text(request->out, "Rights", record->rights);
+    br_pack_bool(request->out, "Scoped", token != NULL && !token->reads_all);
     br_pack_string(request->out, "State", state);
     br_pack_uint(request->out, "Used", token != NULL ? token->used_at : 0);
 }
@@ -207,6 +250,15 @@ static int open_tokens(struct br_agent *agent)
     return 0;
 }
 
+/* A snapshot lists its own member too. An agent without seeds is synced at once. */
+static void start_tokens(struct br_agent *agent)
+{
+    const struct br_snapshot *file = br_agent_snapshot(agent);
+    agent->access.awaits_signed = br_trust_provider(agent) != NULL && (file == NULL || br_snapshot_count(file) <= 1) &&
+                                  !br_tls_token_at(agent->engine, 0, &(struct br_token_record){0});
+    review_wait(agent);
+}
+
 static void fini_tokens(struct br_agent *agent)
 {
     release_signed(&agent->access.signed_tokens);
@@ -222,4 +274,5 @@ static const struct br_rpc_command commands[] = {
 };
 
 const struct br_feature br_feature_tokens = {
-    .state_size = sizeof(uv_timer_t), .commands = commands, .open = open_tokens, .fini = fini_tokens};
+    .state_size = sizeof(uv_timer_t), .commands = commands, .open = open_tokens, .start = start_tokens,
+    .engine_event = on_tokens_event, .fini = fini_tokens};

@@ -33,7 +33,8 @@ struct options {
     const char *signer_file, *signer_key_file, *cert_file, *crl_file, *group, *out_file;
     bool list, undo, readmit, shared;
     bruit_time timeout;
-    bool is_detailed; /* for `bruit token` */
+    const char *secret_file; /* from here on for `bruit token` */
+    bool is_detailed, is_dry_run;
 };
 
 struct br_revoke {

@@ -1,12 +1,14 @@
 /* bruit token add, remove and sign. They sign and wait for the members with the steps of `bruit revoke`. */
 #include "cli/authority.h"
 #include "cli/revoke/job.h"
+#include "cli/token/uses.h"
 #include "cli/token_records.h"
 
 #include <bruit/cipher.h>
 
 #include <errno.h>
 #include <fcntl.h>
+#include <time.h>
 #include <unistd.h>
 
 #define ADD_EXAMPLE "bruit token add shop write service:web key:app/web/ read key:config/"
@@ -14,8 +16,13 @@
 /* 160 bits. The secret is shorter than a hash, so that nobody takes one for the other. */
 #define SECRET_DIGITS 40
 
-/* Only `add` has the last. */
+/* A given secret that is shorter can be guessed from its hash. */
+#define SECRET_SIZE_ADVISED 16
+
+/* Only `sign` has the first, and only `add` the last two. */
 static const struct br_flag flags[] = {
+    {"dry-run", BR_FLAG_SWITCH, offsetof(struct options, is_dry_run), NULL, NULL,
+     "Only name the tokens that would be signed."},
     {"signer", BR_FLAG_TEXT, offsetof(struct options, signer_file), "path", "ca.pem",
      "The certificate of the CA or of an administrator. Default: here, or in ./bruit-ca."},
     {"signer-key", BR_FLAG_TEXT, offsetof(struct options, signer_key_file), "path", NULL,
@@ -24,8 +31,10 @@ static const struct br_flag flags[] = {
      "How long to wait for the members to confirm."},
     {"out", BR_FLAG_FILE, offsetof(struct options, out_file), "path", NULL,
      "Write the token into this new file, which only you can read, instead of printing it."},
+    {"secret-file", BR_FLAG_TEXT, offsetof(struct options, secret_file), "path", NULL,
+     "Take the token from this file, or with - from stdin, instead of making one. A repeat changes nothing."},
 };
-#define SIGNER_FLAGS .flags = flags, .flag_count = 3, .options_size = sizeof(struct options)
+#define SOME_FLAGS(first, count) .flags = flags + (first), .flag_count = (count), .options_size = sizeof(struct options)
 
 static int run_with_signer(struct br_cli *cli, int (*change)(struct br_revoke *job))
 {
@@ -119,6 +128,44 @@ static bool write_secret(struct br_cli *cli, const char *path, const char *secre
     return false;
 }
 
+static bool read_secret(struct br_cli *cli, const struct options *options, struct br_sha256 *hash)
+{
+    const char *path = strcmp(options->secret_file, "-") == 0 ? "/dev/stdin" : options->secret_file;
+    struct br_tokens given = {.count = 0};
+    char why[BR_WHY_MAX];
+    if (options->out_file != NULL)
+        return !br_cli_error(cli, "Error: -out and -secret-file exclude each other: choose one");
+    if (br_tokens_read(&given, path, false, "-secret-file", why) != 0)
+        return !br_cli_error(cli, "Error: %s", why);
+    bool is_token = given.count == 1 && given.items->grants->is_bare && !br_secret_is_placeholder(given.items->secret);
+    if (is_token && given.items->secret.size < SECRET_SIZE_ADVISED && !cli->is_json)
+        br_cli_warn(cli, "all members get the hash of this token, and one so short can be guessed from that");
+    *hash = given.items->hash;
+    br_tokens_release(&given);
+    return is_token || !br_cli_error(cli, "Error: -secret-file must hold one token alone, as \"bruit keygen\" prints "
+                                          "it, and no placeholder");
+}
+
+/* An agent takes a record in silence if a removal, or another record of the same secret, overrules it. */
+static bool is_unopposed(struct br_cli *cli, struct br_reply known, const struct br_token_record *record, bool *exists)
+{
+    struct br_replies tokens = br_reply_list(known, "Tokens");
+    for (const struct br_reply *token = tokens.items; token < tokens.items + tokens.count; token++) {
+        if (!br_bytes_equal(br_reply_text(*token, "Hash"), br_bytes(record->hash, BRUIT_TLS_MARK_SIZE)))
+            continue;
+        if (br_reply_is(*token, "State", "removed"))
+            return !br_cli_error(cli, "Error: the token with this secret was removed for good: use a new secret");
+        if (!br_reply_is(*token, "State", "signed"))
+            continue;
+        *exists = true;
+        if (!br_bytes_equal(br_reply_text(*token, "Name"), record->name) ||
+            !br_bytes_equal(br_reply_text(*token, "Rights"), record->rights))
+            return !br_cli_error(cli, "Error: the token with the ID %s has this secret, and another name or other "
+                                      "scopes. A token never changes: use a new secret", BR_MARK_TEXT(record->hash));
+    }
+    return true;
+}
+
 static int add_token(struct br_revoke *job)
 {
     struct br_cli *cli = job->cli;
@@ -131,10 +178,13 @@ static int add_token(struct br_revoke *job)
         return br_cli_error(cli, "Error: this system gives no random bytes");
     (void)snprintf(secret, sizeof secret, "%.*s", SECRET_DIGITS, BR_SHA256_TEXT(random));
     struct br_sha256 hash = br_sha256_of(br_bytes_string(secret));
+    bool is_given = job->options->secret_file != NULL, exists = false;
+    if (is_given && !read_secret(cli, job->options, &hash))
+        return 1;
     struct br_token_record record = {.hash = hash.bytes, .name = br_bytes_string(cli->words[0])};
     br_writer_init(&w, rights, sizeof rights);
     if (!read_rights(cli, &record, &w) || !br_cli_call(cli, "token-list", &known) ||
-        (path != NULL && !write_secret(cli, path, secret)))
+        !is_unopposed(cli, known, &record, &exists) || (path != NULL && !write_secret(cli, path, secret)))
         return 1;
     if (!br_reply_bool(known, "Asks"))
         br_cli_warn(cli, "this agent asks for no token, and still admits every client: give it a token_file");
@@ -144,17 +194,23 @@ static int add_token(struct br_revoke *job)
         return 1;
     }
     br_json_string(&cli->json, "id", BR_MARK_TEXT(hash.bytes));
-    if (path == NULL) {
+    br_json_bool(&cli->json, "added", !exists);
+    if (path == NULL && !is_given) {
         br_json_string(&cli->json, "token", secret);
         br_cli_line(cli, "%s", secret);
         br_cli_print_progress(cli);
     }
-    br_cli_line(cli, "Added the token %s with the ID %s.", cli->words[0], BR_MARK_TEXT(hash.bytes));
+    br_cli_line(cli, "%s the token %s with the ID %s.", exists ? "The agent already has" : "Added", cli->words[0],
+                BR_MARK_TEXT(hash.bytes));
     int code = confirm_record(job);
-    if (code == BR_EXIT_INCOMPLETE)
-        br_cli_line(cli, "The token still spreads. A repeat would add a second token.");
     if (!cli->is_json) /* stdout has the secret alone */
         br_blob_flush(&cli->text, stderr);
+    /* The members may have brought a removal meanwhile. */
+    if (is_given && code != 1 &&
+        (!br_cli_call(cli, "token-list", &known) || !is_unopposed(cli, known, &record, &exists)))
+        return 1;
+    if (code == BR_EXIT_INCOMPLETE && !is_given && !cli->is_json)
+        (void)fputs("The token still spreads. A repeat would add a second token.\n", stderr);
     return finish(cli, code);
 }
 
@@ -210,13 +266,30 @@ static bool choose_token(struct br_cli *cli, struct br_sha256 *hash, char name[B
     return true;
 }
 
+/* A use does not stop the removal: a stolen token is in use too. */
+static bool tell_last_use(struct br_cli *cli, const struct br_sha256 *hash)
+{
+    struct br_token_use use = {.hash = hash->bytes};
+    char date[BR_DATE_SIZE];
+    if (!br_token_uses_gather(cli, &use, 1))
+        return false;
+    if (use.at == 0)
+        return true;
+    br_json_string(&cli->json, "last_used", br_revoke_date(use.at, date));
+    br_json_string(&cli->json, "last_member", use.member);
+    if (!cli->is_json)
+        br_cli_warn(cli, "this token was last used %" PRId64 " s ago, at %s", (int64_t)time(NULL) - (int64_t)use.at,
+                    use.member);
+    return true;
+}
+
 static int remove_token(struct br_revoke *job)
 {
     struct br_cli *cli = job->cli;
     char name[BR_TOKEN_NAME_MAX + 1] = "";
     struct br_sha256 hash = {{0}};
     struct br_reply known, found;
-    if (!choose_token(cli, &hash, name))
+    if (!choose_token(cli, &hash, name) || !tell_last_use(cli, &hash))
         return 1;
     if (!br_revoke_offer(job, offer_record,
                          &(struct br_token_record){.hash = hash.bytes, .name = br_bytes_string(name)}))
@@ -245,32 +318,73 @@ static const struct br_token_record *find_genuine(struct br_revoke *job, const s
     return NULL;
 }
 
-static int sign_records(struct br_revoke *job, const struct br_token_records *records)
+/* Has the signer signed the same before? In a repeat, the other tokens are those that have come since. */
+static bool is_signed_already(struct br_revoke *job, const struct br_token_records *records, size_t first,
+                              const struct br_token_record *record)
+{
+    for (size_t i = first; i < br_token_records_end(records, first); i++) {
+        const struct br_token_record *other = &records->items[i];
+        if (br_bytes_equal(other->proof.chain, br_signer_chain(job->signer)) &&
+            br_bytes_equal(other->name, record->name) && br_bytes_equal(other->rights, record->rights) &&
+            br_signer_verify(job->signer, &other->proof))
+            return true;
+    }
+    return false;
+}
+
+static void name_record(struct br_revoke *job, const struct br_token_record *record, bool is_new,
+                        struct br_columns *names)
+{
+    struct br_json *json = &job->cli->json;
+    struct br_signer_label signer = br_signer_label_of(job->signer, &record->proof);
+    br_json_object(json, NULL);
+    br_json_string(json, "id", BR_MARK_TEXT(record->hash));
+    br_json_text(json, "name", record->name);
+    br_json_text(json, "rights", record->rights);
+    br_json_string(json, "signer_id", BR_MARK_TEXT(signer.key));
+    br_json_string(json, "signer", signer.name);
+    br_json_bool(json, "new", is_new);
+    br_json_close(json);
+    if (names->rows.size == 0)
+        br_blob_text(&names->rows, "Name|ID|Signature|Signer ID|Rights\n");
+    br_columns_add(names, record->name.size > 0 ? record->name : br_bytes_text("-"), "|%s|%s|%s|",
+                   BR_MARK_TEXT(record->hash), is_new ? "new" : "repeated", BR_MARK_TEXT(signer.key));
+    br_columns_add(names, br_token_record_removes(record) ? br_bytes_text("(removed)") : record->rights, "\n");
+}
+
+static int sign_records(struct br_revoke *job, const struct br_token_records *records, struct br_columns *names)
 {
     struct br_cli *cli = job->cli;
     struct br_blob batch = BR_BLOB_EMPTY;
     size_t count = 0, foreign_count = 0;
     int error = 0;
+    br_json_array(&cli->json, "tokens");
     for (size_t i = 0; i < records->count && error == 0; i = br_token_records_end(records, i)) {
         const struct br_token_record *record = find_genuine(job, records, i);
+        if (record != NULL)
+            name_record(job, record, !is_signed_already(job, records, i, record), names);
         if (record == NULL)
             foreign_count++;
+        else if (job->options->is_dry_run)
+            count++;
         else if (count++ > 0)
             error = sign_record(job, record, &batch);
         else if (!br_revoke_offer(job, offer_record, record)) /* which finds the signer's CA */
             return 1;
     }
-    if (error == 0)
+    br_json_close(&cli->json);
+    if (error == 0 && !job->options->is_dry_run)
         error = br_token_batch_give(&batch, &cli->session, false);
     br_blob_release(&batch);
     if (error != 0)
         return br_cli_session_error(cli);
-    br_cli_line(cli, "Tokens and removals signed with %s: %zu.", job->options->signer_file, count);
+    br_cli_line(cli, "Tokens and removals %s with %s: %zu.", job->options->is_dry_run ? "to sign" : "signed",
+                job->options->signer_file, count);
     br_json_uint(&cli->json, "signed", count);
     br_json_uint(&cli->json, "left_out", foreign_count);
     if (foreign_count > 0)
         br_cli_line(cli, "Left out, because no CA in %s has signed them: %zu.", cli->words[0], foreign_count);
-    int code = count > 0 ? br_revoke_confirm_tokens(job) : 0;
+    int code = count > 0 && !job->options->is_dry_run ? br_revoke_confirm_tokens(job) : 0;
     return finish(cli, code == 0 && foreign_count > 0 ? BR_EXIT_INCOMPLETE : code);
 }
 
@@ -285,8 +399,15 @@ static int sign_tokens(struct br_revoke *job)
     br_json_file_release(&old);
     if (wrong != NULL)
         return br_cli_error(cli, "Error: %s", wrong);
-    int code =
-        br_token_records_fetch(&records, &cli->session) != 0 ? br_cli_session_error(cli) : sign_records(job, &records);
+    struct br_columns names = {.indent = 0};
+    struct br_blob text = BR_BLOB_EMPTY;
+    int code = br_token_records_fetch(&records, &cli->session) != 0 ? br_cli_session_error(cli)
+                                                                    : sign_records(job, &records, &names);
+    br_cli_print_progress(cli);
+    br_columns_format(&names, &text);
+    if (!cli->is_json) /* scripts read the count on stdout */
+        br_blob_flush(&text, stderr);
+    br_blob_release(&text);
     br_token_records_release(&records);
     return code;
 }
@@ -321,7 +442,7 @@ const struct br_command br_command_token_add = {
              "  write covers everything. The report goes to stderr.\n" EXIT_CODES,
     .example = ADD_EXAMPLE,
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
-    BR_COMMAND_FLAGS(flags),
+    SOME_FLAGS(1, 5),
     .arity = {2, 0, "A name, and read or write, must be specified.", NULL},
     .failure = "Error adding the token",
     .run = run_token_add,
@@ -335,7 +456,7 @@ const struct br_command br_command_token_remove = {
              "  it. Nothing undoes this. A host that is down learns it when it returns.\n" EXIT_CODES,
     .example = "bruit token remove shop",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
-    SIGNER_FLAGS,
+    SOME_FLAGS(1, 3),
     .arity = {1, 1, "The name or ID of a token must be specified.", "Only one token may be specified."},
     .failure = "Error removing the token",
     .run = run_token_remove,
@@ -347,10 +468,11 @@ const struct br_command br_command_token_sign = {
     .usage = "Usage: bruit token sign [options] old-ca-file\n\n"
              "  Signs each token and removal of the CAs in the file again, with -signer. Run\n"
              "  it once all members trust the new CA, and before you drop the old one. The\n"
-             "  clients keep their tokens.\n" EXIT_CODES,
+             "  clients keep their tokens. It names each on stderr: remove those that you do\n"
+             "  not know, with the new -signer.\n" EXIT_CODES,
     .example = "bruit token sign -signer=new/ca.pem ca.pem",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
-    SIGNER_FLAGS,
+    SOME_FLAGS(0, 4),
     .arity = {1, 1, "The certificate of the old CA must be specified.", "Only one file may be specified."},
     .completes = "path",
     .failure = "Error signing the tokens",

@@ -18,6 +18,17 @@
 #define BR_TLS_QUESTION "tls"
 #define BR_TLS_QUERY "_serf_" BR_TLS_QUESTION
 
+/* A question with this mark asks when tokens were last used. Older releases send a report, which begins below 4. */
+#define BR_USES_MARK "bruit asks for uses of tokens 1\n"
+#define BR_USES_ANSWER 0xff
+#define BR_USES_ID_SIZE 8
+#define BR_USES_IDS_MAX 64 /* so that a question fits into Serf's 1,024 bytes */
+
+static inline bool br_tls_asks_for_uses(struct bruit_bytes question)
+{
+    return question.size >= BRUIT_TLS_MARK_SIZE && memcmp(question.data, BR_USES_MARK, BRUIT_TLS_MARK_SIZE) == 0;
+}
+
 /* The start of a mark is enough to tell 16 authorities apart. */
 #define BR_REPORT_AUTHORITY_SIZE 8
 #define BR_REPORT_EXPIRY_SIZE 4

@@ -312,6 +312,11 @@ bool br_tls_answer(struct bruit_host *host, const struct bruit_question *questio
     struct br_writer w;
     if (!br_bytes_equal(question->name, br_bytes_text(BR_TLS_QUESTION)))
         return false;
+    if (tls != NULL && tls->mode != BRUIT_TLS_OFF && br_tls_asks_for_uses(question->payload)) {
+        if (tls->tokens.changed == NULL) /* else the agent answers. A library has no clients */
+            (void)bruit_host_answer(host, question->id, br_bytes(&(uint8_t){BR_USES_ANSWER}, 1)); /* or we are silent */
+        return true;
+    }
     br_reader_init(&r, question->payload);
     struct bruit_bytes mark = br_read_bytes(&r, BRUIT_TLS_MARK_SIZE);
     if (tls != NULL && tls->mode != BRUIT_TLS_OFF)
