@@ -48,6 +48,7 @@ const struct br_token *br_login_next_token(const struct br_tokens *tokens, const
 static int offer_secret(struct br_session *session, struct bruit_bytes secret)
 {
     struct br_blob body = BR_BLOB_EMPTY;
+    session->login = br_sha256_of(secret);
     br_pack_map(&body, NULL, 1);
     br_pack_text(&body, "AuthKey", secret);
     return br_session_request(session, "auth", &body, NULL);
@@ -61,10 +62,17 @@ static int offer_tokens(struct br_session *session, const struct br_tokens *toke
             return error;
         return br_why(session->why, error, "%s: %.300s " BR_ONLY_HASHES, br_rpc_error_text(BR_RPC_WRONG_TOKEN), path);
     }
+    bool is_early = false;
     for (const struct br_token *token = NULL; (token = br_login_next_token(tokens, token)) != NULL;) {
         int error = offer_secret(session, token->secret);
-        if (br_session_refusal(session, error) != BR_RPC_WRONG_TOKEN)
+        if (!br_login_is_refused(session, error))
             return error;
+        is_early |= br_login_is_early(session, error);
+    }
+    if (is_early) {
+        session->refusal = BR_RPC_TOKEN_TOO_EARLY;
+        return br_why(session->why, BRUIT_EREMOTE, "%s. If a token of its own file is new, it needs a reload",
+                      br_rpc_error_text(session->refusal));
     }
     return br_why(session->why, BRUIT_EREMOTE,
                   "%s: the agent knows none of those in %.300s. If they are new, it needs a reload: "
@@ -128,7 +136,12 @@ int br_login_open(const struct br_login *login, struct br_session *session, cons
 bool br_login_is_refused(const struct br_session *session, int error)
 {
     enum br_rpc_error refusal = br_session_refusal(session, error);
-    return refusal == BR_RPC_NO_TOKEN || refusal == BR_RPC_WRONG_TOKEN;
+    return refusal == BR_RPC_NO_TOKEN || refusal == BR_RPC_WRONG_TOKEN || refusal == BR_RPC_TOKEN_TOO_EARLY;
+}
+
+bool br_login_is_early(const struct br_session *session, int error)
+{
+    return br_session_refusal(session, error) == BR_RPC_TOKEN_TOO_EARLY;
 }
 
 bool br_login_lacks_scope(const struct br_session *session, int error)

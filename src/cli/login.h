@@ -37,8 +37,10 @@ int br_login_open(const struct br_login *login, struct br_session *session, cons
  */
 const struct br_token *br_login_next_token(const struct br_tokens *tokens, const struct br_token *previous);
 
-/* Whether a request has failed for a missing or wrong token; and whether for a valid one that may not do this. */
+/* Whether a request has failed for a missing or unknown token; and whether for a valid one that may not do this. */
 bool br_login_is_refused(const struct br_session *session, int error);
 bool br_login_lacks_scope(const struct br_session *session, int error);
+/* Whether the agent may still learn the refused token from its cluster. */
+bool br_login_is_early(const struct br_session *session, int error);
 
 #endif

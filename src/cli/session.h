@@ -12,6 +12,7 @@
 #ifndef BR_CLI_SESSION_H
 #define BR_CLI_SESSION_H
 
+#include "agent/access/sha256.h"
 #include "agent/rpc/error.h"
 #include "text/reply.h"
 #include "text/value.h"
@@ -32,6 +33,7 @@ struct br_session {
     struct br_decoder decoder;
     enum br_rpc_error refusal; /* the error in the last header that was read; BR_RPC_OK once the session is broken */
     const char *token_advice;  /* ends `why` if the agent misses a token; or NULL */
+    struct br_sha256 login;    /* of the last token of a file that was offered; or all zero */
     bool is_lost;              /* it broke because the connection has ended */
     char why[BR_WHY_MAX];      /* for people: no code decides by it */
 };

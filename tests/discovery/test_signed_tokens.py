@@ -325,3 +325,33 @@ def test_a_given_secret_is_added_once_and_never_after_its_removal(lab: Any) -> N
     alpha.token("remove", "shop")
     assert "removed for good" in alpha.token("add", given, "shop", "write", "key:shop/")["error"]
     same(alpha.writes(secret), [403])
+
+
+@discovery()
+def test_a_new_host_says_try_again_until_it_has_the_tokens(lab: Any) -> None:
+    alpha, = cluster(lab, 1)
+    token = alpha.token("add", "web", "write", "service:web", "key:shop/")["token"]
+    flag = "-token-file=" + write_file(lab, "web.token", token)
+    alpha.pause()
+    beta = Peer(lab, "beta", [alpha.root], alpha.root.issue("beta"), alpha, token_file=write_file(lab, "tokens", FILE))
+
+    def statuses() -> list[int]:
+        return [beta.request("GET", "agent/members", None, {"X-Consul-Token": each}).status
+                for each in (token, "wrong", "", "f1le")]
+
+    same(statuses(), [503, 503, 403, 200])
+    rpc = Rpc(beta.rpc_address)
+    assert "try again" in error_of(rpc, "auth", {"AuthKey": token})
+    same(error_of(rpc, "members"), "Authentication required")
+    both = "-token-file=" + write_file(lab, "both", "write unknown\nwrite adm1n\n")
+    beta.says(0, "beta", "members", both)
+    same(lab.command("ours", "consul", "members", f"-http-addr={beta.address}:8500", both)[0], 0)
+    beta.says(1, "Not within", "wait", flag, "-synced", "-timeout=100ms")
+    address = "-rpc-addr=" + beta.rpc_text
+    wait = start(lab, beta.program, "wait", address, flag, "-synced")
+    log = folder(lab) + "/log"
+    with open(log, "w", encoding="utf-8") as file:
+        run = start(lab, beta.program, "service", "run", address, flag, "-name=web", "--", "true", stderr=file)
+    becomes(lambda: "waits until" in text_of(log), True)
+    alpha.resume()
+    same((wait.wait(SECONDS), run.wait(SECONDS), statuses()), (0, 0, [200, 403, 403, 200]))

@@ -304,6 +304,9 @@ bool br_http_admit(struct br_http_connection *connection, const char *method, co
                      BR_HTTP_RATE, BR_HTTP_RATE / BR_HTTP_WRITE_COST);
     } else if (refusal.lacks_right) {
         br_http_deny(request, refusal.reason);
+    } else if (refusal.status == 503) {
+        br_http_add_header(request, "Retry-After", "1");
+        br_http_fail(request, refusal.status, "%s", refusal.reason);
     } else if (refusal.status != 0) {
         log_unknown_token(connection, &attempt);
         br_http_fail(request, refusal.status, "%s", refusal.reason);

@@ -16,16 +16,17 @@ static bool has_tokens(const struct br_http_guard *guard)
     return guard->access != NULL && guard->access->tokens.count > 0;
 }
 
-static const struct br_token *find_token(struct br_access *access, const char *offered)
+static const struct br_token *find_token(struct br_access *access, const char *offered, bool *is_early)
 {
     if (offered == NULL || offered[0] == 0 || strlen(offered) > BR_TOKEN_SIZE_MAX)
         return NULL;
     struct br_sha256 hash = br_sha256_of(br_bytes_string(offered));
+    *is_early |= br_access_may_learn(access, &hash);
     return br_access_use(access, &hash);
 }
 
 /* Finds a bearer token, or the password of basic authorization. */
-static const struct br_token *find_authorization(struct br_access *access, const char *header)
+static const struct br_token *find_authorization(struct br_access *access, const char *header, bool *is_early)
 {
     char pair[2 * BR_TOKEN_SIZE_MAX], why[BR_WHY_MAX];
     size_t size = sizeof pair - 1;
@@ -34,26 +35,33 @@ static const struct br_token *find_authorization(struct br_access *access, const
     const char *value = header + strcspn(header, " ");
     value += strspn(value, " ");
     if (strncasecmp(header, "Bearer ", 7) == 0)
-        return find_token(access, value);
+        return find_token(access, value, is_early);
     if (strncasecmp(header, "Basic ", 6) != 0 || br_base64_decode(value, (uint8_t *)pair, &size, why) != 0)
         return NULL;
     pair[size] = 0;
     const char *colon = strchr(pair, ':');
-    return colon == NULL ? NULL : find_token(access, colon + 1);
+    return colon == NULL ? NULL : find_token(access, colon + 1, is_early);
 }
 
 /* A proxy may add its own token to the client's. Then one for everything counts, and else the first valid one. */
-const struct br_token *br_http_guard_token(const struct br_http_guard *guard, const struct br_http_attempt *attempt)
+static const struct br_token *choose_token(const struct br_http_guard *guard, const struct br_http_attempt *attempt,
+                                           bool *is_early)
 {
     if (!has_tokens(guard))
         return &br_token_unasked;
-    const struct br_token *chosen = NULL, *sent[] = {find_token(guard->access, attempt->token_header),
-                                                     find_token(guard->access, attempt->token_param),
-                                                     find_authorization(guard->access, attempt->authorization)};
+    const struct br_token *chosen = NULL;
+    const struct br_token *sent[] = {find_token(guard->access, attempt->token_header, is_early),
+                                     find_token(guard->access, attempt->token_param, is_early),
+                                     find_authorization(guard->access, attempt->authorization, is_early)};
     for (size_t i = 0; i < sizeof sent / sizeof sent[0]; i++)
         if (chosen == NULL || (sent[i] != NULL && sent[i]->writes_all && !chosen->writes_all))
             chosen = sent[i];
     return chosen;
+}
+
+const struct br_token *br_http_guard_token(const struct br_http_guard *guard, const struct br_http_attempt *attempt)
+{
+    return choose_token(guard, attempt, &(bool){false});
 }
 
 /* A request that no handler will get learns only that there is no such path or method. */
@@ -145,13 +153,16 @@ struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard,
                                            const struct br_http_attempt *attempt)
 {
     struct br_http_refusal refusal = {.status = 403};
-    const struct br_token *token = br_http_guard_token(guard, attempt);
+    bool is_early = false;
+    const struct br_token *token = choose_token(guard, attempt, &is_early);
     const char *reason = NULL;
     BR_ASSERT(!attempt->is_public || (attempt->method & WRITES) == 0);
     if (!attempt->is_public && is_from_foreign_page(attempt))
         reason = "Permission denied: the request comes from a page of another origin";
     else if ((attempt->method & WRITES) != 0 && !may_write_from(guard, &attempt->peer))
         reason = "Access is restricted: this agent takes no writes from your address";
+    else if (token == NULL && !attempt->is_public && is_early)
+        return (struct br_http_refusal){.status = 503, .reason = BR_TOKEN_TOO_EARLY};
     else if (token == NULL && !attempt->is_public)
         reason = BR_HTTP_SEND_TOKEN "-token-file or -http-token-file, as X-Consul-Token or as a bearer token";
     else if (has_tokens(guard))

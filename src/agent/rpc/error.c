@@ -11,6 +11,7 @@ static const struct {
     [BR_RPC_UNSUPPORTED] = {0, "Unsupported command"},
     [BR_RPC_NO_TOKEN] = {0, "Authentication required"},
     [BR_RPC_WRONG_TOKEN] = {0, "Invalid authentication token"},
+    [BR_RPC_TOKEN_TOO_EARLY] = {503, BR_TOKEN_TOO_EARLY},
     [BR_RPC_DENIED] = {403, BR_DENIED},
 
     [BR_RPC_SHUT_OUT] = {500, BR_GATE_SHUT_OUT},

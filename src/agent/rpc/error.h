@@ -17,6 +17,7 @@ enum br_rpc_error {
     BR_RPC_UNSUPPORTED,
     BR_RPC_NO_TOKEN,
     BR_RPC_WRONG_TOKEN,
+    BR_RPC_TOKEN_TOO_EARLY, /* the agent may still learn it from its cluster: try again */
     BR_RPC_DENIED,
 
     BR_RPC_SHUT_OUT,

@@ -73,6 +73,9 @@ static const char *execute_auth(struct br_request *request)
     const struct session_args *args = request->args;
     const struct br_client *client = BR_CLIENT_OF(request->client);
     const struct br_token *token = find_token(client->rpc, args->token);
+    struct br_sha256 hash = br_sha256_of(args->token);
+    if (token == NULL && args->token.size > 0 && br_access_may_learn(client->rpc->options.access, &hash))
+        return br_rpc_error_text(BR_RPC_TOKEN_TOO_EARLY);
     if (token == NULL && args->token.size > 0) /* with an empty one, a command asks whether it needs any */
         br_access_log_stranger(client->rpc->options.access, "RPC", client->caller.peer);
     if (token == NULL)
@@ -80,7 +83,7 @@ static const char *execute_auth(struct br_request *request)
     if (!allows_streams(client, token, request->why))
         return br_request_deny(request, client->rpc->options.access);
     request->client->token = token;
-    request->client->login = br_sha256_of(args->token);
+    request->client->login = hash;
     return NULL;
 }
 

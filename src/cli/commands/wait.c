@@ -391,11 +391,12 @@ static int check_until_deadline(struct waiter *w)
     for (;;) {
         int error = session->state == BR_SESSION_CLOSED ? connect_all(w) : 0;
         /* A wrong token, address or protocol does not heal with time. */
-        if (error == BRUIT_EREMOTE || error == BRUIT_EINVAL || error == BRUIT_EFORMAT)
+        bool is_early = br_login_is_early(session, error);
+        if ((error == BRUIT_EREMOTE && !is_early) || error == BRUIT_EINVAL || error == BRUIT_EFORMAT)
             return br_cli_session_error(w->cli);
         br_blob_release(&w->seen);
         if (error != 0 || br_members_fetch(session, &w->members) != 0) {
-            br_blob_printf(&w->seen, "; no agent answers: %s", session->why);
+            br_blob_printf(&w->seen, "; %s%s", is_early ? "" : "no agent answers: ", session->why);
             disconnect_all(w);
         } else if (check_conditions(w)) {
             return write_outcome(w, true);

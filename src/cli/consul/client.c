@@ -96,7 +96,9 @@ static size_t print_reply_bytes(char *data, size_t size, size_t count, void *rep
     const struct br_invocation *call = BR_LIST_OF(reply, struct br_invocation, text);
     long status = 0;
     (void)br_curl.easy_getinfo(call->curl, CURLINFO_RESPONSE_CODE, &status);
-    if (status == 403 || (status != 200 && call->reply_file != NULL)) /* after 403 we may find a token, and ask again */
+    /* After a refusal of the token we may find another, and ask again. */
+    bool is_early = status == 503 && memmem(data, size * count, BR_TOKEN_TOO_EARLY, strlen(BR_TOKEN_TOO_EARLY)) != NULL;
+    if (status == 403 || is_early || (status != 200 && call->reply_file != NULL))
         return take_reply_bytes(data, size, count, reply);
     FILE *file = call->reply_file != NULL ? call->reply_file : stdout;
     return fwrite(data, 1, size * count, file) == size * count && fflush(file) == 0 ? size * count : 0;
@@ -243,7 +245,8 @@ static bool is_agent_on_this_host(const struct br_invocation *call)
 
 static bool wants_other_token(struct br_invocation *call, long status)
 {
-    return status == 403 && strncmp(br_blob_string(&call->text), BR_HTTP_SEND_TOKEN, strlen(BR_HTTP_SEND_TOKEN)) == 0;
+    const char *start = status == 403 ? BR_HTTP_SEND_TOKEN : status == 503 ? BR_TOKEN_TOO_EARLY : NULL;
+    return start != NULL && strncmp(br_blob_string(&call->text), start, strlen(start)) == 0;
 }
 
 /* Offers the tokens of a file until the agent knows one, and releases them. */

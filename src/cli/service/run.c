@@ -49,6 +49,7 @@
 #define REMOVAL_PATIENCE (4 * BRUIT_SECOND)
 
 #define RESERVED_PAUSE_MS 50
+#define TOKEN_PAUSE_MS 250 /* longer, because the seeds of a new host may be away for hours */
 
 struct options {
     struct br_service_flags service;
@@ -424,12 +425,16 @@ static void report_end(struct wrapper *w)
 /* A restarted agent keeps the ID for 2 s. A command that started meanwhile would report to its predecessor's checks. */
 static int claim_id(struct wrapper *w)
 {
-    for (;;) {
+    for (bool has_told = false;;) {
         int error = connect_to_agent(w);
-        if (!is_refused_with(w, error, BR_RPC_SERVICE_RESERVED) || br_child_early_stop() != 0)
+        bool is_early = br_login_is_early(&w->cli->session, error);
+        if ((!is_early && !is_refused_with(w, error, BR_RPC_SERVICE_RESERVED)) || br_child_early_stop() != 0)
             return error;
+        if (is_early && !has_told)
+            br_note("the command waits until the agent has the tokens of its cluster");
+        has_told |= is_early;
         br_session_close(&w->cli->session);
-        (void)poll(NULL, 0, RESERVED_PAUSE_MS);
+        (void)poll(NULL, 0, is_early ? TOKEN_PAUSE_MS : RESERVED_PAUSE_MS);
     }
 }
 
