@@ -333,6 +333,32 @@ bool br_cli_begin_stream(struct br_cli *cli)
     return true;
 }
 
+/* A script may remove the old token just before it replaces the client's file. */
+#define TOKEN_FILE_PATIENCE (3 * BRUIT_SECOND)
+#define TOKEN_FILE_PAUSE (500 * BRUIT_MILLISECOND)
+
+bool br_cli_resume_stream(struct br_cli *cli, const char *ended)
+{
+    struct br_session *session = &cli->session;
+    struct br_sha256 old = session->login;
+    bool has_file = memcmp(&old, &(struct br_sha256){{0}}, sizeof old) != 0;
+    if (ferror(stdout) != 0)
+        return false;
+    if (!session->is_lost || (!has_file && cli->login.token == NULL))
+        return !br_cli_error(cli, "%s", ended);
+    for (bruit_time until = br_clock_now() + TOKEN_FILE_PATIENCE;; br_clock_sleep(TOKEN_FILE_PAUSE)) {
+        br_session_close(session);
+        int error = br_login_open(&cli->login, session, cli->rpc_addr, br_clock_now() + TOKEN_FILE_PATIENCE);
+        session->deadline = cli->deadline;
+        if (error == 0 && memcmp(&old, &session->login, sizeof old) != 0)
+            return br_cli_begin_stream(cli);
+        if (!br_login_is_refused(session, error) || br_login_is_early(session, error))
+            return !br_cli_error(cli, "%s", ended);
+        if (!has_file || br_clock_now() >= until)
+            return !br_cli_error(cli, "The agent no longer takes this command's token: %s", session->why);
+    }
+}
+
 static volatile sig_atomic_t interrupt_exit_code;
 
 static void exit_at_once(int signal_number)

@@ -115,6 +115,12 @@ bool br_cli_call(struct br_cli *cli, const char *command, struct br_reply *reply
 /* Connects for a command that prints results until Ctrl-C, or until nobody reads them. JSON has one a line. */
 bool br_cli_begin_stream(struct br_cli *cli);
 
+/*
+ * Call this when such a stream has ended. If the token file now has another token that the agent takes, it connects
+ * with that and returns true. Otherwise it prints why the token is refused, or else `ended`.
+ */
+bool br_cli_resume_stream(struct br_cli *cli, const char *ended);
+
 /* From now on Ctrl-C ends the program with this exit code. */
 void br_cli_exit_on_interrupt(int code);
 

@@ -355,3 +355,28 @@ def test_a_new_host_says_try_again_until_it_has_the_tokens(lab: Any) -> None:
     becomes(lambda: "waits until" in text_of(log), True)
     alpha.resume()
     same((wait.wait(SECONDS), run.wait(SECONDS), statuses()), (0, 0, [200, 403, 403, 200]))
+
+
+@discovery()
+def test_streams_outlive_a_change_of_their_token(lab: Any) -> None:
+    alpha, = cluster(lab, 1)
+    path, files = write_file(lab, "own.token", alpha.token("add", "old", "write")["token"]), folder(lab)
+    alpha.says(0, "", "topic publish", "t", write_file(lab, "message", "earlier"))
+    streams = {}
+    for words in ("kv", "watch"), ("topic", "subscribe"), ("monitor",):
+        with open(f"{files}/{words[0]}", "w", encoding="utf-8") as file:
+            streams[words[0]] = start(lab, alpha.program, *words, "-rpc-addr=" + alpha.rpc_text, "-token-file=" + path,
+                                      stdout=file, stderr=file)
+    becomes(lambda: alpha.writes("adm1n") and "shop/a" in text_of(files + "/kv") and
+            "agent" in text_of(files + "/monitor"), True)
+    fresh = alpha.token("add", "fresh", "write")["token"]
+    alpha.token("remove", "old")
+    alpha.writes("adm1n", key="between")
+    alpha.says(0, "", "topic publish", "t", write_file(lab, "message", "between"))
+    replace(path, fresh)
+    becomes(lambda: ["between" in text_of(f"{files}/{name}") for name in ("kv", "topic")], [True, True])
+    same([word in text_of(files + "/topic") + text_of(files + "/kv") for word in ("earlier", "gap")], [False, False])
+    becomes(lambda: "the token has changed" in text_of(files + "/monitor"), True)
+    alpha.token("remove", "fresh")
+    for name, stream in streams.items():
+        same((stream.wait(SECONDS), "no longer takes this command's token" in text_of(f"{files}/{name}")), (1, True))

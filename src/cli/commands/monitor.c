@@ -129,29 +129,36 @@ static void print_record(void *context, struct br_reply record)
         (void)br_cli_print_result(cli); /* the loop checks stdout */
 }
 
-static int monitor_agent(struct br_cli *cli)
+/* Returns true at the end of the stream, and false after an error. */
+static bool print_records(struct br_cli *cli)
 {
     const struct options *options = cli->options;
     struct br_session *session = &cli->session;
     struct br_reply record;
     uint64_t seq;
     if (!br_cli_begin_stream(cli))
-        return 1;
+        return false;
     if (br_session_call_text(session, "stream", "Type", "*") != 0)
-        return br_cli_session_error(cli);
+        return !br_cli_session_error(cli);
     session->on_record = print_record; /* events may arrive before the next reply */
     session->context = cli;
     cli->failure = "Error starting monitor";
     if (br_session_call_text(session, "monitor", "LogLevel", options->log_level) != 0)
-        return br_cli_session_error(cli);
+        return !br_cli_session_error(cli);
     while (ferror(stdout) == 0 && br_session_read_record(session, &seq, &record) == 0)
         print_record(cli, record);
-    if (ferror(stdout) != 0)
-        return 1;
-    return br_cli_error(
-        cli,
-        "%sRemote side ended the monitor! This usually means that the%sremote side has exited or crashed.",
-        cli->is_json ? "" : "\n", cli->is_json ? " " : "\n");
+    return true;
+}
+
+static int monitor_agent(struct br_cli *cli)
+{
+    char ended[BR_WHY_MAX];
+    (void)snprintf(ended, sizeof ended,
+                   "%sRemote side ended the monitor! This usually means that the%sremote side has exited or crashed.",
+                   cli->is_json ? "" : "\n", cli->is_json ? " " : "\n");
+    while (print_records(cli) && br_cli_resume_stream(cli, ended))
+        br_cli_warn(cli, "the token has changed: the latest lines come again, and events may be missing");
+    return 1;
 }
 
 const struct br_command br_command_monitor = {

@@ -47,34 +47,42 @@ static void write_change(struct br_cli *cli, struct br_reply change, bool is_sta
         br_kv_entry_write_json(&cli->json, &winner, true);
 }
 
-static int watch_keys(struct br_cli *cli)
+/* Prints the changes behind `*cursor`, and moves it on. Returns true at the stream's end, and false after an error. */
+static bool print_changes(struct br_cli *cli, uint64_t *cursor)
 {
-    const struct options *options = cli->options;
     struct br_reply change;
-    uint64_t cursor = 0, seq;
-    if (options->cursor != NULL && !br_number_parse(options->cursor, &cursor))
-        return br_cli_error(cli, "Invalid cursor: write a number that a watch has shown");
+    uint64_t seq;
     br_pack_map(&cli->request, NULL, 3);
-    br_pack_uint(&cli->request, "Cursor", cursor);
+    br_pack_uint(&cli->request, "Cursor", *cursor);
     br_pack_bin(&cli->request, "Prefix", br_bytes_string(cli->word_count > 0 ? cli->words[0] : ""));
     br_pack_bool(&cli->request, "Warn", true);
     if (!br_cli_begin_stream(cli) || !br_cli_call(cli, "kv-watch", NULL))
-        return 1;
-    for (bool is_start = cursor == 0; br_session_read_record(&cli->session, &seq, &change) == 0;
+        return false;
+    for (bool is_start = *cursor == 0; br_session_read_record(&cli->session, &seq, &change) == 0;
          is_start = false) {
         struct bruit_bytes warning = br_reply_text(change, "Warning");
         if (warning.size > 0) {
             br_cli_warn(cli, "%.*s", BR_PRINT_BYTES(warning));
             continue;
         }
+        *cursor = br_reply_uint(change, "Cursor");
         write_change(cli, change, is_start);
         if (!br_cli_print_result(cli))
-            return 1;
+            return false;
     }
-    if (ferror(stdout) != 0)
-        return 1;
-    return br_cli_error(
-        cli, "Remote side ended the watch! This usually means that the remote side has exited or crashed.");
+    return true;
+}
+
+static int watch_keys(struct br_cli *cli)
+{
+    const struct options *options = cli->options;
+    const char *ended = "Remote side ended the watch! This usually means that the remote side has exited or crashed.";
+    uint64_t cursor = 0;
+    if (options->cursor != NULL && !br_number_parse(options->cursor, &cursor))
+        return br_cli_error(cli, "Invalid cursor: write a number that a watch has shown");
+    while (print_changes(cli, &cursor) && br_cli_resume_stream(cli, ended))
+        continue;
+    return 1;
 }
 
 const struct br_command br_command_kv_watch = {

@@ -95,11 +95,51 @@ static void write_record(struct br_cli *cli, struct br_reply record, bool is_gap
     }
 }
 
+struct progress {
+    uint64_t cursor;
+    int64_t count;
+    bruit_time start;
+    bool is_resumed;
+};
+
+#define STREAM_ENDED (-1)
+
+/* Returns the exit code, or STREAM_ENDED. A resumed stream is a replay, without what is older than the command. */
+static int print_stream(struct br_cli *cli, struct progress *progress)
+{
+    const struct options *options = cli->options;
+    const char *name = cli->word_count > 0 ? cli->words[0] : "";
+    bool skips_old = progress->is_resumed && !options->is_replay && !options->is_newest && options->cursor == NULL;
+    struct br_reply record;
+    uint64_t seq;
+    br_pack_map(&cli->request, NULL, 5);
+    br_pack_uint(&cli->request, "Cursor", progress->cursor);
+    br_pack_bool(&cli->request, "Exact", options->is_exact);
+    br_pack_bool(&cli->request, "Newest", options->is_newest && !progress->is_resumed);
+    br_pack_string(&cli->request, "Prefix", name);
+    br_pack_bool(&cli->request, "Replay", options->is_replay || progress->is_resumed);
+    if (!br_cli_begin_stream(cli) || !br_cli_call(cli, "topic-subscribe", NULL))
+        return 1;
+    while (br_session_read_record(&cli->session, &seq, &record) == 0) {
+        bool is_gap = br_reply_text(record, "Gap").size > 0;
+        progress->cursor = br_reply_uint(record, "Cursor");
+        if (options->is_exact && br_reply_text(record, "Topic").size > strlen(name))
+            continue; /* An agent of 0.3 takes every name for a prefix. */
+        if (skips_old && br_reply_uint(record, "Age") > br_clock_now() - progress->start)
+            continue;
+        write_record(cli, record, is_gap);
+        if (!br_cli_print_result(cli))
+            return 1;
+        if (!is_gap && ++progress->count == options->count)
+            return 0;
+    }
+    return STREAM_ENDED;
+}
+
 static int print_messages(struct br_cli *cli)
 {
     const struct options *options = cli->options;
-    struct br_reply record;
-    uint64_t cursor = 0, seq;
+    uint64_t cursor = 0;
     if (options->count < 0)
         return br_cli_error(cli, "-count cannot be negative");
     if (options->cursor != NULL && !br_number_parse(options->cursor, &cursor))
@@ -108,29 +148,12 @@ static int print_messages(struct br_cli *cli)
         return br_cli_error(cli, "-raw and -format=json exclude each other: choose one");
     if (options->is_raw && options->has_age)
         return br_cli_error(cli, "-raw and -age exclude each other: choose one");
-    const char *name = cli->word_count > 0 ? cli->words[0] : "";
-    br_pack_map(&cli->request, NULL, 5);
-    br_pack_uint(&cli->request, "Cursor", cursor);
-    br_pack_bool(&cli->request, "Exact", options->is_exact);
-    br_pack_bool(&cli->request, "Newest", options->is_newest);
-    br_pack_string(&cli->request, "Prefix", name);
-    br_pack_bool(&cli->request, "Replay", options->is_replay);
-    if (!br_cli_begin_stream(cli) || !br_cli_call(cli, "topic-subscribe", NULL))
-        return 1;
-    for (int64_t count = 0; br_session_read_record(&cli->session, &seq, &record) == 0;) {
-        bool is_gap = br_reply_text(record, "Gap").size > 0;
-        if (options->is_exact && br_reply_text(record, "Topic").size > strlen(name))
-            continue; /* An agent of 0.3 takes every name for a prefix. */
-        write_record(cli, record, is_gap);
-        if (!br_cli_print_result(cli))
-            return 1;
-        if (!is_gap && ++count == options->count)
-            return 0;
-    }
-    if (ferror(stdout) != 0)
-        return 1;
-    return br_cli_error(
-        cli, "The agent has ended the subscription, so later messages are missing. It may have exited.");
+    const char *ended = "The agent has ended the subscription, so later messages are missing. It may have exited.";
+    struct progress progress = {.cursor = cursor, .start = br_clock_now()};
+    int code;
+    while ((code = print_stream(cli, &progress)) == STREAM_ENDED && br_cli_resume_stream(cli, ended))
+        progress.is_resumed = true;
+    return code != 0;
 }
 
 const struct br_command br_command_topic_subscribe = {
