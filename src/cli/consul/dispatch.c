@@ -110,7 +110,7 @@ static const struct consul_command {
     {"agent", "", "", 0, NULL, "Runs an agent with Consul's flags and files"},
     {"catalog datacenters", "", QUERY, 0, br_invoke_datacenters, "Lists the datacenter"},
     {"catalog export", "", QUERY, 0, br_invoke_catalog_export, "Prints external nodes and their services as JSON"},
-    {"catalog import", "JSON|@FILE|-", QUERY, 1, br_invoke_catalog_import, "Registers those of an export"},
+    {"catalog import", "JSON|@FILE|-", QUERY, 1, br_invoke_catalog_import, "Registers exported external services"},
     {"catalog nodes", "", QUERY "|detailed|filter|near|node-meta|service", 0, br_invoke_nodes, "Lists nodes"},
     {"catalog services", "", QUERY "|node|node-meta|tags", 0, br_invoke_services, "Lists services"},
     {"event", "[PAYLOAD]", QUERY "|name|node|service|tag", 1, br_invoke_event, "Fires an event"},

@@ -29,7 +29,8 @@ static struct br_obstacle own_obstacle(const struct br_kv *kv)
     if (!kv->catchup->needs_server)
         return own;
     if (own.until <= br_kv_now(kv))
-        own = (struct br_obstacle){.why = br_bytes_text("bootstrap_expect is above 1, but it has met no other server")};
+        own = (struct br_obstacle){
+            .why = br_bytes_text("it has met no other server, but bootstrap_expect is above 1: 1 lets it run alone")};
     own.until = BRUIT_NEVER;
     return own;
 }
@@ -213,8 +214,8 @@ bool bruit_kv_is_held_back(const struct bruit_engine *engine, char *why, size_t 
     br_text_init(&text, why, why_size);
     br_text_string(&text, "this member has an empty or incomplete store, and ");
     write_obstacle(kv, &text);
-    br_text_string(&text, ". A cluster may exist, so it waits until that is mended. -start-empty (start_empty in a "
-                          "library) lets it into no cluster, and is only for founding one");
+    br_text_string(&text, ". A cluster may exist, so it waits until that is mended. -start-empty (start_empty under "
+                          "consul agent or in a library) lets it into no cluster, and is only for founding one");
     (void)br_text_end(&text); /* a short buffer truncates the sentence */
     return true;
 }
