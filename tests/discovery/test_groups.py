@@ -63,6 +63,32 @@ def test_groups_are_revoked_apart_and_from_an_old_copy_of_the_ca(lab: Any) -> No
     site.invite(*a.login, "-group=blue")
 
 
+def is_shut_out(host: Host) -> bool:
+    answer = host.request("GET", "bruit/ready")
+    return answer.status == 503 and "has been revoked" in answer.text
+
+
+@discovery()
+def test_a_revoked_majority_refuses_writes_also_after_a_restart_alone(lab: Any) -> None:
+    site = new_site(lab)
+    a, group = site.a, [site.b, site.c]
+    a.start()
+    for host in group:
+        host.accept(site.invite("-group=blue"))
+        host.start(f"-config-dir={host.folder}", f"-data-dir={host.folder}/data")
+    for host in a, *group:
+        host.await_members(3)
+    a.ask("revoke", "-group=blue")
+    becomes(lambda: [is_shut_out(host) for host in group], [True, True])
+    a.kill()
+    for host in group:
+        assert "has been revoked" in host.ask("kv put", "key", "lost", code=1)
+        host.process.terminate()
+        host.process.wait()
+        host.start(f"-config-dir={host.folder}", f"-data-dir={host.folder}/data")
+        assert is_shut_out(host)
+
+
 @discovery(long=True)
 def test_a_host_of_a_group_is_reinstalled_and_revoked_alone(lab: Any) -> None:
     """The host `c` has no settings, and gets the invitation in a variable."""

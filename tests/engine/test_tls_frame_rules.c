@@ -83,10 +83,11 @@ static void test_an_empty_or_oversized_frame_is_refused_at_its_head(void **state
     (void)state;
     cluster(1);
     for (enum moment moment = 0; moment < MOMENTS; moment++)
-        for (uint32_t type = BR_CONTROL_HELLO; type <= BR_CONTROL_TOKEN + 1; type++) {
+        for (uint32_t type = BR_CONTROL_HELLO; type <= BR_CONTROL_PROOF + 1; type++) {
             bool may_be_large = type == BR_CONTROL_UPDATE && moment != BEFORE_HELLO;
             size_t most = may_be_large ? BR_UPDATE_SIZE_MAX : BR_CONTROL_SIZE_MAX;
             most = type == BR_CONTROL_TOKEN && moment != BEFORE_HELLO ? BR_ORDER_NOTE_SIZE_MAX : most;
+            most = type == BR_CONTROL_PROOF ? BR_PROOF_SIZE_MAX : most;
             const size_t sizes[] = {0, most, most + 1};
             for (size_t i = 0; i < COUNT_OF(sizes); i++) {
                 int line = connect_until(moment);

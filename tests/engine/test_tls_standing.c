@@ -79,21 +79,96 @@ static void test_a_peer_that_has_missed_an_undo_shuts_nobody_out(void **state)
     assert_true(world_traced(w, 1, "this member has been revoked") > told);
 }
 
-static void test_members_that_were_revoked_together_do_not_vouch_for_each_other(void **state)
+/* One record bans the keys of all members from `first` on. Other keys make it larger than a refusal may be. */
+static void revoke_keys_from(uint32_t first)
 {
-    uint8_t keys[2 * BRUIT_TLS_MARK_SIZE];
+    uint8_t keys[120 * BRUIT_TLS_MARK_SIZE] = {0};
     struct bruit_tls_identity self;
-    (void)state;
-    whole_cluster(5, BRUIT_TLS_REQUIRE);
-    for (size_t i = 0; i < 2; i++) {
-        providers[3 + i].self(providers[3 + i].context, &self);
-        memcpy(keys + i * BRUIT_TLS_MARK_SIZE, self.marks.data, BRUIT_TLS_MARK_SIZE);
+    for (size_t node = first; node < w->count; node++) {
+        providers[node].self(providers[node].context, &self);
+        memcpy(keys + node * BRUIT_TLS_MARK_SIZE, self.marks.data, BRUIT_TLS_MARK_SIZE);
     }
     assert_int_equal(give_order(0, "ca", (struct br_order){.marks = {keys, sizeof keys}}), 0);
-    world_run(w, 30 * BRUIT_SECOND);
-    assert_int_equal(world_state(w, 3, 4), BRUIT_ALIVE);
+}
+
+static void test_members_that_were_revoked_together_do_not_vouch_for_each_other(void **state)
+{
+    (void)state;
+    whole_cluster(5, BRUIT_TLS_REQUIRE);
+    revoke_keys_from(1);
+    world_run(w, BRUIT_SECOND);
+    for (uint32_t node = 1; node < 5; node++)
+        assert_int_equal(put(node, "key"), BRUIT_EREVOKED);
     expect_for(70 * BRUIT_SECOND, 3, BRUIT_EREVOKED);
-    assert_int_equal(put(4, "key"), BRUIT_EREVOKED);
+}
+
+static void test_a_majority_that_is_revoked_by_name_refuses_writes(void **state)
+{
+    (void)state;
+    whole_cluster(4, BRUIT_TLS_REQUIRE);
+    for (uint32_t node = 1; node < 4; node++) /* so that none hears of the ban of another */
+        world_cut(w, 0, node, true);
+    world_run(w, 60 * BRUIT_SECOND);
+    for (uint32_t node = 1; node < 4; node++)
+        assert_int_equal(revoke_member(0, "ca", w->nodes[node].name), 0);
+    for (uint32_t node = 1; node < 4; node++)
+        world_cut(w, 0, node, false);
+    world_run(w, 180 * BRUIT_SECOND);
+    for (uint32_t node = 1; node < 4; node++)
+        assert_int_equal(put(node, "key"), BRUIT_EREVOKED);
+}
+
+/* n2 reaches only n1, which was revoked with it. */
+static void test_the_revocation_and_its_undo_come_through_a_member_of_the_group(void **state)
+{
+    (void)state;
+    whole_cluster(3, BRUIT_TLS_REQUIRE);
+    world_cut(w, 0, 2, true);
+    revoke_keys_from(1);
+    world_run(w, 10 * BRUIT_SECOND);
+    expect_for(30 * BRUIT_SECOND, 2, BRUIT_EREVOKED);
+    undo(0, last_note);
+    for (uint32_t node = 1; node < 3; node++) {
+        (void)world_join(w, node, node - 1);
+        world_run(w, 5 * BRUIT_SECOND);
+        assert_int_equal(put(node, "key"), 0);
+    }
+}
+
+static int accept_any_proof(void *context, const struct bruit_tls_proof *proof, struct bruit_tls_crl *crl)
+{
+    (void)context, (void)proof, (void)crl;
+    return 0;
+}
+
+static void test_a_forged_proof_revokes_nobody(void **state)
+{
+    (void)state;
+    whole_cluster(2, BRUIT_TLS_REQUIRE);
+    providers[0].verify = accept_any_proof;
+    assert_int_equal(revoke_member(0, "n0", "n1"), 0);
+    expect_for(30 * BRUIT_SECOND, 1, 0);
+    assert_true(world_traced(w, 1, "this member has been revoked") > 0);
+}
+
+/* The thief of n1 also has a signer's key. Only the name is banned, so n0 reads its frames up to the hello. */
+static void test_a_revoked_member_brings_no_record_in_as_a_proof(void **state)
+{
+    uint8_t key[BRUIT_TLS_MARK_SIZE];
+    struct bruit_tls_identity self;
+    (void)state;
+    whole_cluster(2, BRUIT_TLS_REQUIRE);
+    world_cut(w, 0, 1, true);
+    world_run(w, 60 * BRUIT_SECOND);
+    providers[0].self(providers[0].context, &self);
+    memcpy(key, self.marks.data, sizeof key);
+    assert_int_equal(revoke_member(0, "ca", "n1"), 0);
+    assert_int_equal(give_order(1, "admin", (struct br_order){.marks = {key, sizeof key}}), 0);
+    world_cut(w, 0, 1, false);
+    (void)world_join(w, 1, 0);
+    expect_for(5 * BRUIT_SECOND, 0, 0);
+    assert_true(world_traced(w, 0, "this member has been revoked") > 0);
+    assert_int_equal(status_of(0).notes, 1);
 }
 
 static void (*describe_real_self)(void *context, struct bruit_tls_identity *out);
@@ -143,6 +218,10 @@ int main(void)
         TEST(test_a_revoked_member_refuses_writes_until_a_peer_admits_it),
         TEST(test_a_peer_that_has_missed_an_undo_shuts_nobody_out),
         TEST(test_members_that_were_revoked_together_do_not_vouch_for_each_other),
+        TEST(test_a_majority_that_is_revoked_by_name_refuses_writes),
+        TEST(test_the_revocation_and_its_undo_come_through_a_member_of_the_group),
+        TEST(test_a_forged_proof_revokes_nobody),
+        TEST(test_a_revoked_member_brings_no_record_in_as_a_proof),
         TEST(test_an_expired_member_still_writes_and_counts_only_where_it_needs_tls),
         TEST(test_a_host_that_keeps_trying_leaves_room_in_the_log_for_another),
     };

@@ -114,7 +114,7 @@ static uint8_t last_note[BRUIT_TLS_MARK_SIZE];
 
 static inline int give_order(uint32_t node, const char *signer, struct br_order order)
 {
-    uint8_t buffer[4096];
+    uint8_t buffer[BR_ORDER_NOTE_SIZE_MAX];
     char command[100];
     struct br_writer note;
     order.nonce = order.nonce.size > 0 ? order.nonce : bruit_text("0123456789abcdef");

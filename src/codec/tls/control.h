@@ -21,8 +21,9 @@ enum br_control_type {
     BR_CONTROL_DATA,    /* bytes of the stream or link */
     BR_CONTROL_HELLO,   /* the first frame of each side */
     BR_CONTROL_UPDATE,  /* the second one; again on a link whenever notes or keys change */
-    BR_CONTROL_REFUSAL, /* u8: enum br_tls_refusal. The last frame */
+    BR_CONTROL_REFUSAL, /* u8: enum br_tls_refusal. The last frame, unless a second byte announces a proof */
     BR_CONTROL_TOKEN,   /* the record of a signed token; before an update */
+    BR_CONTROL_PROOF,   /* the note that bans the receiver. It follows the refusal, where 0.6 stops reading */
 };
 
 enum br_tls_refusal {
@@ -49,7 +50,9 @@ enum br_tls_refusal {
 /* A hello has a sum for each part of the signed tokens, so that one difference does not make a peer send them all. */
 #define BR_TOKEN_BUCKETS 32
 #define BR_TOKEN_SUM_SIZE 8
-/* Of any frame but an update, a token and data. Half of it is room for later releases. */
+/* A revoked host can ask for a proof with each handshake, and both must fit into what a stranger may send. */
+#define BR_PROOF_SIZE_MAX 49152
+/* Of any frame but an update, a token, a proof and data. Half of it is room for later releases. */
 #define BR_CONTROL_SIZE_MAX 4096
 #define BR_UPDATE_SIZE_MAX \
     (1 + BR_UPDATE_KEYS_MAX * BR_KEY_SIZE_MAX + 4 * (size_t)BRUIT_TLS_NOTES_MAX + BRUIT_TLS_NOTES_SIZE_MAX)

@@ -17,18 +17,23 @@ bool br_tls_bans_name(const struct br_tls *tls, struct bruit_bytes name)
     return false;
 }
 
+static bool note_bans_marks(const struct br_kept_note *note, struct bruit_bytes marks)
+{
+    struct bruit_bytes banned = note->parts.proof.is_crl ? br_buf_bytes(note->serials) : note->parts.order.marks;
+    /* An order bans only a member's own key: the thief may have reported its issuer's mark as that. */
+    size_t size = note->parts.proof.is_crl || marks.size == 0 ? marks.size : BRUIT_TLS_MARK_SIZE;
+    bool is_active = note->arrival != 0 && note->lift == 0 && !note->is_overruled;
+    for (size_t at = 0; at < size && is_active; at += BRUIT_TLS_MARK_SIZE)
+        if (br_marks_have(banned, marks.data + at))
+            return true;
+    return false;
+}
+
 bool br_bans_cover_marks(const struct br_tls *tls, struct bruit_bytes marks)
 {
-    for (uint32_t i = 0; i < tls->note_count; i++) {
-        const struct br_kept_note *note = &tls->notes[i];
-        struct bruit_bytes banned = note->parts.proof.is_crl ? br_buf_bytes(note->serials) : note->parts.order.marks;
-        /* An order bans only a member's own key: the thief may have reported its issuer's mark as that. */
-        size_t size = note->parts.proof.is_crl || marks.size == 0 ? marks.size : BRUIT_TLS_MARK_SIZE;
-        bool is_active = note->arrival != 0 && note->lift == 0 && !note->is_overruled;
-        for (size_t at = 0; at < size && is_active; at += BRUIT_TLS_MARK_SIZE)
-            if (br_marks_have(banned, marks.data + at))
-                return true;
-    }
+    for (uint32_t i = 0; i < tls->note_count; i++)
+        if (note_bans_marks(&tls->notes[i], marks))
+            return true;
     return false;
 }
 
@@ -66,31 +71,60 @@ bool br_tls_readmits_name(const struct br_tls *tls, struct bruit_bytes name)
  * A ban has only the keys that members remembered. So a readmitted name admits no certificate that is older than the
  * new host's. Both dates are an issuer's, and no member's clock counts.
  */
+static bool note_bans_old_host(const struct br_tls *tls, const struct br_kept_note *note, struct bruit_bytes name,
+                               const struct bruit_tls_identity *peer)
+{
+    const struct br_order *order = &note->parts.order;
+    return readmits_name(tls, note, name) &&
+           (peer->valid_from < order->valid_from || br_marks_have(order->marks, peer->marks.data));
+}
+
 bool br_bans_cover_old_host(const struct br_tls *tls, struct bruit_bytes name,
                             const struct bruit_tls_identity *peer)
 {
-    for (uint32_t i = 0; i < tls->note_count; i++) {
-        const struct br_order *order = &tls->notes[i].parts.order;
-        if (readmits_name(tls, &tls->notes[i], name) &&
-            (peer->valid_from < order->valid_from || br_marks_have(order->marks, peer->marks.data)))
+    for (uint32_t i = 0; i < tls->note_count; i++)
+        if (note_bans_old_host(tls, &tls->notes[i], name, peer))
             return true;
-    }
     return false;
 }
 
-static bool names_banned_peer(const struct br_tls *tls, struct bruit_bytes name, const struct bruit_tls_identity *peer)
+/* The smallest note that bans the certificate, or its name unless that is empty; NULL if none does. */
+static const struct br_buf *find_ban(const struct br_tls *tls, struct bruit_bytes name,
+                                     const struct bruit_tls_identity *who)
 {
-    for (uint32_t i = 0; i < tls->note_count; i++)
-        if (br_tls_names_equal(tls->notes[i].parts.order.name, name) && note_bans_name(tls, &tls->notes[i]))
-            return true;
-    return br_bans_cover_old_host(tls, name, peer);
+    const struct br_buf *least = NULL;
+    for (uint32_t i = 0; i < tls->note_count; i++) {
+        const struct br_kept_note *note = &tls->notes[i];
+        bool has_name = name.size > 0 && br_tls_names_equal(note->parts.order.name, name) &&
+                        (note_bans_name(tls, note) || note_bans_old_host(tls, note, name, who));
+        if ((has_name || note_bans_marks(note, who->marks)) && (least == NULL || note->bytes->size < least->size))
+            least = note->bytes;
+    }
+    return least;
+}
+
+const struct br_buf *br_bans_find_for_peer(const struct br_tunnel *tunnel)
+{
+    return find_ban(tunnel->tls, br_buf_bytes(tunnel->stage > BR_TUNNEL_HELLO ? tunnel->name : NULL), &tunnel->peer);
 }
 
 bool br_bans_cover_peer(const struct br_tunnel *tunnel)
 {
-    return br_bans_cover_marks(tunnel->tls, tunnel->peer.marks) ||
-           (tunnel->stage > BR_TUNNEL_HELLO &&
-            names_banned_peer(tunnel->tls, br_buf_bytes(tunnel->name), &tunnel->peer));
+    return br_bans_find_for_peer(tunnel) != NULL;
+}
+
+/* A certificate that admits any name tells nothing: its thief would choose a name that is not banned. */
+bool br_bans_may_cover_peer(const struct br_tunnel *tunnel)
+{
+    const struct br_tls *tls = tunnel->tls;
+    bool is_unnamed = tunnel->stage == BR_TUNNEL_HELLO &&
+                   !br_tls_pattern_admits(tls->pattern, tunnel->peer.names, br_bytes_text("*"));
+    for (uint32_t i = 0; i < tls->note_count && is_unnamed; i++) {
+        struct bruit_bytes name = tls->notes[i].parts.order.name;
+        if (br_tls_pattern_admits(tls->pattern, tunnel->peer.names, name) && find_ban(tls, name, &tunnel->peer) != NULL)
+            return true;
+    }
+    return br_bans_cover_peer(tunnel);
 }
 
 /*
@@ -158,6 +192,9 @@ void br_bans_refuse_peer(struct br_tunnel *tunnel)
 void br_bans_shut_out(struct br_tls *tls)
 {
     const struct br_view *view = &tls->core->view;
+    struct bruit_tls_identity self;
+    tls->provider->self(tls->provider->context, &self);
+    tls->is_banned = find_ban(tls, tls->core->config.name, &self) != NULL;
     for (uint32_t slot = 1; slot < view->used; slot++)
         if (br_view_is_listed(view, slot) && br_tls_bans_name(tls, br_core_name(tls->core, slot)))
             expel_member(tls, br_core_name(tls->core, slot));

@@ -284,7 +284,7 @@ static void correct_key_age(struct br_tls *tls, struct br_datagram_key *key, con
 }
 
 /*
- * A revoked member never gets our notes, but a member that does not trust their authority passes keys both ways.
+ * A revoked member gets no update from us, but a member that does not trust their authority passes keys both ways.
  * Without a pause the two would outbid each other at the speed of the network. A key that we skip comes again, by the
  * visit that its datagrams cause.
  */

@@ -26,8 +26,12 @@ static const char *const refusal_texts[BR_REFUSAL_COUNT][2] = {
 
 void br_opening_refuse(struct br_tunnel *tunnel, enum br_tls_refusal refusal)
 {
-    uint8_t code = (uint8_t)refusal;
-    br_tunnel_write(tunnel, BR_CONTROL_REFUSAL, br_bytes(&code, 1));
+    const struct br_buf *ban = refusal == BR_REFUSAL_REVOKED ? br_bans_find_for_peer(tunnel) : NULL;
+    bool has_proof = ban != NULL && ban->size <= BR_PROOF_SIZE_MAX;
+    uint8_t body[] = {(uint8_t)refusal, BR_CONTROL_PROOF};
+    br_tunnel_write(tunnel, BR_CONTROL_REFUSAL, br_bytes(body, has_proof ? 2 : 1));
+    if (has_proof)
+        br_tunnel_write(tunnel, BR_CONTROL_PROOF, br_buf_bytes(ban));
     br_tunnel_fail(tunnel, refusal == BR_REFUSAL_STRANGER ? BRUIT_ERESET : BRUIT_EKEY, refusal_texts[refusal][0]);
 }
 
@@ -89,6 +93,12 @@ bool br_opening_refuse_stranger(struct br_tunnel *tunnel)
     return true;
 }
 
+/* Only a peer that was revoked with us may be there to tell us the undo. So we read its notes before we refuse it. */
+static bool seeks_undo(const struct br_tunnel *tunnel)
+{
+    return tunnel->tls->is_banned && tunnel->is_dialled;
+}
+
 /* Whoever merely has a certificate of the same authority does not even learn our name. */
 void br_opening_begin(struct br_tunnel *tunnel)
 {
@@ -100,7 +110,7 @@ void br_opening_begin(struct br_tunnel *tunnel)
     tunnel->expires_at = br_time_add(tls->core->now, br_time_min(self.lasts, tunnel->peer.lasts));
     if (br_opening_refuse_stranger(tunnel))
         return;
-    if (br_bans_cover_peer(tunnel))
+    if (br_bans_cover_peer(tunnel) && !seeks_undo(tunnel))
         br_bans_refuse_peer(tunnel);
     else if (tunnel->is_dialled)
         send_tls_hello(tunnel);
@@ -178,7 +188,7 @@ static enum br_tls_refusal judge_tls_hello(struct br_tunnel *tunnel, struct brui
         return BR_REFUSAL_OTHER;
     tunnel->stage = BR_TUNNEL_UPDATE;
     tunnel->admits_more = admits_more_than_we(tls, &hello);
-    if (br_bans_cover_peer(tunnel))
+    if (br_bans_cover_peer(tunnel) && !seeks_undo(tunnel))
         return BR_REFUSAL_REVOKED;
     /* Only one side could dial the other, which would pass for a member although nothing that it begins arrives. */
     if (hello.mode + 1u < tls->mode || tls->mode + 1u < hello.mode)
@@ -227,6 +237,8 @@ static void take_update(struct br_tunnel *tunnel, struct bruit_bytes body)
         update.key_count = 0;
     if (take_notes_of(tls, &update) != 0)
         br_opening_refuse(tunnel, BR_REFUSAL_NOTES);
+    if (tunnel->stage == BR_TUNNEL_UPDATE && br_bans_cover_peer(tunnel))
+        br_opening_refuse(tunnel, BR_REFUSAL_REVOKED);
     if (tunnel->stage != BR_TUNNEL_ENDING && update.key_count > 0)
         br_notes_confirm(tls, update.keys[0].ledger);
     if (tunnel->stage != BR_TUNNEL_ENDING && br_keys_take(tls, &update, br_buf_bytes(tunnel->ledger)))
@@ -241,15 +253,34 @@ static void take_update(struct br_tunnel *tunnel, struct bruit_bytes body)
     br_tunnel_open(tunnel);
 }
 
+static void take_refusal(struct br_tunnel *tunnel, uint8_t code, bool may_believe)
+{
+    bool may_have_renewed = code == BR_REFUSAL_REVOKED && tunnel->epoch != tunnel->tls->epoch;
+    tunnel->tls->is_told_revoked |= code == BR_REFUSAL_REVOKED && may_believe && !may_have_renewed;
+    br_tunnel_fail(tunnel, BRUIT_EKEY,
+                   may_have_renewed ? "it refuses the certificate that we had when this connection began"
+                                    : refusal_texts[code][1]);
+}
+
+/* Our notes decide, so a proof that is forged or undone counts for nothing. A revoked signer must bring in no note. */
+static void take_proof(struct br_tunnel *tunnel, struct bruit_bytes note)
+{
+    struct br_tls *tls = tunnel->tls;
+    uint32_t arrivals = tls->arrivals;
+    int status = br_bans_may_cover_peer(tunnel) ? BRUIT_EKEY : br_notes_take(tls, note);
+    if (tls->arrivals != arrivals)
+        br_notes_settle(tls, arrivals);
+    take_refusal(tunnel, BR_REFUSAL_REVOKED, status == BRUIT_ENOENT || status == BRUIT_ENOMEM || status == BRUIT_EFULL);
+}
+
 void br_opening_take(struct br_tunnel *tunnel, uint8_t type, struct bruit_bytes body)
 {
     if (type == BR_CONTROL_REFUSAL) {
         uint8_t code = body.size > 0 && body.data[0] < BR_REFUSAL_COUNT ? body.data[0] : BR_REFUSAL_OTHER;
-        bool may_have_renewed = code == BR_REFUSAL_REVOKED && tunnel->epoch != tunnel->tls->epoch;
-        tunnel->tls->is_told_revoked |= code == BR_REFUSAL_REVOKED && !may_have_renewed;
-        br_tunnel_fail(tunnel, BRUIT_EKEY,
-                       may_have_renewed ? "it refuses the certificate that we had when this connection began"
-                                        : refusal_texts[code][1]);
+        if (code != BR_REFUSAL_REVOKED || body.size < 2 || body.data[1] != BR_CONTROL_PROOF)
+            take_refusal(tunnel, code, true);
+    } else if (type == BR_CONTROL_PROOF) {
+        take_proof(tunnel, body);
     } else if ((type == BR_CONTROL_HELLO) != (tunnel->stage == BR_TUNNEL_HELLO)) {
         br_opening_refuse(tunnel, BR_REFUSAL_OTHER);
     } else if (type == BR_CONTROL_HELLO) {

@@ -172,13 +172,13 @@ void br_report_note_admission(const struct br_tunnel *tunnel)
         tunnel->tls->is_told_revoked = false;
 }
 
-/* The peer that has told us may have missed an undo. Then the others keep their connections with us. */
+/* A peer that has told us without a proof may have missed an undo. Then the others keep their connections with us. */
 bool bruit_tls_is_revoked(const struct bruit_engine *engine)
 {
     const struct br_tls *tls = engine->tls;
-    if (tls == NULL || !tls->is_told_revoked || tls->mode < BRUIT_TLS_SEND)
+    if (tls == NULL || !(tls->is_banned || tls->is_told_revoked) || tls->mode < BRUIT_TLS_SEND)
         return false;
-    for (uint32_t i = 0; i < tls->tunnel_count; i++)
+    for (uint32_t i = 0; i < tls->tunnel_count && !tls->is_banned; i++)
         if (tls->tunnels[i]->stage == BR_TUNNEL_OPEN && does_admission_count(tls->tunnels[i]))
             return false;
     return true;

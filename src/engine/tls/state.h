@@ -202,7 +202,8 @@ struct br_tls {
     const char *refusal;
     struct bruit_addr refusal_addr;
     bruit_time refused_at;
-    bool is_told_revoked; /* by a peer, and none has admitted us since */
+    bool is_banned;       /* by a note that we have verified */
+    bool is_told_revoked; /* by a peer whose proof is missing or cannot be judged, and none has admitted us since */
     struct br_seen_peer seen[BR_TLS_SEEN_MAX];
     struct br_tls_trial trial;
     struct br_logged_refusal logged[BR_TLS_LOGGED_MAX]; /* those that the log does not repeat until `quiet_until` */
@@ -248,10 +249,13 @@ bool br_notes_match(const struct br_tls *tls, struct bruit_bytes ledger, struct 
 
 /* ---- bans.c ---- */
 
-/* Marks banned members as left, and ends their tunnels. */
+/* Marks banned members as left, ends their tunnels, and sets `is_banned`. */
 void br_bans_shut_out(struct br_tls *tls);
 bool br_bans_cover_marks(const struct br_tls *tls, struct bruit_bytes marks); /* of one chain */
 bool br_bans_cover_peer(const struct br_tunnel *tunnel); /* by its marks, and after its hello by its name */
+const struct br_buf *br_bans_find_for_peer(const struct br_tunnel *tunnel); /* the smallest such note, or NULL */
+/* Is the peer banned, or would it be after a hello with a name of its certificate? */
+bool br_bans_may_cover_peer(const struct br_tunnel *tunnel);
 /* Refuses a peer that is banned, and marks it as left once it is certain that it has no other certificate by now. */
 void br_bans_refuse_peer(struct br_tunnel *tunnel);
 /* Was the name readmitted for a new host, while this certificate is one of the old host? */

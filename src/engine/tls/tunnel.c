@@ -256,6 +256,8 @@ static bool read_frame_head_byte(struct br_tunnel *tunnel, uint8_t byte)
         return tunnel->stage == BR_TUNNEL_OPEN && tunnel->frame_left > 0;
     if (tunnel->head[0] == BR_CONTROL_TOKEN && tunnel->stage >= BR_TUNNEL_UPDATE)
         return tunnel->frame_left > 0 && tunnel->frame_left <= BR_ORDER_NOTE_SIZE_MAX;
+    if (tunnel->head[0] == BR_CONTROL_PROOF)
+        return tunnel->frame_left > 0 && tunnel->frame_left <= BR_PROOF_SIZE_MAX;
     bool may_be_large = tunnel->head[0] == BR_CONTROL_UPDATE && tunnel->stage >= BR_TUNNEL_UPDATE;
     return tunnel->frame_left > 0 && tunnel->frame_left <= (may_be_large ? BR_UPDATE_SIZE_MAX : BR_CONTROL_SIZE_MAX);
 }

@@ -4,6 +4,7 @@
  * Exclusion: a revoked member learns nothing that is written after all others are informed and require TLS. That lasts
  * until a process runs that is not informed, such as one without its disk. A member that knows a name to be revoked
  * shows it as left, or not at all. A note that has had time to reach a disk is in force again after a restart.
+ * A member that has its own revocation takes no writes, and one whose seed refuses it comes to that.
  * Readmission: when no member bans it any longer and trouble is over, a member with seeds is back.
  */
 #include "base/bytes.h"
@@ -37,6 +38,7 @@ struct keeper {
     uint64_t notes, durable;
     bruit_time notes_since;
     bruit_time listed_since; /* a revoked name, as anything but left; 0: none is */
+    bruit_time serving_since; /* although a seed refuses it; 0: it does not */
     bool has_restarted;
 };
 
@@ -161,6 +163,51 @@ static void look_at_list(struct br_run *run, struct keeper *keeper, uint32_t nod
                        (unsigned)node, (unsigned)listed, bruit_status_text(member.status));
 }
 
+/* Whether the node asks its seeds again and again. */
+static bool asks_seeds(const struct br_run *run, uint32_t node)
+{
+    const struct br_run_node *process = &run->nodes[node];
+    return br_run_is_member(run, node) && process->seeds != NULL && !process->lacks_seeds &&
+           bruit_sim_engine(run->sim, node)->core.config.retry_interval > 0;
+}
+
+static bruit_time time_to_reach_seeds(const struct br_run *run)
+{
+    return br_run_detection_max(run) + ROUNDS * run->limits.retry_interval + run->limits.gossip_to_the_dead;
+}
+
+static bool is_refused_by_seed(const struct br_run *run, uint32_t node)
+{
+    const struct br_tls_host *hosts = run->tls->hosts;
+    if (!asks_seeds(run, node) || br_run_still_since(run) == BRUIT_NEVER || hosts[node].is_unfit ||
+        run->tls->disputed != 0)
+        return false;
+    for (uint32_t seed = 0; seed < run->count; seed++)
+        if (br_run_is_seed(run, run->nodes[node].seeds, seed) && br_run_is_member(run, seed) &&
+            !run->nodes[seed].is_odd && run->truth->nodes[seed].is_sound && !hosts[seed].is_unfit &&
+            br_tls_shuts_out(run, seed, node) && br_truth_understand_each_other(run, node, seed) &&
+            bruit_sim_path(run->sim, node, seed, BRUIT_SIM_ALL) == BRUIT_SIM_PATH_CLEAR &&
+            bruit_sim_path(run->sim, seed, node, BRUIT_SIM_ALL) == BRUIT_SIM_PATH_CLEAR)
+            return true;
+    return false;
+}
+
+static void look_at_standing(struct br_run *run, struct keeper *keeper, uint32_t node)
+{
+    const struct br_tls_host *host = &run->tls->hosts[node];
+    bool serves = host->mode >= BRUIT_TLS_SEND && !bruit_tls_is_revoked(bruit_sim_engine(run->sim, node));
+    if (serves && br_tls_is_banned(run, br_tls_bans_of(run, node), &host->provider.own))
+        br_run_find(run, &br_check_exclusion, "n%u has its own revocation, and takes writes", (unsigned)node);
+    if (!serves || !run->has_fair_network || !is_refused_by_seed(run, node))
+        keeper->serving_since = 0;
+    else if (keeper->serving_since == 0)
+        keeper->serving_since = br_run_now(run);
+    else if (br_truth_has_lasted(run, br_time_max(keeper->serving_since, br_run_still_since(run)),
+                                 time_to_reach_seeds(run)))
+        br_run_find_as(run, &br_check_exclusion, BR_OUTCOME_STUCK, "a seed refuses n%u as revoked, and it takes writes",
+                       (unsigned)node);
+}
+
 static void look_at_exclusion(struct br_run *run, void *state)
 {
     struct exclusion *exclusion = state;
@@ -175,6 +222,7 @@ static void look_at_exclusion(struct br_run *run, void *state)
             br_run_applies(run, &br_check_exclusion);
         look_at_notes(run, &exclusion->keepers[node], node);
         look_at_list(run, &exclusion->keepers[node], node);
+        look_at_standing(run, &exclusion->keepers[node], node);
     }
 }
 
@@ -206,14 +254,6 @@ static bool is_listed_by(const struct br_run *run, uint32_t observer, uint32_t a
     return state == BRUIT_ALIVE || state == BRUIT_SUSPECT;
 }
 
-/* Whether the node asks its seeds again and again. */
-static bool asks_seeds(const struct br_run *run, uint32_t node)
-{
-    const struct br_run_node *process = &run->nodes[node];
-    return br_run_is_member(run, node) && process->seeds != NULL && !process->lacks_seeds &&
-           bruit_sim_engine(run->sim, node)->core.config.retry_interval > 0;
-}
-
 /* One of its seeds that it is still apart from, or BRUIT_SIM_NOBODY. */
 static uint32_t find_estranged(const struct br_run *run, uint32_t node)
 {
@@ -225,12 +265,23 @@ static uint32_t find_estranged(const struct br_run *run, uint32_t node)
     return BRUIT_SIM_NOBODY;
 }
 
+/* A revoked member holds its own revocation until the undo reaches it, so what it knows excuses nothing. */
+static bool is_banned_by_cluster(const struct br_run *run, uint32_t node)
+{
+    const struct br_tls_host *hosts = run->tls->hosts;
+    for (uint32_t judge = 0; judge < run->count && run->nodes[node].is_banned; judge++)
+        if (br_tls_is_banned(run, hosts[judge].bans, &hosts[node].provider.own) &&
+            !br_tls_is_banned(run, hosts[judge].bans, &hosts[judge].provider.own))
+            return true;
+    return false;
+}
+
 static void look_at_readmission(struct br_run *run, void *state)
 {
     bruit_time *excused = state, still = br_run_still_since(run);
-    bruit_time limit = br_run_detection_max(run) + ROUNDS * run->limits.retry_interval + run->limits.gossip_to_the_dead;
+    bruit_time limit = time_to_reach_seeds(run);
     for (uint32_t node = 0; state != NULL && node < run->count; node++) {
-        bool is_owed = run->tls->hosts[node].revoked_at != BRUIT_NEVER && !run->nodes[node].is_banned &&
+        bool is_owed = run->tls->hosts[node].revoked_at != BRUIT_NEVER && !is_banned_by_cluster(run, node) &&
                        asks_seeds(run, node) && run->has_fair_network && still != BRUIT_NEVER;
         uint32_t other = is_owed ? find_estranged(run, node) : BRUIT_SIM_NOBODY;
         if (is_owed && (br_run_begins_to_settle(run) || br_truth_has_lasted(run, still, limit)))

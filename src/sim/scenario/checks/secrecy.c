@@ -3,8 +3,8 @@
  *
  * The stand-in for TLS shows what each engine writes into its connections, and which key it seals with. So this check
  * also knows who has a key, and has three more rules. A member seals nothing with a key that a member has whom it knows
- * to be revoked. It writes nothing to that member but a hello and a refusal. And while it requires TLS, it sends no
- * datagram without its own seal.
+ * to be revoked. It writes nothing to that member but a hello, a refusal and the note that bans it. And while it
+ * requires TLS, it sends no datagram without its own seal.
  *
  * A member that drops an authority writes nothing more to its certificates either. Their hosts may have each key that
  * it has had, so after 3 s it neither seals nor opens a datagram with one of these.
@@ -152,11 +152,28 @@ static bool has_secret(struct bruit_bytes plain, const struct key *key)
     return false;
 }
 
+static bool is_proof_against(const struct br_run *run, uint32_t node, const struct br_sim_certificate *peer,
+                             struct bruit_bytes plain)
+{
+    const struct bruit_tls_provider *provider = &run->tls->hosts[node].provider.provider;
+    uint8_t id[BRUIT_TLS_MARK_SIZE];
+    struct br_tls_note note;
+    if (plain.data[0] != BR_CONTROL_PROOF || plain.size < BR_CONTROL_HEAD ||
+        br_tls_note_decode(&note, br_bytes(plain.data + BR_CONTROL_HEAD, plain.size - BR_CONTROL_HEAD)) != 0)
+        return false;
+    provider->sha256(provider->context, note.text, id);
+    for (uint32_t i = 0; i < run->tls->note_count; i++)
+        if (memcmp(run->tls->notes[i].id, id, sizeof id) == 0)
+            return br_tls_is_banned(run, run->tls->notes[i].bans, peer);
+    return false;
+}
+
 void br_tls_note_write(struct br_run *run, uint32_t node, const struct br_sim_certificate *peer,
                        struct bruit_bytes plain)
 {
     struct secrecy *secrecy = secrecy_of(run);
-    if (secrecy == NULL || plain.data[0] == BR_CONTROL_HELLO || plain.data[0] == BR_CONTROL_REFUSAL)
+    if (secrecy == NULL || plain.data[0] == BR_CONTROL_HELLO || plain.data[0] == BR_CONTROL_REFUSAL ||
+        is_proof_against(run, node, peer, plain))
         return;
     for (uint32_t i = 0; i < secrecy->count && plain.data[0] == BR_CONTROL_UPDATE; i++) {
         struct key *key = &secrecy->keys[i];
