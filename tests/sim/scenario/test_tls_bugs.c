@@ -28,6 +28,7 @@ enum bug {
     KEEPS_THE_DROPPED, /* the connections of a dropped authority last until they are renewed */
     NO_URGENT_KEY,     /* a dropped authority does not replace the key */
     READS_OLD_KEY,     /* an urgent key does not end the one before it */
+    SENDS_NO_PROOF,    /* a refusal lacks the note */
 };
 
 /* ------------------------------------------------------------------ the bugs */
@@ -41,6 +42,11 @@ PLANT(void, br_keys_after_notes, struct br_tls *tls)
 PLANT(bool, br_bans_cover_peer, const struct br_tunnel *tunnel)
 {
     return planted_bug != ADMITS_THE_BANNED && __real_br_bans_cover_peer(tunnel);
+}
+
+PLANT(const struct br_buf *, br_bans_find_for_peer, const struct br_tunnel *tunnel)
+{
+    return planted_bug == SENDS_NO_PROOF ? NULL : __real_br_bans_find_for_peer(tunnel);
 }
 
 PLANT(bool, br_keys_take, struct br_tls *tls, const struct br_tls_update *update, struct bruit_bytes trusted)
@@ -174,6 +180,12 @@ static void test_finds_a_revocation_that_cannot_be_undone(void **state)
                  "at 12s revoke n3 by n0\nat 20s unrevoke n3 by n1\nfor 400s");
 }
 
+static void test_finds_a_revoked_majority_that_takes_writes(void **state)
+{
+    (void)state;
+    expect_found(SENDS_NO_PROOF, "exclusion", "takes writes", "at 12s revoke n1..n3 by n0 crl\nfor 400s");
+}
+
 static void test_takes_neither_a_revocation_nor_a_renewal_as_an_excuse(void **state)
 {
     (void)state;
@@ -189,6 +201,7 @@ int main(void)
         cmocka_unit_test(test_finds_keys_that_differ_or_last),
         cmocka_unit_test(test_finds_a_revocation_without_effect),
         cmocka_unit_test(test_finds_a_revocation_that_cannot_be_undone),
+        cmocka_unit_test(test_finds_a_revoked_majority_that_takes_writes),
         cmocka_unit_test(test_takes_neither_a_revocation_nor_a_renewal_as_an_excuse),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,6 +8,7 @@ struct admin {
     struct br_fleet fleet;
     uint32_t authority; /* 1 or 2 */
     uint32_t incidents; /* that may still come between two steps */
+    bool has_revoked_majority;
 };
 
 static uint32_t any_node(struct br_fleet *f)
@@ -142,6 +143,34 @@ static void revoke_some(struct admin *a)
         say(d, "at %ums unrevoke n%u by all but n%u\n", f->now, thief, thief);
 }
 
+/* More than half of the members, which go on admitting each other until they have the proof. */
+static void revoke_majority(struct admin *a)
+{
+    static const char *const bans[] = {"", " name", " key", " crl", " crl"};
+    struct br_fleet *f = &a->fleet;
+    struct br_draw *d = f->draw;
+    if (a->has_revoked_majority || f->count < 3) { /* a run has room for few revocations */
+        revoke_some(a);
+        return;
+    }
+    uint32_t last = between(d, f->count / 2, f->count - 2);
+    a->has_revoked_majority = true;
+    if (one_in(d, 3))
+        hinder(f);
+    if (one_in(d, 3)) {
+        uint32_t late = below(d, last + 1);
+        say(d, "at %ums restart n%u after %ums\n", f->now, late, between(d, 1000, 30000));
+    }
+    say(d, "at %ums revoke n0..n%u by all but n0..n%u%s\n", f->now, last, last, bans[below(d, 5)]);
+    go_on(a, one_in(d, 2) ? 0 : 200000);
+    if (one_in(d, 3)) {
+        say(d, "at %ums restart n0..n%u after %ums\n", f->now, last, between(d, 1, 3000));
+        go_on(a, 3000);
+    }
+    if (one_in(d, 2))
+        say(d, "at %ums unrevoke n0..n%u by all but n0..n%u\n", f->now, last, last);
+}
+
 /* ---- the whole ---- */
 
 static void draw_settings(struct br_draw *d, bool begins_without)
@@ -168,6 +197,7 @@ void br_draw_tls(struct br_draw *d)
 {
     static void (*const tasks[])(struct admin *a) = {
         revoke_some, revoke_some, revoke_some, revoke_some, renew_all, replace_authority, run_out, step_back_and_forth,
+        revoke_majority, revoke_majority,
     };
     d->nodes = one_in(d, 12) ? between(d, 9, 14) : between(d, 2, 7);
     d->zones = 1;

@@ -192,7 +192,9 @@ void br_tls_revoke(struct br_run_statement *st, uint32_t node)
     } else {
         tls->revocation_count--;
     }
-    bruit_sim_kick(run->sim, taker);
+    /* A group is revoked at once. Else its later members would be told of the earlier ones, and refuse them. */
+    if (st->next == st->count || st->nodes[st->next] >= run->count)
+        bruit_sim_kick(run->sim, taker);
 }
 
 void br_tls_unrevoke(struct br_run_statement *st, uint32_t node)
