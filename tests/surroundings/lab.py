@@ -27,7 +27,8 @@ mount -t sysfs sysfs /sys
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
 mount -t tmpfs tmpfs /run
 ip link set lo up
-ip link add br0 up type bridge
+# Without an address of its own, the bridge may take that of a new host, and the others lose it for half a minute.
+ip link add br0 up address 02:00:00:00:00:fe type bridge
 ip address add {BRIDGE}/24 dev br0
 echo ready
 exec sleep infinity
