@@ -218,6 +218,30 @@ const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem,
     return wrong;
 }
 
+const char *br_signer_mark_authorities(struct br_signer *signer, struct bruit_bytes pem,
+                                       uint8_t marks[BRUIT_TLS_AUTHORITIES_MAX][BRUIT_TLS_MARK_SIZE], size_t *count)
+{
+    const struct br_ssl *ssl = &signer->ssl;
+    void *list = br_ssl_read_certificates(ssl, pem);
+    const char *wrong = NULL;
+    int root_count = 0;
+    if (!br_ssl_identify(ssl, list, NULL, &signer->member))
+        wrong = "the file needs 1 to 6 undamaged certificates in PEM";
+    else if (br_ssl_describe(ssl, &signer->member).lasts == 0)
+        wrong = "this CA has expired: make a new one with \"bruit tls ca -out=new\"";
+    for (*count = 0; wrong == NULL && (int)*count < ssl->OPENSSL_sk_num(list); ++*count) {
+        void *certificate = ssl->OPENSSL_sk_value(list, (int)*count);
+        root_count += ssl->X509_verify(certificate, ssl->X509_get0_pubkey(certificate)) == 1;
+        if (ssl->X509_check_ca(certificate) == 0 || !br_ssl_mark_key(ssl, certificate, marks[*count]))
+            wrong = "the file has a certificate that is no CA's: give the new ca.pem";
+        else if (root_count > 1)
+            wrong = "the file has several CAs: give the new one alone";
+    }
+    ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
+    ssl->ERR_clear_error();
+    return wrong;
+}
+
 bool br_signer_has_issued(const struct br_signer *signer)
 {
     return signer->has_issued_member;

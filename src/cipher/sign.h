@@ -46,6 +46,10 @@ struct br_signer_label br_signer_label_of(struct br_signer *signer, const struct
 /* The names and marks of the first certificate in `pem`, which must be no authority's. The signer owns them. */
 const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem, struct bruit_tls_identity *out);
 
+/* The marks of a CA and of its intermediates in `pem`, none of which has expired. */
+const char *br_signer_mark_authorities(struct br_signer *signer, struct bruit_bytes pem,
+                                       uint8_t marks[BRUIT_TLS_AUTHORITIES_MAX][BRUIT_TLS_MARK_SIZE], size_t *count);
+
 /* After br_signer_identify(): has the signer's key signed one of those certificates? */
 bool br_signer_has_issued(const struct br_signer *signer);
 

@@ -19,7 +19,8 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-import everyday  # noqa: E402, F401  (adds to FOLLOWERS)
+import ca_change  # noqa: E402, F401  (adds to FOLLOWERS)
+import everyday  # noqa: E402, F401
 import host_changes  # noqa: E402, F401
 import other_stores  # noqa: E402, F401
 import recovery  # noqa: E402, F401

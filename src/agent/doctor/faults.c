@@ -13,7 +13,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_TLS_EXPIRED] =
         {"tls-expired", "its certificate, or one of its chain, has expired",
          "No new connection with it succeeds, so it drops out of the cluster.",
-         "Replace its files: it takes them within seconds, and returns. If they are valid, check its clock."},
+         "Replace its files: it takes them within seconds, and returns. If they are valid, check its clock. If the CA "
+         "has expired, make a new one, and run `bruit doctor -new-ca=FILE`."},
     [BR_FAULT_TLS_MODE] =
         {"tls-mode", "the tls_mode of a member on that host seems to be two steps or more from this agent's",
          "The two refuse each other. One has missed a step of the move to TLS, or has skipped one.",
@@ -70,7 +71,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_TLS_AUTHORITIES] =
         {"tls-authorities", "it trusts other authorities than this agent",
          "A change of authority is under way. A member refuses certificates of an authority that it lacks.",
-         "Give all members the same -tls-ca-file before you issue certificates of a new authority."},
+         "Give all members the same -tls-ca-file. `bruit doctor -new-ca=FILE` says which members lag."},
     [BR_FAULT_TLS_OUTGOING] =
         {"tls-outgoing", "it is revoked only by an authority that no member's certificate is from",
          "The revocation ends when you drop that authority. A certificate below one that stays then admits the host.",
@@ -81,6 +82,16 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"tls-returning", "its revocation is lifted only by an authority that no member's certificate is from",
          "When you drop that authority, the revocation is in force again, and the member is out.",
          "Repeat the -readmit or -undo with the authority that stays. For a CRL, -undo its ID."},
+    [BR_FAULT_TOKENS_UNTRUSTED] =
+        {"tokens-untrusted", "only a CA that this agent no longer trusts has signed this token",
+         "The agent refuses the token's clients. A removal no longer reaches the hosts that lack it.",
+         "Run `bruit token sign -signer=NEW-CA.pem OLD-CA.pem`, also if the old CA has expired. First end the tokens "
+         "that you do not know with `bruit token remove`."},
+    [BR_FAULT_TOKENS_OUTGOING] =
+        {"tokens-outgoing", "only a CA that no member's certificate is from has signed this token",
+         "The token ends when you drop that CA.",
+         "If that CA is the new one, nothing is to do. Before you drop it, run `bruit token sign` with the CA that "
+         "stays. `bruit doctor -new-ca=FILE` knows which."},
     [BR_FAULT_TLS_SHARED] =
         {"tls-shared", "it has the same private key as another member",
          "If one of them is stolen, its key cannot be banned without the others.",

@@ -6,7 +6,8 @@
  *     paths.c     which members answer, and over which path: datagrams in both directions, gossip, relays, TCP
  *     survey.c    the answers of all members: their keys and their views
  *     tls.c       their answers about TLS: steps, authorities and certificates
- *     outgoing.c  the revocations and lifts that would end with an authority
+ *     outgoing.c  the revocations, lifts and signed tokens that would end with an authority
+ *     new_ca.c    the steps and commands of a change to the CA that the operator has named
  *     report.c    the output of checks and findings
  */
 #ifndef BR_CLI_DOCTOR_CHECKS_H
@@ -14,7 +15,15 @@
 
 #include "agent/doctor/diagnosis.h"
 #include "cli/command.h"
-#include "cli/member.h"
+#include "cli/reports.h"
+
+struct br_new_ca {
+    const char *path; /* of -new-ca, or NULL */
+    uint8_t marks[BRUIT_TLS_AUTHORITIES_MAX][BRUIT_TLS_MARK_SIZE];
+    size_t count;
+    int step;
+    bool is_checked, is_held; /* `step` is known; it must wait */
+};
 
 struct br_doctor {
     struct br_cli *cli;
@@ -24,6 +33,9 @@ struct br_doctor {
     bool is_bruit;                  /* a Serf agent supports fewer checks */
     bool is_encrypted;              /* with a gossip key */
     bool has_silent; /* a member does not answer, so a survey of all would wait for its timeout */
+    struct br_reports reports; /* about TLS */
+    bool *is_away;             /* owned; for each member of `reports`: it is not alive, and may return */
+    struct br_new_ca new_ca;
 };
 
 /* The checks, and reading the member list again. They return false when the session fails. */
@@ -34,12 +46,30 @@ bool br_doctor_check_keys(struct br_doctor *doctor);
 bool br_doctor_check_tls(struct br_doctor *doctor);
 
 /* outgoing.c: the authorities in the chain of `in_use` stay. Returns false if the agent does not list its notes. */
-struct br_tls_report;
 bool br_doctor_diagnose_outgoing(struct br_doctor *doctor, const struct br_tls_report *in_use);
-/* Is `bruit token sign` due, or does the agent not say? */
-bool br_doctor_has_unsigned_tokens(struct br_doctor *doctor, const struct br_tls_report *in_use);
-/* Has only a dropped CA signed the removal of some token? A host that lacks that removal can no longer learn it. */
-bool br_doctor_has_stranded_removals(struct br_doctor *doctor);
+#define BR_DOCTOR_NOTES_UNKNOWN "the agent does not list its revocations to this token: do not go on yet"
+#define BR_DOCTOR_TOKENS_UNKNOWN "the agent does not list its signed tokens to this token: do not go on yet"
+/* Points to the warnings about what would end with an authority; or is empty. */
+const char *br_doctor_outgoing_hint(const struct br_doctor *doctor);
+/* Without -new-ca: is `bruit token sign` due? With it: how many tokens need that? Both -1 if the agent does not say. */
+int br_doctor_diagnose_outgoing_tokens(struct br_doctor *doctor, const struct br_tls_report *in_use);
+int br_doctor_count_unsigned_tokens(struct br_doctor *doctor);
+/*
+ * Warns of the tokens that only a dropped CA has signed. Returns whether a removal is among them, which a host that
+ * lacks it can no longer learn.
+ */
+bool br_doctor_diagnose_dropped_tokens(struct br_doctor *doctor);
+
+/* tls.c: NULL unless the member is alive and has TLS on. */
+const struct br_tls_report *br_doctor_report_with_tls(const struct br_reports *reports, size_t index);
+
+/* new_ca.c. Reading returns false after an error message. */
+bool br_doctor_read_new_ca(struct br_doctor *doctor);
+bool br_doctor_is_new_ca(const struct br_doctor *doctor, const uint8_t *authority);
+/* The texts are empty, or say why a step that shuts members out must wait, and why new certificates must. */
+void br_doctor_check_new_ca(struct br_doctor *doctor, const char *obstacle, const char *distrust);
+void br_doctor_report_new_ca(struct br_doctor *doctor);
+
 bool br_doctor_check_views(struct br_doctor *doctor);
 bool br_doctor_check_store(struct br_doctor *doctor);
 

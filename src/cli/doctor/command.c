@@ -15,6 +15,11 @@
 /* A graceful leave takes less time than this. */
 #define LEAVE_SECONDS_MAX 6
 
+static const struct br_flag flags[] = {
+    {"new-ca", BR_FLAG_TEXT, offsetof(struct br_new_ca, path), "path", NULL,
+     "The certificate of the CA to which you change. Prints where each member stands, and the next commands."},
+};
+
 /* Members that are still listed keep what the checks have learnt about them. */
 bool br_doctor_refresh_members(struct br_doctor *doctor)
 {
@@ -105,7 +110,11 @@ static int run_checks(struct br_doctor *doctor)
         !br_doctor_check_views(doctor) || !br_doctor_check_store(doctor) ||
         br_session_check_replies(doctor->session) != 0)
         return br_cli_session_error(doctor->cli);
+    if (doctor->new_ca.path != NULL && !doctor->new_ca.is_checked)
+        (void)br_doctor_report_check(doctor, "trust", BR_CHECK_SKIPPED, "this agent tells of no certificate");
     br_doctor_report_findings(doctor);
+    if (doctor->new_ca.is_checked)
+        br_doctor_report_new_ca(doctor);
     return br_diagnosis_count(doctor->diagnosis) == 0 ? 0 : EXIT_FINDINGS;
 }
 
@@ -113,7 +122,11 @@ static int diagnose_cluster(struct br_cli *cli)
 {
     struct br_diagnosis diagnosis = {.peers = NULL};
     struct br_doctor doctor = {.cli = cli, .session = &cli->session, .diagnosis = &diagnosis};
-    int code = br_cli_connect(cli) ? run_checks(&doctor) : 1;
+    doctor.new_ca = *(const struct br_new_ca *)cli->options;
+    bool is_ready = (doctor.new_ca.path == NULL || br_doctor_read_new_ca(&doctor)) && br_cli_connect(cli);
+    int code = is_ready ? run_checks(&doctor) : 1;
+    br_reports_release(&doctor.reports);
+    free(doctor.is_away);
     br_members_release(&doctor.members);
     br_diagnosis_release(&diagnosis);
     return code;
@@ -132,6 +145,9 @@ const struct br_command br_command_doctor = {
              "  findings; 1: the agent could not be asked.\n",
     .example = "bruit doctor",
     .traits = BR_COMMAND_RPC,
+    .flags = flags,
+    .flag_count = 1,
+    .options_size = sizeof(struct br_new_ca),
     .arity = {.too_many = "Too many command line arguments: it takes none."},
     .failure = "Error asking the agent",
     .run = diagnose_cluster,

@@ -112,58 +112,80 @@ bool br_doctor_diagnose_outgoing(struct br_doctor *doctor, const struct br_tls_r
     return true;
 }
 
+const char *br_doctor_outgoing_hint(const struct br_doctor *doctor)
+{
+    const struct br_doctor_finding *findings = doctor->diagnosis->findings;
+    return findings[BR_FAULT_TLS_OUTGOING].count + findings[BR_FAULT_TLS_RETURNING].count > 0
+               ? "; first see the warnings of revocations below"
+           : findings[BR_FAULT_TOKENS_OUTGOING].count > 0 ? "; first see the warning of tokens below"
+                                                          : "";
+}
+
 /* ---- signed tokens ---- */
 
-/* Has this CA signed neither a member's certificate nor a token, although there are tokens? */
-static bool is_bare(const struct br_token_records *records, const struct br_tls_report *in_use, const uint8_t *ca)
+static void add_token(struct br_doctor *doctor, enum br_fault fault, const struct br_token_record *record)
 {
-    bool has_tokens = false;
-    for (size_t i = 0; i < records->count; i++) {
-        if (memcmp(records->items[i].proof.authority, ca, BR_REPORT_AUTHORITY_SIZE) == 0)
-            return false;
-        has_tokens |= br_marks_have(records->authorities, records->items[i].proof.authority);
-    }
-    return has_tokens && !br_tls_report_has_in_chain(in_use, ca);
+    br_diagnosis_add(doctor->diagnosis, fault, "%.*s (%s%016" PRIx64 ")", BR_PRINT_BYTES(record->name),
+                     br_token_record_removes(record) ? "the removal of " : "", br_load_u64(record->hash));
 }
 
-/* Nothing says which CA is the new one. It may be the last of the file, or the one that lasts longest. */
-static bool is_new_authority_bare(const struct br_token_records *records, const struct br_tls_report *in_use)
-{
-    const uint8_t *longest = in_use->authorities.data, *last = longest;
-    for (size_t at = 0; at < in_use->authorities.size; at += BR_REPORT_AUTHORITY_SIZE) {
-        last = in_use->authorities.data + at;
-        if (br_tls_report_expiry_of(in_use, last) >= br_tls_report_expiry_of(in_use, longest))
-            longest = last;
-    }
-    return is_bare(records, in_use, last) || is_bare(records, in_use, longest);
-}
-
-bool br_doctor_has_unsigned_tokens(struct br_doctor *doctor, const struct br_tls_report *in_use)
+/*
+ * A token that only an unused CA has signed looks the same before the new certificates, when nothing is to do, and
+ * after them. So it is a warning. The step is due if no side has all tokens, or the CA that was added last has none.
+ */
+int br_doctor_diagnose_outgoing_tokens(struct br_doctor *doctor, const struct br_tls_report *in_use)
 {
     struct br_token_records records = {.count = 0};
-    bool is_due = br_token_records_fetch(&records, doctor->session) != 0 || is_new_authority_bare(&records, in_use);
-    for (size_t i = 0; i < records.count && !is_due;) {
-        bool is_trusted = false, stays = false;
+    const uint8_t *last = in_use->authorities.data + in_use->authorities.size - BR_REPORT_AUTHORITY_SIZE;
+    bool is_known = br_token_records_fetch(&records, doctor->session) == 0;
+    bool has_only_used = false, has_only_unused = false, has_last = false;
+    for (size_t i = 0; i < records.count;) {
+        bool is_used = false, is_unused = false;
         for (size_t end = br_token_records_end(&records, i); i < end; i++) {
-            is_trusted |= br_marks_have(records.authorities, records.items[i].proof.authority);
-            stays |= br_tls_report_has_in_chain(in_use, records.items[i].proof.authority);
+            const uint8_t *signer = records.items[i].proof.authority;
+            is_used |= br_tls_report_has_in_chain(in_use, signer);
+            is_unused |= br_marks_have(records.authorities, signer) && !br_tls_report_has_in_chain(in_use, signer);
+            has_last |= memcmp(signer, last, BR_REPORT_AUTHORITY_SIZE) == 0;
         }
-        is_due = is_trusted && !stays;
+        has_only_used |= is_used && !is_unused;
+        has_only_unused |= is_unused && !is_used;
+        if (is_unused && !is_used)
+            add_token(doctor, BR_FAULT_TOKENS_OUTGOING, &records.items[i - 1]);
     }
     br_token_records_release(&records);
-    return is_due;
+    bool is_last_behind = !has_last && (br_tls_report_has_in_chain(in_use, last) ? has_only_unused : has_only_used);
+    return !is_known ? -1 : is_last_behind || (has_only_used && has_only_unused);
 }
 
-bool br_doctor_has_stranded_removals(struct br_doctor *doctor)
+int br_doctor_count_unsigned_tokens(struct br_doctor *doctor)
 {
     struct br_token_records records = {.count = 0};
-    bool is_stranded = false;
-    (void)br_token_records_fetch(&records, doctor->session); /* a token with scopes gets no records */
-    for (size_t i = 0; i < records.count && !is_stranded;) {
-        is_stranded = br_token_record_removes(&records.items[i]);
-        for (size_t end = br_token_records_end(&records, i); i < end; i++)
-            is_stranded &= !br_marks_have(records.authorities, records.items[i].proof.authority);
+    int count = br_token_records_fetch(&records, doctor->session) == 0 ? 0 : -1;
+    for (size_t i = 0; i < records.count && count >= 0;) {
+        bool is_signed = false, is_trusted = false;
+        for (size_t end = br_token_records_end(&records, i); i < end; i++) {
+            is_signed |= br_doctor_is_new_ca(doctor, records.items[i].proof.authority);
+            is_trusted |= br_marks_have(records.authorities, records.items[i].proof.authority);
+        }
+        count += is_trusted && !is_signed;
     }
     br_token_records_release(&records);
-    return is_stranded;
+    return count;
+}
+
+bool br_doctor_diagnose_dropped_tokens(struct br_doctor *doctor)
+{
+    struct br_token_records records = {.count = 0};
+    bool has_removal = false;
+    (void)br_token_records_fetch(&records, doctor->session); /* a token with scopes gets no records */
+    for (size_t i = 0; i < records.count;) {
+        bool is_trusted = false;
+        for (size_t end = br_token_records_end(&records, i); i < end; i++)
+            is_trusted |= br_marks_have(records.authorities, records.items[i].proof.authority);
+        if (!is_trusted)
+            add_token(doctor, BR_FAULT_TOKENS_UNTRUSTED, &records.items[i - 1]);
+        has_removal |= !is_trusted && br_token_record_removes(&records.items[i - 1]);
+    }
+    br_token_records_release(&records);
+    return has_removal;
 }

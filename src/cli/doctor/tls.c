@@ -37,8 +37,7 @@ static bool is_alive_at(const struct br_reports *reports, size_t index)
     return br_member_is(&reports->members.items[index], "alive");
 }
 
-/* NULL unless the member is alive and has TLS on. */
-static const struct br_tls_report *report_with_tls(const struct br_reports *reports, size_t index)
+const struct br_tls_report *br_doctor_report_with_tls(const struct br_reports *reports, size_t index)
 {
     const struct br_tls_report *report = br_reports_at(reports, index);
     return report != NULL && report->mode != BRUIT_TLS_OFF && is_alive_at(reports, index) ? report : NULL;
@@ -96,14 +95,18 @@ static bool is_name_revoked(struct br_replies notes, struct bruit_bytes name)
 static bool count_away(struct br_doctor *doctor, const struct br_reports *reports, struct tally *tally)
 {
     struct br_reply state;
+    if ((doctor->is_away = calloc(reports->members.count + 1, sizeof(bool))) == NULL)
+        return br_session_fail(doctor->session, BRUIT_ENOMEM, "out of memory") == 0;
     if (tally->alive == reports->members.count)
         return true;
     if (br_session_request(doctor->session, "tls-notes", NULL, &state) != 0)
         return false;
     struct br_replies notes = br_reply_list(state, "Notes");
-    for (size_t i = 0; i < reports->members.count; i++)
-        if (!is_alive_at(reports, i) && !is_name_revoked(notes, reports->members.items[i].name) && tally->away++ == 0)
+    for (size_t i = 0; i < reports->members.count; i++) {
+        doctor->is_away[i] = !is_alive_at(reports, i) && !is_name_revoked(notes, reports->members.items[i].name);
+        if (doctor->is_away[i] && tally->away++ == 0)
             tally->first_away = reports->members.items[i].name;
+    }
     return true;
 }
 
@@ -157,7 +160,7 @@ static size_t count_flag(const struct br_reports *reports, uint8_t flags)
 {
     size_t count = 0;
     for (size_t i = 0; i < reports->members.count; i++) {
-        const struct br_tls_report *report = report_with_tls(reports, i);
+        const struct br_tls_report *report = br_doctor_report_with_tls(reports, i);
         count += report != NULL && (report->flags & flags) != 0;
     }
     return count;
@@ -226,7 +229,9 @@ static void report_steps(struct br_doctor *doctor, const struct tally *tally, co
                                      "%zu off, %zu accept, %zu send, %zu require, %zu unknown%s",
                                      tally->modes[BRUIT_TLS_OFF], tally->modes[BRUIT_TLS_ACCEPT],
                                      tally->modes[BRUIT_TLS_SEND], tally->modes[BRUIT_TLS_REQUIRE], tally->silent,
-                                     tally->lowest_mode == BRUIT_TLS_REQUIRE ? "" : ": do not go on yet");
+                                     tally->lowest_mode == BRUIT_TLS_REQUIRE
+                                         ? ""
+                                         : ": do not go on yet; not all members are at the same step");
     else if (tally->lowest_mode == BRUIT_TLS_REQUIRE && doctor->diagnosis->findings[BR_FAULT_TLS_EXPIRED].count > 0)
         (void)br_doctor_report_check(doctor, "tls", BR_CHECK_WRONG,
                                      "all %zu live members require it, but a certificate has expired", tally->alive);
@@ -271,7 +276,7 @@ static void diagnose_differences(struct br_doctor *doctor, const struct br_repor
 {
     const struct br_tls_report *own = br_reports_find(reports, doctor->diagnosis->self->name);
     for (size_t i = 0; own != NULL && i < reports->members.count; i++) {
-        const struct br_tls_report *report = report_with_tls(reports, i);
+        const struct br_tls_report *report = br_doctor_report_with_tls(reports, i);
         struct bruit_bytes name = reports->members.items[i].name;
         if (report == NULL)
             continue;
@@ -296,7 +301,7 @@ static uint16_t count_issued(const struct br_reports *reports, struct br_tls_rep
         const uint8_t *authority = own->authorities.data + place * BR_REPORT_AUTHORITY_SIZE;
         size_t count = 0, all = 0;
         for (size_t i = 0; i < reports->members.count; i++) {
-            const struct br_tls_report *report = report_with_tls(reports, i);
+            const struct br_tls_report *report = br_doctor_report_with_tls(reports, i);
             all += report != NULL;
             count += report != NULL && br_tls_report_has_in_chain(report, authority);
         }
@@ -307,38 +312,69 @@ static uint16_t count_issued(const struct br_reports *reports, struct br_tls_rep
     return common;
 }
 
-static void check_authorities(struct br_doctor *doctor, const struct br_reports *reports, const struct tally *tally,
-                              const char *absence)
+#define NOT_YET ": do not go on yet"
+#define OTHER_AUTHORITIES "not all members trust the same authorities" NOT_YET
+
+/* Why a step that shuts members out must wait; or empty. No trial runs while the authorities differ. */
+static const char *find_trust_obstacle(const struct br_doctor *doctor, const struct tally *tally, const char *absence)
 {
-    const struct br_tls_report *own = br_reports_find(reports, doctor->diagnosis->self->name);
+    const struct br_doctor_finding *findings = doctor->diagnosis->findings;
+    const struct br_tls_report *own = br_reports_find(&doctor->reports, doctor->diagnosis->self->name);
+    bool needs_trial =
+        findings[BR_FAULT_TLS_AUTHORITIES].count == 0 && own->authorities.size > BR_REPORT_AUTHORITY_SIZE;
+    return absence[0] != 0                            ? absence
+           : tally->silent > 0                        ? "a live member does not answer" NOT_YET
+           : !is_uniform(tally)                       ? "the members' tls_mode differs" NOT_YET
+           : findings[BR_FAULT_TLS_NAME].count > 0    ? "the members' tls_name differs" NOT_YET
+           : findings[BR_FAULT_TLS_EXPIRED].count > 0 ? "a certificate has expired" NOT_YET
+           : tally->settling > 0                      ? "some members still have old connections" NOT_YET
+           : needs_trial && !tally->has_passed_trial  ? "not all handshakes between members succeed" NOT_YET
+                                                      : "";
+}
+
+/* Without -new-ca, nothing says which of several authorities is the new one. */
+static void check_several_authorities(struct br_doctor *doctor, struct br_tls_report in_use, const char *obstacle)
+{
     struct br_blob issued = BR_BLOB_EMPTY;
-    if (doctor->diagnosis->findings[BR_FAULT_TLS_AUTHORITIES].count > 0) {
-        (void)br_doctor_report_check(doctor, "trust", BR_CHECK_WAIT,
-                                     "not all members trust the same authorities: do not go on yet");
-    } else if (own != NULL && br_doctor_has_stranded_removals(doctor)) {
+    uint16_t common = count_issued(&doctor->reports, &in_use, &issued);
+    int needs_signing = br_doctor_diagnose_outgoing_tokens(doctor, &in_use);
+    bool has_notes = br_doctor_diagnose_outgoing(doctor, &in_use);
+    const char *cause = common == 0         ? "do not go on yet; not all certificates are from the same CA"
+                        : obstacle[0] != 0  ? obstacle
+                        : !has_notes        ? BR_DOCTOR_NOTES_UNKNOWN
+                        : needs_signing < 0 ? BR_DOCTOR_TOKENS_UNKNOWN
+                        : needs_signing > 0 ? "do not go on yet"
+                                            : NULL;
+    (void)br_doctor_report_check(doctor, "trust", cause != NULL ? BR_CHECK_WAIT : BR_CHECK_OK,
+                                 "all trust the same %zu authorities, as clients of HTTPS must before a member's "
+                                 "certificate changes; certificates: %s: %s%s%s",
+                                 in_use.authorities.size / BR_REPORT_AUTHORITY_SIZE, br_blob_string(&issued),
+                                 cause != NULL               ? cause
+                                 : common != in_use.in_chain ? "go on, but drop only those with 0"
+                                                             : "go on",
+                                 needs_signing > 0 ? "; the tokens need \"bruit token sign\" with the new CA" : "",
+                                 br_doctor_outgoing_hint(doctor));
+    br_blob_release(&issued);
+}
+
+static void check_authorities(struct br_doctor *doctor, const struct tally *tally, const char *absence,
+                              bool has_stranded_removal)
+{
+    const struct br_tls_report *own = br_reports_find(&doctor->reports, doctor->diagnosis->self->name);
+    bool is_different = doctor->diagnosis->findings[BR_FAULT_TLS_AUTHORITIES].count > 0;
+    if (own == NULL)
+        return;
+    const char *obstacle = find_trust_obstacle(doctor, tally, absence);
+    if (doctor->new_ca.path != NULL)
+        br_doctor_check_new_ca(doctor, obstacle, is_different ? OTHER_AUTHORITIES : "");
+    else if (is_different)
+        (void)br_doctor_report_check(doctor, "trust", BR_CHECK_WAIT, OTHER_AUTHORITIES);
+    else if (has_stranded_removal)
         (void)br_doctor_report_check(doctor, "trust", BR_CHECK_WAIT,
                                      "a dropped CA has removed tokens, which other hosts may still take: give its "
                                      "certificate to \"bruit token sign\"");
-    } else if (own != NULL && own->authorities.size > BR_REPORT_AUTHORITY_SIZE) {
-        struct br_tls_report in_use = *own;
-        uint16_t common = count_issued(reports, &in_use, &issued);
-        bool is_partial = common != in_use.in_chain;
-        bool has_unsigned = br_doctor_has_unsigned_tokens(doctor, &in_use);
-        bool is_unfinished = !br_doctor_diagnose_outgoing(doctor, &in_use) || common == 0 || has_unsigned ||
-                             tally->silent + tally->settling > 0 || !tally->has_passed_trial;
-        bool would_notes_end = doctor->diagnosis->findings[BR_FAULT_TLS_OUTGOING].count > 0 ||
-                               doctor->diagnosis->findings[BR_FAULT_TLS_RETURNING].count > 0;
-        (void)br_doctor_report_check(doctor, "trust", absence[0] != 0 || is_unfinished ? BR_CHECK_WAIT : BR_CHECK_OK,
-                                     "all trust the same %zu authorities; certificates: %s: %s%s%s",
-                                     own->authorities.size / BR_REPORT_AUTHORITY_SIZE, br_blob_string(&issued),
-                                     absence[0] != 0 ? absence
-                                     : is_unfinished ? "do not go on yet"
-                                     : is_partial    ? "go on, but drop only those with 0"
-                                                     : "go on",
-                                     has_unsigned ? "; the tokens need \"bruit token sign\" with the new CA" : "",
-                                     would_notes_end ? "; first see the warnings of revocations below" : "");
-    }
-    br_blob_release(&issued);
+    else if (own->authorities.size > BR_REPORT_AUTHORITY_SIZE)
+        check_several_authorities(doctor, *own, obstacle);
 }
 
 /* ---- certificates ---- */
@@ -363,7 +399,7 @@ static bool diagnose_certificates(struct br_doctor *doctor, const struct br_repo
     if (holders == NULL)
         return false;
     for (size_t i = 0; i < reports->members.count; i++) {
-        const struct br_tls_report *report = report_with_tls(reports, i);
+        const struct br_tls_report *report = br_doctor_report_with_tls(reports, i);
         struct bruit_bytes name = reports->members.items[i].name;
         if (report == NULL)
             continue;
@@ -385,7 +421,7 @@ static uint32_t longest_need(const struct br_reports *reports, const uint8_t *au
 {
     uint32_t longest = 0;
     for (size_t i = 0; i < reports->members.count; i++) {
-        const struct br_tls_report *report = report_with_tls(reports, i);
+        const struct br_tls_report *report = br_doctor_report_with_tls(reports, i);
         if (report != NULL && report->seconds_left > longest && br_tls_report_has_in_chain(report, authority))
             longest = report->seconds_left;
     }
@@ -400,7 +436,7 @@ static void diagnose_outdated_copies(struct br_doctor *doctor, const struct br_r
         const uint8_t *authority = own->authorities.data + place * BR_REPORT_AUTHORITY_SIZE;
         uint32_t need = longest_need(reports, authority);
         for (size_t i = 0; i < reports->members.count; i++) {
-            const struct br_tls_report *report = report_with_tls(reports, i);
+            const struct br_tls_report *report = br_doctor_report_with_tls(reports, i);
             uint32_t left = report != NULL ? br_tls_report_expiry_of(report, authority) : UINT32_MAX;
             if (left < BR_EXPIRY_NOTICE_SECONDS_MAX && left + CLOCKS_APART_SECONDS < need)
                 br_diagnosis_add(doctor->diagnosis, BR_FAULT_TLS_OUTDATED, "%.*s (authority no. %zu)",
@@ -422,30 +458,34 @@ static bool check_isolated_agent(struct br_doctor *doctor)
 /* An agent without TLS asks nobody, because Serf agents and older releases would log the question. */
 bool br_doctor_check_tls(struct br_doctor *doctor)
 {
-    struct br_reports reports = {.items = NULL};
+    struct br_reports *reports = &doctor->reports;
     struct br_blob absence = BR_BLOB_EMPTY;
     struct tally tally;
     if (!doctor->diagnosis->has_tls)
         return true;
-    if (doctor->diagnosis->is_isolated && doctor->members.count - br_members_count(&doctor->members, "left") > 1)
-        return check_isolated_agent(doctor);
-    bool is_done = survey_members(doctor, &reports, &tally) && count_away(doctor, &reports, &tally);
+    bool has_stranded_removal = br_doctor_diagnose_dropped_tokens(doctor);
+    bool is_isolated =
+        doctor->diagnosis->is_isolated && doctor->members.count - br_members_count(&doctor->members, "left") > 1;
+    if (is_isolated && !check_isolated_agent(doctor))
+        return false;
+    if (is_isolated && doctor->new_ca.path == NULL) /* an expired CA isolates every agent */
+        return true;
+    bool is_done = survey_members(doctor, reports, &tally) && count_away(doctor, reports, &tally);
     if (is_done) {
         describe_absence(doctor, &tally, &absence);
-        is_done = (diagnose_certificates(doctor, &reports) && !absence.failed) ||
+        is_done = (diagnose_certificates(doctor, reports) && !absence.failed) ||
                   br_session_fail(doctor->session, BRUIT_ENOMEM, "out of memory") == 0;
     }
     if (is_done) {
-        diagnose_differences(doctor, &reports);
-        diagnose_outdated_copies(doctor, &reports);
-        diagnose_steps(doctor, &reports, &tally);
-        is_done = !is_trial_due(doctor, &reports, &tally) || run_trial(doctor, &tally);
+        diagnose_differences(doctor, reports);
+        diagnose_outdated_copies(doctor, reports);
+        diagnose_steps(doctor, reports, &tally);
+        is_done = !is_trial_due(doctor, reports, &tally) || run_trial(doctor, &tally);
     }
-    if (is_done) {
+    if (is_done && !is_isolated)
         report_steps(doctor, &tally, br_blob_string(&absence));
-        check_authorities(doctor, &reports, &tally, br_blob_string(&absence));
-    }
+    if (is_done)
+        check_authorities(doctor, &tally, br_blob_string(&absence), has_stranded_removal);
     br_blob_release(&absence);
-    br_reports_release(&reports);
     return is_done;
 }
