@@ -26,6 +26,7 @@ TRIAL_SECTIONS = {
     "production": sections_of("production.md", "Start the cluster", "Give a team a token", "Back up", "Alerts",
                               "Withdraw a token", "After a host is stolen"),
     "groups": sections_of("groups.md", "Invite a group of hosts", "With cloud-init", "With Ansible", "Replace a group"),
+    "new-ca": sections_of("certificates.md", "Change the CA"),
     "wrapper": sections_of("processes.md", "Under systemd"),
     "backups": sections_of("production.md", "Back up"),
     "chart": sections_of("kubernetes.md", "As a dependency"),

@@ -19,6 +19,7 @@ import trial_chart  # noqa: E402
 import trial_compose  # noqa: E402
 import trial_groups  # noqa: E402
 import trial_kubernetes  # noqa: E402
+import trial_new_ca  # noqa: E402
 import trial_production  # noqa: E402
 import trial_systemd  # noqa: E402
 import trial_wrapper  # noqa: E402
@@ -32,7 +33,7 @@ from support import RELEASES, program_of  # noqa: E402
 TRIALS = {"systemd": trial_systemd.run, "tarball": trial_systemd.run_tarball, "compose": trial_compose.run,
           "kubernetes": trial_kubernetes.run, "certificates": trial_certificates.run,
           "production": trial_production.run, "backups": trial_backups.run, "chart": trial_chart.run,
-          "wrapper": trial_wrapper.run, "groups": trial_groups.run}
+          "wrapper": trial_wrapper.run, "groups": trial_groups.run, "new-ca": trial_new_ca.run}
 FOLDER = ROOT / "build/surroundings"
 CANNOT_RUN = 77
 

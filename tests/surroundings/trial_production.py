@@ -4,7 +4,7 @@ import hashlib
 import json
 import re
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from client import HEALTHY, Question, asking, by_http
@@ -138,9 +138,10 @@ def await_whole_round(hosts: list[Host]) -> None:
 
 
 @contextlib.contextmanager
-def load(trial: str, hosts: list[Host]) -> Iterator[None]:
+def load(trial: str, hosts: list[Host], unscraped: Sequence[Host] = ()) -> Iterator[None]:
     """Clients with each of the tokens, by RPC, HTTP and HTTPS. None of their requests may fail."""
-    for host in hosts:
+    writers = [*hosts, *unscraped]
+    for host in writers:
         host.write("/run/loop", LOOP)
         host.run("rm -rf /run/load; mkdir /run/load; touch /run/load/failed\n"
                  "systemd-run -u load --same-dir sh /run/loop", HOME)
@@ -148,11 +149,11 @@ def load(trial: str, hosts: list[Host]) -> Iterator[None]:
     began = float(hosts[0].run("date +%s"))
     with asking(trial, hosts[1], questions_of(hosts[1])):
         yield
-        await_whole_round(hosts)
+        await_whole_round(writers)
         ended = float(hosts[0].run("date +%s.%N"))
         until(lambda: query(hosts[0], f"count(timestamp(up) > {ended})") == [len(hosts)], 60, "all are scraped again")
     rounds = 0
-    for host in hosts:
+    for host in writers:
         host.run("touch /run/load/stop; while systemctl -q is-active load; do sleep 0.1; done")
         host.expect("cat /run/load/failed", "")
         rounds += int(host.run("wc -l </run/load/rounds"))

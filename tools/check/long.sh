@@ -103,7 +103,7 @@ part_documents() {
 part_surroundings() {
     step "kubernetes manifests" python3 tests/surroundings/run.py manifests
     sh tools/needs surroundings
-    for trial in systemd wrapper production groups backups tarball compose chart kubernetes certificates; do
+    for trial in systemd wrapper production groups new-ca backups tarball compose chart kubernetes certificates; do
         step "real surroundings: $trial" python3 tests/surroundings/run.py $trial
     done
 }
