@@ -148,7 +148,7 @@ static void tell_session(struct fuzzed *f, struct br_reader *in)
     br_writer_init(&w, message, sizeof message);
     br_kv_write_head(&w, BR_KV_MESSAGE, (enum br_kv_kind)(take(in) % BR_KV_KIND_END));
     uint8_t flags = take(in), who = take(in);
-    uint32_t id = f->kv->handover.is_on && who & 4 ? f->kv->handover.first_id : f->kv->sync.id;
+    uint32_t id = who & 4 ? f->kv->handover.first_id : f->kv->sync.id;
     br_kv_write_session(&w, &(struct br_kv_session){.id = who & 2 ? 0 : id, .flags = flags});
     br_write_short(&w, br_bytes_string(who & 1 ? "a" : "b"));
     if (flags & BR_KV_ANSWER)
