@@ -52,7 +52,7 @@ class Paths(unittest.TestCase):
         self.assertEqual(plan, {"discovery": "^(dns|dns_recorded):", "suite": "go", "long": "sim/world/churn"})
 
     def test_a_mistake_is_refused_before_anything_is_built(self):
-        for argument, words in ("src/agent/dsn", "neither a part"), ("--chnged", "no argument"), ("/", "outside"):
+        for argument, words in ("src/agent/dsn", "is no file or folder"), ("--chnged", "no argument"), ("/", "outside"):
             done = run("sh", "check", argument)
             self.assertEqual(done.returncode, 1, done.stdout)
             self.assertIn(words, done.stdout)
