@@ -171,6 +171,20 @@ static void test_a_revoked_member_brings_no_record_in_as_a_proof(void **state)
     assert_int_equal(status_of(0).notes, 1);
 }
 
+static void test_a_proof_from_a_cluster_with_another_label_is_not_stored(void **state)
+{
+    (void)state;
+    whole_cluster(1, BRUIT_TLS_REQUIRE);
+    w->nodes[world_add(w)].config.label = bruit_text("other");
+    provide(1, "ca", "n1");
+    start(1, BRUIT_TLS_REQUIRE);
+    revoke_keys_from(1);
+    (void)world_join(w, 1, 0);
+    world_run(w, BRUIT_SECOND);
+    assert_true(world_traced(w, 1, "this member has been revoked") > 0);
+    assert_int_equal(status_of(1).notes, 0);
+}
+
 static void (*describe_real_self)(void *context, struct bruit_tls_identity *out);
 
 static void describe_expired_self(void *context, struct bruit_tls_identity *out)
@@ -221,6 +235,7 @@ int main(void)
         TEST(test_a_majority_that_is_revoked_by_name_refuses_writes),
         TEST(test_the_revocation_and_its_undo_come_through_a_member_of_the_group),
         TEST(test_a_forged_proof_revokes_nobody),
+        TEST(test_a_proof_from_a_cluster_with_another_label_is_not_stored),
         TEST(test_a_revoked_member_brings_no_record_in_as_a_proof),
         TEST(test_an_expired_member_still_writes_and_counts_only_where_it_needs_tls),
         TEST(test_a_host_that_keeps_trying_leaves_room_in_the_log_for_another),

@@ -65,6 +65,21 @@ static void test_a_token_spreads_at_once_without_a_new_key_and_is_no_revocation(
         assert_true(state_of(i, 1) == BR_TOKEN_LIVE && status_of(i).notes == 0 && status_of(i).key_id == key);
 }
 
+/* n0 does not know of the bans, as a member of 0.6 would not, and so it answers n1. */
+static void test_a_revoked_member_takes_no_token_and_no_ban_from_a_revoked_peer(void **state)
+{
+    (void)state;
+    cluster(2);
+    give(1, ban_of("n0"));
+    give(1, ban_of("n1"));
+    add(0, record_of(ROOT, 1, "write"));
+    give(0, ban_of("victim"));
+    (void)world_join(w, 1, 0);
+    world_run(w, S);
+    assert_int_equal(state_of(1, 1), BR_TOKEN_UNKNOWN);
+    assert_int_equal(status_of(1).notes, 2);
+}
+
 static void test_a_peer_forges_nothing_and_an_older_one_is_sent_nothing(void **state)
 {
     (void)state;
@@ -275,6 +290,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_a_token_spreads_at_once_without_a_new_key_and_is_no_revocation),
+        TEST(test_a_revoked_member_takes_no_token_and_no_ban_from_a_revoked_peer),
         TEST(test_a_peer_forges_nothing_and_an_older_one_is_sent_nothing),
         TEST(test_a_removal_outlasts_its_ca_and_a_failing_disk),
         TEST(test_a_new_host_gets_no_token_that_a_dropped_ca_has_removed),

@@ -113,7 +113,7 @@ bool br_bans_cover_peer(const struct br_tunnel *tunnel)
     return br_bans_find_for_peer(tunnel) != NULL;
 }
 
-/* A certificate that admits any name tells nothing: its thief would choose a name that is not banned. */
+/* Before the hello, tries each banned name that the certificate admits. One that admits any name would match all. */
 bool br_bans_may_cover_peer(const struct br_tunnel *tunnel)
 {
     const struct br_tls *tls = tunnel->tls;

@@ -28,8 +28,12 @@ void br_opening_refuse(struct br_tunnel *tunnel, enum br_tls_refusal refusal)
 {
     const struct br_buf *ban = refusal == BR_REFUSAL_REVOKED ? br_bans_find_for_peer(tunnel) : NULL;
     bool has_proof = ban != NULL && ban->size <= BR_PROOF_SIZE_MAX;
-    uint8_t body[] = {(uint8_t)refusal, BR_CONTROL_PROOF};
-    br_tunnel_write(tunnel, BR_CONTROL_REFUSAL, br_bytes(body, has_proof ? 2 : 1));
+    uint8_t body[2 + UINT8_MAX] = {(uint8_t)refusal, BR_CONTROL_PROOF};
+    struct br_writer label;
+    br_writer_init(&label, body + 2, sizeof body - 2);
+    br_write_bytes(&label, tunnel->tls->core->config.label);
+    BR_ASSERT(!label.failed);
+    br_tunnel_write(tunnel, BR_CONTROL_REFUSAL, br_bytes(body, has_proof ? 2 + br_writer_size(&label) : 1));
     if (has_proof)
         br_tunnel_write(tunnel, BR_CONTROL_PROOF, br_buf_bytes(ban));
     br_tunnel_fail(tunnel, refusal == BR_REFUSAL_STRANGER ? BRUIT_ERESET : BRUIT_EKEY, refusal_texts[refusal][0]);
@@ -93,7 +97,7 @@ bool br_opening_refuse_stranger(struct br_tunnel *tunnel)
     return true;
 }
 
-/* Only a peer that was revoked with us may be there to tell us the undo. So we read its notes before we refuse it. */
+/* Only a peer that was revoked with us may be there to tell us the undo. So we read its lifts before we refuse it. */
 static bool seeks_undo(const struct br_tunnel *tunnel)
 {
     return tunnel->tls->is_banned && tunnel->is_dialled;
@@ -203,6 +207,8 @@ static void take_tls_hello(struct br_tunnel *tunnel, struct bruit_bytes body)
         br_opening_refuse(tunnel, refusal);
         return;
     }
+    if (br_bans_cover_peer(tunnel)) /* see seeks_undo(): what a revoked peer holds is not delivered */
+        return;
     br_notes_confirm(tunnel->tls, br_buf_bytes(tunnel->ledger));
     br_token_table_confirm(tunnel->tls, br_buf_bytes(tunnel->token_sums));
     if (!tunnel->is_dialled) {
@@ -211,7 +217,13 @@ static void take_tls_hello(struct br_tunnel *tunnel, struct bruit_bytes body)
     }
 }
 
-static int take_notes_of(struct br_tls *tls, const struct br_tls_update *update)
+static bool is_lifting_note(struct bruit_bytes bytes)
+{
+    struct br_tls_note note;
+    return br_tls_note_decode(&note, bytes) == 0 && note.order.lift != 0;
+}
+
+static int take_notes_of(struct br_tls *tls, const struct br_tls_update *update, bool is_lifts_only)
 {
     uint32_t arrivals = tls->arrivals;
     struct bruit_bytes note;
@@ -219,7 +231,7 @@ static int take_notes_of(struct br_tls *tls, const struct br_tls_update *update)
     int status = 0;
     for (br_reader_init(&r, update->notes);
          (status == 0 || status == BRUIT_ENOENT) && br_tls_update_next_note(&r, &note);)
-        status = br_notes_take(tls, note);
+        status = is_lifts_only && !is_lifting_note(note) ? 0 : br_notes_take(tls, note);
     if (tls->arrivals != arrivals)
         br_notes_settle(tls, arrivals);
     return status == BRUIT_ENOENT ? 0 : status;
@@ -235,7 +247,9 @@ static void take_update(struct br_tunnel *tunnel, struct bruit_bytes body)
     }
     if (has_outlived_certificates(tunnel))
         update.key_count = 0;
-    if (take_notes_of(tls, &update) != 0)
+    if (br_bans_cover_peer(tunnel)) /* see seeks_undo(). After an error the ban stands, and ends the tunnel below */
+        (void)take_notes_of(tls, &update, true);
+    if (!br_bans_cover_peer(tunnel) && take_notes_of(tls, &update, false) != 0)
         br_opening_refuse(tunnel, BR_REFUSAL_NOTES);
     if (tunnel->stage == BR_TUNNEL_UPDATE && br_bans_cover_peer(tunnel))
         br_opening_refuse(tunnel, BR_REFUSAL_REVOKED);
@@ -253,7 +267,7 @@ static void take_update(struct br_tunnel *tunnel, struct bruit_bytes body)
     br_tunnel_open(tunnel);
 }
 
-static void take_refusal(struct br_tunnel *tunnel, uint8_t code, bool may_believe)
+static void take_tls_refusal(struct br_tunnel *tunnel, uint8_t code, bool may_believe)
 {
     bool may_have_renewed = code == BR_REFUSAL_REVOKED && tunnel->epoch != tunnel->tls->epoch;
     tunnel->tls->is_told_revoked |= code == BR_REFUSAL_REVOKED && may_believe && !may_have_renewed;
@@ -262,7 +276,10 @@ static void take_refusal(struct br_tunnel *tunnel, uint8_t code, bool may_believ
                                     : refusal_texts[code][1]);
 }
 
-/* Our notes decide, so a proof that is forged or undone counts for nothing. A revoked signer must bring in no note. */
+/*
+ * Stores the note; our notes alone decide whether we are banned. One that we cannot judge counts as a refusal without
+ * proof. A banned peer's proof is dropped, because its thief may also hold a signer's key.
+ */
 static void take_proof(struct br_tunnel *tunnel, struct bruit_bytes note)
 {
     struct br_tls *tls = tunnel->tls;
@@ -270,15 +287,22 @@ static void take_proof(struct br_tunnel *tunnel, struct bruit_bytes note)
     int status = br_bans_may_cover_peer(tunnel) ? BRUIT_EKEY : br_notes_take(tls, note);
     if (tls->arrivals != arrivals)
         br_notes_settle(tls, arrivals);
-    take_refusal(tunnel, BR_REFUSAL_REVOKED, status == BRUIT_ENOENT || status == BRUIT_ENOMEM || status == BRUIT_EFULL);
+    take_tls_refusal(tunnel, BR_REFUSAL_REVOKED, status == BRUIT_ENOENT || status == BRUIT_ENOMEM || status == BRUIT_EFULL);
+}
+
+/* A refusal comes before any hello. Another cluster may share our authority, and its notes must not enter ours. */
+static bool announces_proof(const struct br_tls *tls, struct bruit_bytes refusal)
+{
+    return refusal.size >= 2 && refusal.data[0] == BR_REFUSAL_REVOKED && refusal.data[1] == BR_CONTROL_PROOF &&
+           br_bytes_equal(br_bytes(refusal.data + 2, refusal.size - 2), tls->core->config.label);
 }
 
 void br_opening_take(struct br_tunnel *tunnel, uint8_t type, struct bruit_bytes body)
 {
     if (type == BR_CONTROL_REFUSAL) {
         uint8_t code = body.size > 0 && body.data[0] < BR_REFUSAL_COUNT ? body.data[0] : BR_REFUSAL_OTHER;
-        if (code != BR_REFUSAL_REVOKED || body.size < 2 || body.data[1] != BR_CONTROL_PROOF)
-            take_refusal(tunnel, code, true);
+        if (!announces_proof(tunnel->tls, body))
+            take_tls_refusal(tunnel, code, true);
     } else if (type == BR_CONTROL_PROOF) {
         take_proof(tunnel, body);
     } else if ((type == BR_CONTROL_HELLO) != (tunnel->stage == BR_TUNNEL_HELLO)) {
@@ -287,7 +311,7 @@ void br_opening_take(struct br_tunnel *tunnel, uint8_t type, struct bruit_bytes 
         take_tls_hello(tunnel, body);
     } else if (type == BR_CONTROL_UPDATE) {
         take_update(tunnel, body);
-    } else if (type == BR_CONTROL_TOKEN) { /* after a failure the sums differ, so the record comes again */
-        (void)br_token_table_take(tunnel->tls, body);
+    } else if (type == BR_CONTROL_TOKEN && !br_bans_cover_peer(tunnel)) {
+        (void)br_token_table_take(tunnel->tls, body); /* after a failure the sums differ, so the record comes again */
     }
 }
