@@ -313,11 +313,34 @@ static bool reuse_pair(const struct br_invitation *group, struct member_files *f
     return is_good;
 }
 
+/* All hosts of an image would share its admin token, so that line is replaced. The operator's own lines stay. */
+static int merge_tokens(struct member_files *files, char *why)
+{
+    struct br_blob *text = &files->texts[TOKENS];
+    struct br_json_file old;
+    if (text->failed)
+        return br_why(why, BRUIT_ENOMEM, "out of memory, or of random bytes");
+    int error = br_json_file_read(&old, br_blob_string(&files->paths[TOKENS]), why);
+    const char *all = br_blob_string(&old.text), *line = all;
+    size_t size = text->size, tail = strlen(" name=admin\n");
+    while (error == 0 && *line != 0 && !(strcspn(line, "\n") + 1 == size && strncmp(line, "write ", 6) == 0 &&
+                                         strncmp(line + size - tail, " name=admin\n", tail) == 0))
+        line += strcspn(line, "\n") + (strchr(line, '\n') != NULL);
+    if (error == 0 && *line != 0)
+        memcpy(old.text.data + (line - all), text->data, size);
+    br_secret_release(text);
+    br_blob_add(text, br_blob_bytes(&old.text));
+    br_secret_release(&old.text);
+    br_json_file_release(&old);
+    return error;
+}
+
 /* Writes all new contents before it renames the first, so a full disk changes nothing. Owners and modes stay. */
 static int replace_files(const struct br_unpacking *how, struct member_files *files, char *why)
 {
     char staged[FILE_COUNT][PATH_MAX] = {""};
-    int result = BR_UNPACKED_BEFORE;
+    int error = how->renews_token && exists(&files->paths[TOKENS]) ? merge_tokens(files, why) : 0;
+    int result = error != 0 ? error : BR_UNPACKED_BEFORE;
     for (int i = 0; i < FILE_COUNT && result >= 0; i++) {
         const char *path = br_blob_string(&files->paths[i]);
         struct bruit_bytes text = br_blob_bytes(&files->texts[i]);
@@ -326,14 +349,20 @@ static int replace_files(const struct br_unpacking *how, struct member_files *fi
             result = br_why(why, BRUIT_ENOMEM, "out of memory, or of random bytes");
         else if (stat(path, &old) != 0)
             result = i != TOKENS ? BR_UNPACKED_NOW : result;
-        else if (i == TOKENS ? how->renews_token && (size_t)old.st_size == text.size
-                             : !has_content(&files->paths[i], text)) {
+        else if ((i != TOKENS || how->renews_token) && !has_content(&files->paths[i], text)) {
             (void)snprintf(staged[i], PATH_MAX, "%s.new", path);
             (void)unlink(staged[i]); /* an interrupted attempt may have left it */
             result = br_invitation_create_file(staged[i], text, old.st_mode & 0777, old.st_uid, old.st_gid)
                          ? BR_UNPACKED_NOW
                          : br_why_errno(why, "write", staged[i]);
         }
+    }
+    if (staged[TOKENS][0] != 0 && result >= 0) { /* the operator may have chosen that token, and have no copy */
+        char kept[PATH_MAX];
+        (void)snprintf(kept, sizeof kept, "%s.old", br_blob_string(&files->paths[TOKENS]));
+        (void)unlink(kept);
+        if (link(br_blob_string(&files->paths[TOKENS]), kept) != 0)
+            result = br_why_errno(why, "write", kept);
     }
     for (int i = 0; i < FILE_COUNT; i++) {
         if (staged[i][0] != 0 && result >= 0 && rename(staged[i], br_blob_string(&files->paths[i])) != 0)
