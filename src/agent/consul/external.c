@@ -105,7 +105,8 @@ void br_consul_change_external(struct br_http_request *request)
     if (is_about_member && !(is_removal && is_listed_as_failed(request->agent->engine, node->name)))
         br_http_fail(request, 400, "The node \"%s\" is a member, and owns its services. Use %s",
                      BR_ESCAPED(br_bytes_string(node->name)),
-                     is_removal ? "/v1/agent/service/deregister/ID at its agent, or repeat this once it has failed"
+                     is_removal ? "/v1/agent/service/deregister/ID at its agent. Once it has failed, repeat this, "
+                                  "or use force-leave"
                                 : "/v1/agent/service/register at its agent, or another name");
     else if (error != 0)
         br_http_fail(request, error == BRUIT_ENOMEM ? 500 : 400, "%s", why);

@@ -331,7 +331,8 @@ int br_registration_plan(struct br_registration *plan, const struct bruit_engine
     plan->datacenter = text_of(plan, plan->file.root, "Datacenter", BRUIT_NAME_MAX);
     if (plan->node[0] == 0)
         br_schema_fail(&plan->reader, "Must provide node");
-    if (plan->reader.error == 0 && !is_removal && !has_node(plan))
+    bool has_room_for_maker = strlen(BR_EXTERNAL_KEY(plan->node, "", BR_EXTERNAL_MAKER)) <= BRUIT_KV_KEY_MAX;
+    if (plan->reader.error == 0 && !is_removal && !has_node(plan) && has_room_for_maker)
         plan_maker(plan, token, plan->file.root);
     if (plan->reader.error == 0)
         (is_removal ? plan_removal : plan_addition)(plan, plan->file.root);
