@@ -143,6 +143,7 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(BIO_TYPE_SOURCE_SINK, 0x400)                      \
     X(ERR_REASON_MASK, 0x7fffff)                        \
     X(GEN_DNS, 2)                                       \
+    X(GEN_IPADD, 7)                                     \
     X(GEN_URI, 6)                                       \
     X(NID_crl_number, 88)                               \
     X(NID_delta_crl, 140)                               \

@@ -8,6 +8,7 @@
 #include <limits.h>
 
 #define SIGNER_CHAIN_SIZE_MAX 16384
+#define NID_COMMON_NAME 13
 
 struct br_signer {
     struct br_ssl ssl; /* without a context, a cipher or a transport */
@@ -17,7 +18,7 @@ struct br_signer {
     uint8_t mark[BRUIT_TLS_MARK_SIZE];
     uint8_t *crl; /* in DER */
     struct br_ssl_identity member;
-    bool has_issued_member;
+    bool has_issued_member, has_member_of_group;
 };
 
 const char *br_signer_open(struct br_signer **out)
@@ -167,7 +168,6 @@ bool br_signer_verify(struct br_signer *signer, const struct bruit_tls_proof *pr
 
 struct br_signer_label br_signer_label_of(struct br_signer *signer, const struct bruit_tls_proof *proof)
 {
-    enum { NID_COMMON_NAME = 13 };
     struct br_ssl *ssl = &signer->ssl;
     struct br_signer_label label = {.name = ""};
     const void *certificate = br_ssl_read_signer(ssl, proof->chain);
@@ -198,6 +198,16 @@ static bool is_below_key(const struct br_ssl *ssl, const void *list, void *key)
     return false;
 }
 
+/* A group's host gives its certificate no subject, and the dates of its issuer. */
+static bool is_dated_by_invitation(const struct br_ssl *ssl, const void *chain)
+{
+    const void *own = ssl->OPENSSL_sk_value(chain, 0), *issuer = ssl->OPENSSL_sk_value(chain, 1);
+    return issuer != NULL &&
+           ssl->X509_NAME_get_text_by_NID(ssl->X509_get_subject_name(own), NID_COMMON_NAME, NULL, 0) < 0 &&
+           br_ssl_seconds_of(ssl, ssl->X509_get0_notBefore(own)) ==
+               br_ssl_seconds_of(ssl, ssl->X509_get0_notBefore(issuer));
+}
+
 const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem, struct bruit_tls_identity *out)
 {
     const struct br_ssl *ssl = &signer->ssl;
@@ -212,10 +222,27 @@ const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem,
     else if (br_ssl_has_second_leaf(ssl, list))
         wrong = "it has several members' certificates: repeat the command for each, in a file of its own";
     *out = br_ssl_describe(ssl, &signer->member);
+    signer->has_member_of_group = wrong == NULL && is_dated_by_invitation(ssl, list);
     signer->has_issued_member = wrong == NULL && signer->key != NULL && is_below_key(ssl, list, signer->key);
     ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
     ssl->ERR_clear_error();
     return wrong;
+}
+
+void br_signer_visit_further_names(struct br_signer *signer, struct bruit_bytes pem, br_signer_name_fn *visit,
+                                   void *context)
+{
+    const struct br_ssl *ssl = &signer->ssl;
+    void *list = br_ssl_read_certificates(ssl, pem), *first = ssl->OPENSSL_sk_value(list, 0);
+    void *names = first == NULL ? NULL : ssl->X509_get_ext_d2i(first, BR_NID_subject_alt_name, NULL, NULL);
+    for (int i = 1, type; i < ssl->OPENSSL_sk_num(names); i++) {
+        const void *value = ssl->GENERAL_NAME_get0_value(ssl->OPENSSL_sk_value(names, i), &type);
+        if (type == BR_GEN_DNS || type == BR_GEN_IPADD)
+            visit(context, type == BR_GEN_IPADD, br_ssl_bytes_of_string(ssl, value));
+    }
+    ssl->GENERAL_NAMES_free(names);
+    ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
+    ssl->ERR_clear_error();
 }
 
 const char *br_signer_mark_authorities(struct br_signer *signer, struct bruit_bytes pem,
@@ -245,4 +272,9 @@ const char *br_signer_mark_authorities(struct br_signer *signer, struct bruit_by
 bool br_signer_has_issued(const struct br_signer *signer)
 {
     return signer->has_issued_member;
+}
+
+bool br_signer_is_of_group(const struct br_signer *signer)
+{
+    return signer->has_member_of_group;
 }

@@ -46,11 +46,18 @@ struct br_signer_label br_signer_label_of(struct br_signer *signer, const struct
 /* The names and marks of the first certificate in `pem`, which must be no authority's. The signer owns them. */
 const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem, struct bruit_tls_identity *out);
 
+/* Visits the DNS names and addresses of the first certificate in `pem`, except its first name, which is the member's. */
+typedef void br_signer_name_fn(void *context, bool is_address, struct bruit_bytes name);
+void br_signer_visit_further_names(struct br_signer *signer, struct bruit_bytes pem, br_signer_name_fn *visit,
+                                   void *context);
+
 /* The marks of a CA and of its intermediates in `pem`, none of which has expired. */
 const char *br_signer_mark_authorities(struct br_signer *signer, struct bruit_bytes pem,
                                        uint8_t marks[BRUIT_TLS_AUTHORITIES_MAX][BRUIT_TLS_MARK_SIZE], size_t *count);
 
 /* After br_signer_identify(): has the signer's key signed one of those certificates? */
 bool br_signer_has_issued(const struct br_signer *signer);
+/* After br_signer_identify(): has the member's certificate the dates of a group's invitation? */
+bool br_signer_is_of_group(const struct br_signer *signer);
 
 #endif

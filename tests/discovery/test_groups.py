@@ -109,6 +109,10 @@ def test_a_host_of_a_group_is_reinstalled_and_revoked_alone(lab: Any) -> None:
         b.await_members(3)
     a.ask("revoke", "b.worker")
     becomes(lambda: alive(a), sorted(["a", socket.gethostname() + ".worker"]))
+    b.kill()
+    shutil.rmtree(b.folder)
+    b.accept(line)    # its date would also admit the keys that the name had before
+    assert "date of its group's invitation" in a.ask("revoke", "-readmit", "-cert=b/member.pem", "b.worker", code=1)
     for _ in range(2):    # hosts that have left need not confirm the end of their own group
         a.ask("revoke", "-group=worker")
         becomes(lambda: alive(a), ["a"])

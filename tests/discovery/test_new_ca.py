@@ -1,11 +1,13 @@
 """What `bruit doctor` says during a change of the CA, with `-new-ca` and without, among real agents."""
 import json
+import shlex
 import time
 from typing import Any
 
 from certificates import openssl
 from harness import becomes, discovery, same, write_file
 from support import PATIENCE
+from test_groups import new_site
 from test_signed_tokens import Host, cluster, id_of
 from trust import Pair, replace, text_of
 
@@ -108,11 +110,43 @@ def test_doctor_says_how_to_remove_a_host_of_a_group_that_has_scaled_in(lab: Any
     for host in alpha, gone:
         switch(host, old, new)
     becomes(lambda: stand(alpha, new), ["renew"] * 3)
-    text = alpha.says(0, "on ip-1.worker: sudo bruit accept -replace worker.invitation", "doctor",
+    text = alpha.says(0, "on ip-1.worker: sudo bruit accept -replace -node=ip-1 worker.invitation", "doctor",
                       "-new-ca=" + new.certificate)
     assert "invite -group=worker -ca-file=both.pem -ca-key-file=" + new.key in text, text
+    assert f"600 {new.folder}/issued/alpha-key.pem" in text, text    # apart from ca-key.pem, whatever the name
     gone.says(0, "", "leave")
     becomes(lambda: stand(alpha, new), ["wait renew", "renew", "away"])
     same(change_at(alpha, new)["commands"], [{"run": "sudo bruit force-leave -prune ip-1.worker"}])
     alpha.says(0, "", "force-leave", "-prune", "ip-1.worker")
     becomes(lambda: stand(alpha, new), ["renew", "renew"])
+
+
+@discovery(long=True)
+def test_a_new_certificate_keeps_the_further_names_and_a_revoked_host_is_forgotten(lab: Any) -> None:
+    site = new_site(lab)
+    a, b, c = site.a, site.b, site.c
+    b.accept(site.invite("-dns=api.example.org", "-ip=192.0.2.7", "b"))
+    c.accept(site.invite("c"))
+    for host in a, b, c:
+        host.start()
+    a.await_members(3)
+    a.ask("revoke", "c")
+    site.run(0, "tls", "ca", "-out=new")
+
+    both = "".join((site.top / folder / "ca.pem").read_text() for folder in ("bruit-ca", "new"))
+
+    def commands() -> list[str]:
+        text = site.run(0, "doctor", *a.login, "-new-ca=new/ca.pem", "-format=json")[0]
+        return [command["run"] for command in json.loads(text)["change"]["commands"]]
+
+    for host in a, b:
+        replace(str(host.folder / "ca.pem"), both)
+        host.ask("reload")
+    renewals = [shlex.split(line)[1:] for line in commands() if line.startswith("bruit tls cert")]
+    same([words[5:] for words in renewals], [["a"], ["-dns=api.example.org", "-ip=192.0.2.7", "b"]])
+    for host, words in zip((a, b), renewals):
+        site.run(0, *words)
+        for end in ".pem", "-key.pem":
+            replace(str(host.folder / f"member{end}"), (site.top / f"new/issued/{words[-1]}{end}").read_text())
+        host.ask("reload")
+    becomes(lambda: "sudo bruit force-leave -prune c" in commands(), True)

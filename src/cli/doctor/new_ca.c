@@ -10,6 +10,8 @@
 #include "cli/authority.h"
 #include "text/quote.h"
 
+#include <arpa/inet.h>
+
 #define PLAIN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/"
 #define INSTALL "sudo install -o bruit -m "
 
@@ -77,7 +79,7 @@ void br_doctor_check_new_ca(struct br_doctor *doctor, const char *obstacle, cons
     /* The tokens of a CA that was dropped long ago must not hold the change up, so they come last. */
     if (step == FINISHED && doctor->diagnosis->findings[BR_FAULT_TOKENS_UNTRUSTED].count > 0)
         step = SIGN;
-    /* The earlier steps shut nobody out. And members differ in their CAs while they drop one. */
+    /* Only RENEW and later steps can shut a member out, so only they wait. During DROP, differing CAs are expected. */
     const char *cause = step < RENEW         ? ""
                         : obstacle[0] != 0   ? obstacle
                         : unsigned_count < 0 ? BR_DOCTOR_TOKENS_UNKNOWN
@@ -138,13 +140,15 @@ static void add_command(struct br_cli *cli, const char *host, const char *patter
 struct plan {
     const char *ca;
     char folder[PATH_MAX], key[PATH_MAX];
+    char issued[PATH_MAX + 8]; /* the members' files. Beside the CA's, a member named "ca" would get its key */
     bool is_of_init;
+    bool lacks_copy;       /* of an old certificate, whose further names we therefore do not know */
     struct br_blob groups; /* that are invited already, each between blanks */
 };
 
 static bool has_certificate(const char *folder, const char *name)
 {
-    char path[2 * PATH_MAX];
+    char path[3 * PATH_MAX];
     (void)snprintf(path, sizeof path, "%s/%s.pem", folder, name);
     return !br_file_is_absent(path);
 }
@@ -154,10 +158,51 @@ static const char *group_of(const struct plan *plan, const char *name)
 {
     const char *dot = strrchr(name, '.');
     return dot != NULL && plan->is_of_init && br_invitation_is_group_name(br_bytes_string(dot + 1)) &&
-                   !has_certificate(plan->folder, name) &&
+                   !has_certificate(plan->issued, name) &&
                    !has_certificate(BR_AUTHORITY_FOLDER "/" BR_AUTHORITY_MEMBERS, name)
                ? dot + 1
                : NULL;
+}
+
+struct renewal {
+    const char *name;
+    struct br_blob pattern; /* for add_command() */
+};
+
+static void add_name_flag(void *context, bool is_address, struct bruit_bytes name)
+{
+    struct renewal *renewal = context;
+    char text[BRUIT_NAME_MAX + 256] = "";
+    if (!is_address)
+        (void)snprintf(text, sizeof text, "%.*s", BR_PRINT_BYTES(name));
+    else if (name.size == 4 || name.size == 16)
+        (void)inet_ntop(name.size == 4 ? AF_INET : AF_INET6, name.data, text, sizeof text);
+    if (text[0] != 0 && text[strspn(text, PLAIN_CHARACTERS ":*")] == 0 && strcmp(text, renewal->name) != 0)
+        br_blob_printf(&renewal->pattern, " -%s='%s'", is_address ? "ip" : "dns", text);
+}
+
+/* Clients of HTTPS know a member by the further names of its old certificate, so the new one repeats them. */
+static void add_renewal(struct br_cli *cli, struct plan *plan, const char *name)
+{
+    static const char *const folders[] = {"/" BR_AUTHORITY_MEMBERS, "/issued", ""};
+    struct renewal renewal = {name, BR_BLOB_EMPTY};
+    struct br_signer *signer = NULL;
+    char path[PATH_MAX], why[BR_WHY_MAX];
+    bool has_copy = false, has_signer = br_signer_open(&signer) == NULL;
+    br_blob_text(&renewal.pattern, "bruit tls cert -out=@ -ca-file=@ -ca-key-file=@");
+    for (size_t i = 0; i < sizeof folders / sizeof folders[0] && has_signer && !has_copy; i++) {
+        struct br_json_file file = {.root = NULL};
+        (void)snprintf(path, sizeof path, BR_AUTHORITY_FOLDER "%s/%s.pem", folders[i], name);
+        has_copy = br_json_file_read(&file, path, why) == 0;
+        if (has_copy)
+            br_signer_visit_further_names(signer, br_blob_bytes(&file.text), add_name_flag, &renewal);
+        br_json_file_release(&file);
+    }
+    br_signer_close(signer);
+    plan->lacks_copy |= !has_copy;
+    br_blob_text(&renewal.pattern, " @");
+    COMMAND(NULL, br_blob_string(&renewal.pattern), plan->issued, plan->ca, plan->key, name);
+    br_blob_release(&renewal.pattern);
 }
 
 /* The commands that make a member's files, or else those that install them. */
@@ -171,16 +216,18 @@ static void add_commands_of(struct br_cli *cli, struct plan *plan, enum step ste
         br_blob_text(&plan->groups, word);
         COMMAND(NULL, "(umask 077; sudo bruit invite -group=@ -ca-file=@ -ca-key-file=@ >@.invitation)", group, trusted,
                 plan->key, group);
-    } else if (is_here && group == NULL && is_renewal && !has_certificate(plan->folder, name)) {
-        COMMAND(NULL, "bruit tls cert -out=@ -ca-file=@ -ca-key-file=@ @", plan->folder, plan->ca, plan->key, name);
+    } else if (is_here && group == NULL && is_renewal && !has_certificate(plan->issued, name)) {
+        add_renewal(cli, plan, name);
     } else if (!is_here && group != NULL && is_renewal) {
-        COMMAND(name, "sudo bruit accept -replace @.invitation", group);
+        /* Without -node, a host that 0.6 has given a chosen name would pass for an image, and lose that name. */
+        (void)snprintf(word, sizeof word, "%.*s", (int)(group - 1 - name), name);
+        COMMAND(name, "sudo bruit accept -replace -node=@ @.invitation", word, group);
     } else if (!is_here) {
         if (step != RENEW)
             COMMAND(name, INSTALL "644 @ /etc/bruit/ca.pem", trusted);
         if (is_renewal) {
-            COMMAND(name, INSTALL "644 @/@.pem /etc/bruit/member.pem", plan->folder, name);
-            COMMAND(name, INSTALL "600 @/@-key.pem /etc/bruit/member-key.pem", plan->folder, name);
+            COMMAND(name, INSTALL "644 @/@.pem /etc/bruit/member.pem", plan->issued, name);
+            COMMAND(name, INSTALL "600 @/@-key.pem /etc/bruit/member-key.pem", plan->issued, name);
         }
     }
 }
@@ -195,6 +242,7 @@ static void add_commands(struct br_doctor *doctor)
     const char *slash = strrchr(ca->path, '/'), *dot = strrchr(slash != NULL ? slash : ca->path, '.');
     if (slash != NULL)
         (void)snprintf(plan.folder, PATH_MAX, "%.*s", (int)(slash - ca->path), ca->path);
+    (void)snprintf(plan.issued, sizeof plan.issued, "%s/issued", plan.folder);
     (void)snprintf(plan.key, PATH_MAX, "%.*s-key.pem", dot != NULL ? (int)(dot - ca->path) : INT_MAX, ca->path);
     bool has_cluster = !br_file_is_absent(br_authority_beside(ca->path, BR_AUTHORITY_CLUSTER, path));
     plan.is_of_init = has_cluster || !br_file_is_absent(BR_AUTHORITY_FOLDER "/" BR_AUTHORITY_CLUSTER);
@@ -209,14 +257,18 @@ static void add_commands(struct br_doctor *doctor)
             bool is_due = report != NULL ? (int)step_of(ca, report) == ca->step /* an expired CA hides the others */
                                          : ca->step == EXPIRED && (doctor->is_away[i] ||
                                                                    br_member_is(&reports->members.items[i], "alive"));
+            /* A revocation ends with the old CA, and we would then ask the operator to start the stolen host. */
+            bool is_to_forget = doctor->is_away[i] ? ca->is_held && group_of(&plan, name) != NULL : ca->step == DROP;
             if (is_due && !ca->is_held)
                 add_commands_of(cli, &plan, (enum step)ca->step, name, is_here);
-            else if (is_here && ca->is_held && doctor->is_away[i] && br_member_is(&reports->members.items[i], "left") &&
-                     group_of(&plan, name) != NULL)
+            else if (is_here && is_to_forget && br_member_is(&reports->members.items[i], "left"))
                 COMMAND(NULL, "sudo bruit force-leave -prune @", name);
         }
+    if (plan.lacks_copy)
+        br_cli_line(cli, "Where an old certificate has further names for HTTPS, add them with -dns and -ip.");
     if (plan.groups.size > 0)
-        br_cli_line(cli, "Put each group's new invitation into the template of its hosts.");
+        br_cli_line(cli, "Put each group's new invitation into the template of its hosts.%s",
+                    ca->step == DROP ? "" : " A host with bruit 0.6 needs an upgrade first.");
     br_blob_release(&plan.groups);
 }
 

@@ -146,6 +146,11 @@ bool br_revoke_find_valid_from(struct br_revoke *job)
         return false;
     if (br_revoke_is_key_banned(job, member.marks.data))
         return !br_cli_error(job->cli, "Error in -cert %s: its key is banned. Give the new host's certificate", path);
+    if (br_signer_is_of_group(job->signer))
+        return !br_cli_error(job->cli,
+                             "Error in -cert %s: it has the date of its group's invitation, as the old host's may. "
+                             "Give the new host another name, or a certificate from \"bruit tls cert\"",
+                             path);
     if (member.valid_from > (uint64_t)time(NULL) + AHEAD_SECONDS_MAX)
         return !br_cli_error(job->cli, "Error in -cert %s: it is not valid yet, and would keep out all that are", path);
     if (member.lasts == 0)
