@@ -58,7 +58,10 @@ static void review_clients(struct br_agent *agent)
         br_http_review_requests(br_agent_http(agent));
 }
 
-/* A member's tokens precede its keys. An agent that has given up on its seeds waits on, unless it was given tokens. */
+/*
+ * Peers send tokens before the store's data, so a synced agent has them. One that has only given up on its seeds waits
+ * until it meets a member or gets a signed token.
+ */
 static void review_wait(struct br_agent *agent)
 {
     struct br_token_record record;
@@ -250,7 +253,7 @@ static int open_tokens(struct br_agent *agent)
     return 0;
 }
 
-/* A snapshot lists its own member too. An agent without seeds is synced at once. */
+/* An agent with TLS awaits signed tokens if it has none, and its snapshot lists nobody but itself. */
 static void start_tokens(struct br_agent *agent)
 {
     const struct br_snapshot *file = br_agent_snapshot(agent);

@@ -104,7 +104,10 @@ struct progress {
 
 #define STREAM_ENDED (-1)
 
-/* Returns the exit code, or STREAM_ENDED. A resumed stream is a replay, without what is older than the command. */
+/*
+ * Returns the exit code, or STREAM_ENDED. After a change of token it asks for a replay from the cursor, and skips the
+ * messages from before the command unless the user has asked for those.
+ */
 static int print_stream(struct br_cli *cli, struct progress *progress)
 {
     const struct options *options = cli->options;
