@@ -46,7 +46,7 @@ struct br_signer_label br_signer_label_of(struct br_signer *signer, const struct
 /* The names and marks of the first certificate in `pem`, which must be no authority's. The signer owns them. */
 const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem, struct bruit_tls_identity *out);
 
-/* Visits the DNS names and addresses of the first certificate in `pem`, except its first name, which is the member's. */
+/* Visits the DNS names and addresses of the first certificate in `pem`, but not its first, which is the member's. */
 typedef void br_signer_name_fn(void *context, bool is_address, struct bruit_bytes name);
 void br_signer_visit_further_names(struct br_signer *signer, struct bruit_bytes pem, br_signer_name_fn *visit,
                                    void *context);

@@ -121,7 +121,7 @@ def test_doctor_says_how_to_remove_a_host_of_a_group_that_has_scaled_in(lab: Any
     becomes(lambda: stand(alpha, new), ["renew", "renew"])
 
 
-@discovery(long=True)
+@discovery()
 def test_a_new_certificate_keeps_the_further_names_and_a_revoked_host_is_forgotten(lab: Any) -> None:
     site = new_site(lab)
     a, b, c = site.a, site.b, site.c

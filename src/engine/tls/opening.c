@@ -287,7 +287,8 @@ static void take_proof(struct br_tunnel *tunnel, struct bruit_bytes note)
     int status = br_bans_may_cover_peer(tunnel) ? BRUIT_EKEY : br_notes_take(tls, note);
     if (tls->arrivals != arrivals)
         br_notes_settle(tls, arrivals);
-    take_tls_refusal(tunnel, BR_REFUSAL_REVOKED, status == BRUIT_ENOENT || status == BRUIT_ENOMEM || status == BRUIT_EFULL);
+    take_tls_refusal(tunnel, BR_REFUSAL_REVOKED,
+                     status == BRUIT_ENOENT || status == BRUIT_ENOMEM || status == BRUIT_EFULL);
 }
 
 /* A refusal comes before any hello. Another cluster may share our authority, and its notes must not enter ours. */
