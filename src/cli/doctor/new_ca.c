@@ -184,7 +184,7 @@ static void add_name_flag(void *context, bool is_address, struct bruit_bytes nam
 /* Clients of HTTPS know a member by the further names of its old certificate, so the new one repeats them. */
 static void add_renewal(struct br_cli *cli, struct plan *plan, const char *name)
 {
-    static const char *const folders[] = {"/" BR_AUTHORITY_MEMBERS, "/issued", ""};
+    static const char *const folders[] = {BR_AUTHORITY_MEMBERS, "issued", "."};
     struct renewal renewal = {name, BR_BLOB_EMPTY};
     struct br_signer *signer = NULL;
     char path[PATH_MAX], why[BR_WHY_MAX];
@@ -192,7 +192,7 @@ static void add_renewal(struct br_cli *cli, struct plan *plan, const char *name)
     br_blob_text(&renewal.pattern, "bruit tls cert -out=@ -ca-file=@ -ca-key-file=@");
     for (size_t i = 0; i < sizeof folders / sizeof folders[0] && has_signer && !has_copy; i++) {
         struct br_json_file file = {.root = NULL};
-        (void)snprintf(path, sizeof path, BR_AUTHORITY_FOLDER "%s/%s.pem", folders[i], name);
+        (void)snprintf(path, sizeof path, BR_AUTHORITY_FOLDER "/%s/%s.pem", folders[i], name);
         has_copy = br_json_file_read(&file, path, why) == 0;
         if (has_copy)
             br_signer_visit_further_names(signer, br_blob_bytes(&file.text), add_name_flag, &renewal);
