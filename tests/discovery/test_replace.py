@@ -62,7 +62,7 @@ def test_a_host_from_a_members_image_gets_its_own_name_key_and_token(lab: Any) -
     b.accept(line)
     same(accept(b, line), ("b.worker", False, []))
     own_line = "read " + "5" * 32 + " name=pay\n"
-    (b.folder / "tokens").write_text(own_line + (b.folder / "tokens").read_text())
+    (b.folder / "tokens").write_text(own_line + (b.folder / "tokens").read_text().strip())
     shutil.copytree(b.folder, c.folder)
     (c.folder / "member.pem").write_text("".join(chain_of(b)))    # without the remark, which names this host
     (c.folder / "member.json").write_text((b.folder / "member.json").read_text().replace(str(b.folder), str(c.folder)))
@@ -74,7 +74,6 @@ def test_a_host_from_a_members_image_gets_its_own_name_key_and_token(lab: Any) -
     for name in "member-key.pem", "tokens":
         assert (b.folder / name).read_text() != (c.folder / name).read_text()
     assert (c.folder / "tokens").read_text().startswith(own_line + "write ")
-    same((c.folder / "tokens.old").read_text(), (b.folder / "tokens").read_text())
     for host in a, b, c:
         host.start()
     becomes(lambda: alive(a), sorted(["a", "b.worker", own]))

@@ -316,20 +316,20 @@ static bool reuse_pair(const struct br_invitation *group, struct member_files *f
 /* All hosts of an image would share its admin token, so that line is replaced. The operator's own lines stay. */
 static int merge_tokens(struct member_files *files, char *why)
 {
-    struct br_blob *text = &files->texts[TOKENS];
+    struct br_blob fresh = files->texts[TOKENS], *text = &files->texts[TOKENS];
     struct br_json_file old;
-    if (text->failed)
-        return br_why(why, BRUIT_ENOMEM, "out of memory, or of random bytes");
     int error = br_json_file_read(&old, br_blob_string(&files->paths[TOKENS]), why);
-    const char *all = br_blob_string(&old.text), *line = all;
-    size_t size = text->size, tail = strlen(" name=admin\n");
-    while (error == 0 && *line != 0 && !(strcspn(line, "\n") + 1 == size && strncmp(line, "write ", 6) == 0 &&
-                                         strncmp(line + size - tail, " name=admin\n", tail) == 0))
-        line += strcspn(line, "\n") + (strchr(line, '\n') != NULL);
-    if (error == 0 && *line != 0)
-        memcpy(old.text.data + (line - all), text->data, size);
-    br_secret_release(text);
-    br_blob_add(text, br_blob_bytes(&old.text));
+    *text = (struct br_blob){.failed = fresh.failed};
+    for (const char *line = br_blob_string(&old.text); error == 0 && *line != 0;) {
+        size_t size = strcspn(line, "\n") + (strchr(line, '\n') != NULL);
+        int end = 0;
+        (void)sscanf(line + strspn(line, " \t"), "write%*[ \t]%*[^ \t\n]%*[ \t]name=admin%n", &end);
+        const char *rest = line + strspn(line, " \t") + end;
+        bool is_admin = end > 0 && rest + strspn(rest, " \t\r") == line + strcspn(line, "\n");
+        br_blob_add(text, is_admin ? br_blob_bytes(&fresh) : br_bytes(line, size));
+        line += size;
+    }
+    br_secret_release(&fresh);
     br_secret_release(&old.text);
     br_json_file_release(&old);
     return error;
@@ -356,13 +356,6 @@ static int replace_files(const struct br_unpacking *how, struct member_files *fi
                          ? BR_UNPACKED_NOW
                          : br_why_errno(why, "write", staged[i]);
         }
-    }
-    if (staged[TOKENS][0] != 0 && result >= 0) { /* the operator may have chosen that token, and have no copy */
-        char kept[PATH_MAX];
-        (void)snprintf(kept, sizeof kept, "%s.old", br_blob_string(&files->paths[TOKENS]));
-        (void)unlink(kept);
-        if (link(br_blob_string(&files->paths[TOKENS]), kept) != 0)
-            result = br_why_errno(why, "write", kept);
     }
     for (int i = 0; i < FILE_COUNT; i++) {
         if (staged[i][0] != 0 && result >= 0 && rename(staged[i], br_blob_string(&files->paths[i])) != 0)

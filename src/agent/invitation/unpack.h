@@ -15,7 +15,7 @@ struct br_unpacking {
     const char *interface;            /* likewise */
     bool makes_token;                 /* a file of tokens that exists already is used as it is */
     bool replaces;                    /* the files that differ; the tokens, revocations and other settings stay */
-    bool renews_token;                /* with `replaces`: also a file of tokens that nobody has edited */
+    bool renews_token;                /* with `replaces`: the token named admin too */
     const char *remark;               /* a line for the head of a group's member.pem, or NULL */
     bool has_owner;                   /* the agent runs as another user, who must read the secrets */
     uid_t user;
