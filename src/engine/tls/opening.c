@@ -97,7 +97,7 @@ bool br_opening_refuse_stranger(struct br_tunnel *tunnel)
     return true;
 }
 
-/* Only a peer that was revoked with us may be there to tell us the undo. So we read its lifts before we refuse it. */
+/* Only a peer that was revoked with us may be there to tell us the undo. So we look for one before we refuse it. */
 static bool seeks_undo(const struct br_tunnel *tunnel)
 {
     return tunnel->tls->is_banned && tunnel->is_dialled;
@@ -217,13 +217,13 @@ static void take_tls_hello(struct br_tunnel *tunnel, struct bruit_bytes body)
     }
 }
 
-static bool is_lifting_note(struct bruit_bytes bytes)
+static bool may_end_a_ban(struct bruit_bytes bytes)
 {
     struct br_tls_note note;
-    return br_tls_note_decode(&note, bytes) == 0 && note.order.lift != 0;
+    return br_tls_note_decode(&note, bytes) == 0 && (note.order.lift != 0 || note.proof.is_crl);
 }
 
-static int take_notes_of(struct br_tls *tls, const struct br_tls_update *update, bool is_lifts_only)
+static int take_notes_of(struct br_tls *tls, const struct br_tls_update *update, bool is_peer_banned)
 {
     uint32_t arrivals = tls->arrivals;
     struct bruit_bytes note;
@@ -231,7 +231,7 @@ static int take_notes_of(struct br_tls *tls, const struct br_tls_update *update,
     int status = 0;
     for (br_reader_init(&r, update->notes);
          (status == 0 || status == BRUIT_ENOENT) && br_tls_update_next_note(&r, &note);)
-        status = is_lifts_only && !is_lifting_note(note) ? 0 : br_notes_take(tls, note);
+        status = is_peer_banned && !may_end_a_ban(note) ? 0 : br_notes_take(tls, note);
     if (tls->arrivals != arrivals)
         br_notes_settle(tls, arrivals);
     return status == BRUIT_ENOENT ? 0 : status;
