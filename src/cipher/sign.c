@@ -201,11 +201,12 @@ static bool is_below_key(const struct br_ssl *ssl, const void *list, void *key)
 /* A group's host gives its certificate no subject, and the dates of its issuer. */
 static bool is_dated_by_invitation(const struct br_ssl *ssl, const void *chain)
 {
-    const void *own = ssl->OPENSSL_sk_value(chain, 0), *issuer = ssl->OPENSSL_sk_value(chain, 1);
-    return issuer != NULL &&
-           ssl->X509_NAME_get_text_by_NID(ssl->X509_get_subject_name(own), NID_COMMON_NAME, NULL, 0) < 0 &&
-           br_ssl_seconds_of(ssl, ssl->X509_get0_notBefore(own)) ==
-               br_ssl_seconds_of(ssl, ssl->X509_get0_notBefore(issuer));
+    const void *own = ssl->OPENSSL_sk_value(chain, 0);
+    bool is_shared = false;
+    for (int i = 1; i < ssl->OPENSSL_sk_num(chain); i++)
+        is_shared |= br_ssl_seconds_of(ssl, ssl->X509_get0_notBefore(own)) ==
+                     br_ssl_seconds_of(ssl, ssl->X509_get0_notBefore(ssl->OPENSSL_sk_value(chain, i)));
+    return is_shared && ssl->X509_NAME_get_text_by_NID(ssl->X509_get_subject_name(own), NID_COMMON_NAME, NULL, 0) < 0;
 }
 
 const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem, struct bruit_tls_identity *out)

@@ -144,7 +144,7 @@ def test_a_new_certificate_keeps_the_further_names_and_a_revoked_host_is_forgott
         host.ask("reload")
     renewals = [shlex.split(line)[1:] for line in commands() if line.startswith("bruit tls cert")]
     same([words[5:] for words in renewals], [["a"], ["-dns=api.example.org", "-ip=192.0.2.7", "b"]])
-    for host, words in zip((a, b), renewals):
+    for host, words in zip((a, b), renewals, strict=True):
         site.run(0, *words)
         for end in ".pem", "-key.pem":
             replace(str(host.folder / f"member{end}"), (site.top / f"new/issued/{words[-1]}{end}").read_text())
