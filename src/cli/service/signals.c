@@ -6,6 +6,13 @@
 
 #include <strings.h>
 
+/* Docker and systemd count as glibc does. musl, which the static program has, begins one later. */
+#ifdef __linux__
+#define FIRST_REAL_TIME_SIGNAL 34
+#else
+#define FIRST_REAL_TIME_SIGNAL SIGRTMIN
+#endif
+
 void br_signals_passed_on(sigset_t *set)
 {
     static const int own[] = {SIGKILL, SIGSTOP, SIGCHLD, SIGPIPE, SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS};
@@ -31,7 +38,7 @@ static int64_t parse_signal(const char *text)
             return number;
 #if defined(SIGRTMIN)
     if (strncasecmp(name, "RTMIN+", 6) == 0 && br_pid_parse(name + 6) > 0)
-        return (int64_t)SIGRTMIN + br_pid_parse(name + 6);
+        return (int64_t)FIRST_REAL_TIME_SIGNAL + br_pid_parse(name + 6);
 #endif
     return br_pid_parse(text);
 }
