@@ -243,12 +243,8 @@ bool br_ssl_load(struct br_ssl *ssl);
 void *br_ssl_read_signer(struct br_ssl *ssl, struct bruit_bytes chain);
 /* A new value for `epoch`, or NULL without memory. */
 void *br_ssl_new_epoch(const struct br_ssl *ssl);
-#ifdef BRUIT_STATIC
-#define BR_SSL_MISSING "the static program has no TLS between members: use a package of bruit"
-#else
 #define BR_SSL_MISSING \
     "TLS needs OpenSSL's libssl, version 3 or 4, which was not found (on Debian: apt-get install libssl3)"
-#endif
 
 /* ---- pem.c ---- */
 

@@ -302,14 +302,18 @@ static struct bruit_bytes list_authorities(void *context)
 }
 
 /*
- * The library is never unloaded: it has registered a function for the exit. The static program has none.
+ * The library is never unloaded: it has registered a function for the exit.
  * OpenSSL initialises itself. Any option that we gave to OPENSSL_init_ssl() would hold for the host program too.
  */
 bool br_ssl_load(struct br_ssl *ssl)
 {
 #ifdef BRUIT_STATIC
-    (void)ssl;
-    return false;
+#define LINK(result, name, parameters) \
+    extern result name parameters;     \
+    ssl->name = name;
+    BR_SSL_FUNCTIONS(LINK)
+#undef LINK
+    return true;
 #else
     static const char *const libraries[] = {"libssl.so.3", "libssl.so.4", "libssl.3.dylib"};
 #define NAME(result, name, parameters) #name "\0"

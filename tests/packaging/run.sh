@@ -66,11 +66,19 @@ use_debian_packages() {
 }
 
 test_static() {
+    need unzip
+    need dig
     mkdir root
     tar -C root --strip-components=1 -xf "$top/build/packages/bruit-$version-linux-$(uname -m).tar.gz"
     readelf -h root/bin/bruit | grep -q DYN || fail "the program is not position-independent"
     isolated use_empty_root
-    echo "encryption and data directory work in an empty root"
+    mkdir -p lone/bin lone/etc
+    unzip -q "$top/build/packages/bruit-$version-linux-$(uname -m)-consul.zip" consul -d lone/bin
+    chroot lone /bin/consul version | grep -q '^Consul v' || fail "the zip does not stand in for Consul's"
+    mv lone/bin/consul lone/bin/bruit
+    isolated use_one_file
+    root/bin/bruit sim spread --nodes 10 >sim.log || fail "the simulator does not run"
+    echo "gossip keys, a data directory, TLS, HTTPS, DNS and checks work in an empty root"
 }
 
 static_bruit() { chroot root /bin/bruit "$@"; }
@@ -79,7 +87,7 @@ static_bruit() { chroot root /bin/bruit "$@"; }
 use_empty_root() {
     peer=${BRUIT:-$top/build/release/bruit}
     key=$(static_bruit keygen)
-    static_bruit version | grep 'lacks.*HTTP' || fail "the program does not say what it lacks"
+    static_bruit version | grep 'lacks NSS' || fail "the program does not say what it lacks"
     chroot root /bin/bruit agent -node=static -bind=127.0.0.1 -encrypt="$key" -data-dir=/data >static.log &
     static=$!
     "$peer" agent -node=peer -bind=127.0.0.2 -rpc-addr=127.0.0.2:7373 -encrypt="$key" -retry-join=127.0.0.1 >peer.log &
@@ -90,6 +98,30 @@ use_empty_root() {
     chroot root /bin/bruit agent -node=static -bind=127.0.0.1 -data-dir=/data >static.log &
     await static_bruit info
     [ "$(static_bruit kv get color)" = red ] || fail "the write did not survive the crash"
+}
+
+on_host() {
+    host=$1
+    shift
+    BRUIT_RPC_ADDR=127.0.0.$host:7373 BRUIT_TOKEN_FILE=/$host/tokens chroot lone /bin/bruit "$@"
+}
+
+# The root has the program and /etc/hosts. curl and dig judge from outside.
+use_one_file() {
+    echo '127.0.0.1 web1' >lone/etc/hosts
+    on_host 1 init -node=web1 -config-dir=/1 127.0.0.1 >init.log
+    for n in 1 2 3; do
+        [ $n = 1 ] || on_host 1 invite web$n 2>>init.log | on_host $n accept -node=web$n -config-dir=/$n >>init.log
+        SSL_CERT_FILE=/$n/ca.pem on_host $n agent -config-dir=/$n -bind=127.0.0.$n -rpc-addr=127.0.0.$n:7373 \
+            -http-addr=127.0.0.$n:8500 -dns-addr=127.0.0.$n:8600 -https-addr=127.0.0.$n:8501 \
+            -https-cert-file=/$n/member.pem -https-key-file=/$n/member-key.pem >web$n.log &
+        on_host $n wait -members=$n -timeout=120s >>init.log || fail "no cluster"
+    done
+    on_host 2 service register -name=shop -port=80 -http=https://web1:8501/v1/bruit/ready -interval=1s >>init.log
+    on_host 3 wait -service=shop -timeout=120s >>init.log || fail "the check by HTTPS does not pass"
+    [ "$(dig +short @127.0.0.3 -p 8600 shop.service.consul)" = 127.0.0.2 ] || fail "DNS does not have the service"
+    curl -fsS --noproxy '*' --cacert lone/3/ca.pem --resolve web3:8501:127.0.0.3 https://web3:8501/v1/catalog/services \
+        -H "X-Consul-Token: $(awk '/^write/ { print $2 }' lone/3/tokens)" | grep -q shop || fail "HTTPS does not answer"
 }
 
 test_wheel() {

@@ -9,23 +9,32 @@
 
 struct br_curl br_curl;
 
+/* Fills br_curl. Returns NULL, or what is wrong with the library. */
+static const char *find_functions(void)
+{
+#ifdef BRUIT_STATIC
+#define LINK(name) br_curl.name = curl_##name;
+    BR_CURL_FUNCTIONS(LINK)
+    return NULL;
+#else
 #define ROW(name) {"curl_" #name, offsetof(struct br_curl, name)},
-static const struct br_library_function functions[] = {BR_CURL_FUNCTIONS(ROW){0}};
+    static const struct br_library_function functions[] = {BR_CURL_FUNCTIONS(ROW){0}};
+    void *library = dlopen("libcurl.so.4", RTLD_LAZY | RTLD_LOCAL);
+    if (library == NULL)
+        library = dlopen("libcurl-gnutls.so.4", RTLD_LAZY | RTLD_LOCAL);
+    if (library == NULL)
+        return "cannot be loaded";
+    return br_library_resolve(library, functions, &br_curl) ? NULL : "is older than 7.62";
+#endif
+}
 
 int br_curl_load(char why[BR_WHY_MAX])
 {
     static bool is_loaded;
     if (is_loaded)
         return 0;
-    const char *problem = NULL;
-    void *library = dlopen("libcurl.so.4", RTLD_LAZY | RTLD_LOCAL);
-    if (library == NULL)
-        library = dlopen("libcurl-gnutls.so.4", RTLD_LAZY | RTLD_LOCAL);
-    if (library == NULL)
-        problem = "cannot be loaded";
-    else if (!br_library_resolve(library, functions, &br_curl))
-        problem = "is older than 7.62";
-    else if (br_curl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
+    const char *problem = find_functions();
+    if (problem == NULL && br_curl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         problem = "fails to start";
     is_loaded = problem == NULL;
     if (is_loaded)
@@ -42,7 +51,7 @@ static int refuse_without_curl(const struct br_runner_config *config, char why[B
 {
     return br_why(why, BRUIT_ENOSYS,
                   "this bruit was built without libcurl, which %s checks need: use a TCP, script or TTL check, or "
-                  "a dynamically linked bruit that was built with libcurl4-openssl-dev",
+                  "a bruit that was built with libcurl4-openssl-dev",
                   config->kind == BR_RUNNER_HTTP  ? "HTTP"
                   : config->kind == BR_RUNNER_TCP ? "TLS"
                                                   : "gRPC");

@@ -4,8 +4,8 @@
 
 #include "agent/check/kind.h"
 
-/* A static build, and one without libcurl's headers, refuses these checks. */
-#if __has_include(<curl/curl.h>) && !defined(BRUIT_STATIC)
+/* A build without libcurl's headers refuses these checks. */
+#if __has_include(<curl/curl.h>)
 #define BR_HAS_CURL
 
 #define CURL_DISABLE_DEPRECATION /* libraries before 7.85 know only the old options for protocols */

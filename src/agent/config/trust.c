@@ -43,11 +43,6 @@ int br_options_check_trust(struct br_options *options, char why[BR_WHY_MAX])
     int error = choose_tls_step(options, has_any, why);
     if (error != 0 || options->tls_step == BRUIT_TLS_OFF)
         return error;
-#ifdef BRUIT_STATIC
-    return br_why(why, BRUIT_ENOSYS,
-                  "The static program has no TLS between members: install the package, which uses the system's "
-                  "libssl, or use a gossip key");
-#endif
     if (missing != NULL)
         return br_why(why, BRUIT_EINVAL, "TLS between members needs %s: \"%s\" makes such files", missing,
                       options->consul != NULL ? "consul tls" : "bruit tls");

@@ -107,7 +107,11 @@ __attribute__((format(printf, 2, 3))) static bool refuse(struct br_issue *issue,
 static bool load_libcrypto(struct br_issue *issue)
 {
 #ifdef BRUIT_STATIC
-    return refuse(issue, "the static program has no TLS: use a package of bruit, or openssl");
+    (void)issue;
+#define LINK(result, name, parameters) BR_LIBRARY_LINK(crypto.name, name)
+    CRYPTO_FUNCTIONS(LINK)
+#undef LINK
+    return true;
 #else
 #define ROW(result, name, parameters) {#name, offsetof(struct libcrypto, name)},
     static const struct br_library_function functions[] = {CRYPTO_FUNCTIONS(ROW){0}};

@@ -9,7 +9,11 @@ static int show_version(struct br_cli *cli)
     br_cli_line(cli, "Agent Protocol: %d (Understands back to: %d)", PROTOCOL_MAX, PROTOCOL_MIN);
     br_json_string(&cli->json, "version", BRUIT_VERSION);
 #ifdef BRUIT_STATIC
-    const char *lacks = "the HTTP server (-http-addr), HTTP checks, and NSS plugins for host names";
+#ifdef BRUIT_LEAN
+    const char *lacks = "the HTTP server (-http-addr), and NSS plugins for host names";
+#else
+    const char *lacks = "NSS plugins for host names";
+#endif
     br_cli_line(cli, "This static build lacks %s", lacks);
     br_json_string(&cli->json, "lacks", lacks);
 #endif

@@ -12,6 +12,13 @@ struct br_library_function {
     size_t offset; /* of its pointer in the table */
 };
 
+/* A static program cannot load a library. The linker finds `symbol` instead, with the type that `pointer` says. */
+#define BR_LIBRARY_LINK(pointer, symbol)                                           \
+    {                                                                              \
+        extern __typeof__(*(pointer)) symbol; /* NOLINT(bugprone-macro-parentheses) */ \
+        (pointer) = &(symbol);                                                     \
+    }
+
 /* Fills `table` from a result of dlopen(), which may be NULL. If it returns false, dlerror() has the reason. */
 static inline bool br_library_resolve(void *library, const struct br_library_function *functions, void *table)
 {
