@@ -312,7 +312,8 @@ def test_a_pid_file_is_followed_through_symbolic_links(lab: Any) -> None:
                           ("two", f"Process {process.pid} runs")):
         os.symlink(target, top + "/next")
         os.rename(top + "/next", top + "/current")
-        becomes(lambda: node.read("agent/checks")["service:web:process"]["Output"], state)
+        becomes(lambda: node.read("agent/checks")["service:web:process"]["Output"].replace(
+            "Symbolic link loop", os.strerror(errno.ELOOP)), state)    # musl's words
 
 
 @discovery({"file": {"has_file": True}, "number": {"has_file": False}})

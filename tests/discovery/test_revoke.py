@@ -12,7 +12,7 @@ from typing import Any
 
 from certificates import openssl
 from harness import SECONDS, becomes, discovery, same, write_file
-from support import now, random_key, until
+from support import now, random_key, skip_if_static, until
 from trust import PATTERN, Pair, Peer, await_cluster, replace, text_of, trusting_cluster
 
 
@@ -651,6 +651,7 @@ int fsync(int fd) { return fdatasync(fd); }
 @discovery()
 def test_a_note_that_waits_for_a_disk_is_no_success(lab: Any) -> None:
     root, binaries = Pair(lab), lab.binaries
+    skip_if_static(binaries["ours"])
     alpha, _ = trusting_cluster(lab, root, 2)
     source = write_file(lab, "disk.c", HUNG_SYNC)
     hang, library = source + ".hang", source + ".so"

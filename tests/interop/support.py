@@ -25,7 +25,7 @@ sys.path.append(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 # The tests take these names from here, also those that this file does not use.
 import rig.agent  # noqa: E402
 from rig import msgpack  # noqa: E402
-from rig.agent import GOSSIP_PORT, RPC_PORT  # noqa: E402
+from rig.agent import GOSSIP_PORT, RPC_PORT, skip_if_static  # noqa: E402,F401
 from rig.linux import (LIBC, PR_SET_PDEATHSIG, become_root_of_own_namespace, die_with_parent, enter,  # noqa: E402,F401
                        inside, new_namespace)
 from rig.rpc import Member, Rpc, RpcError, plain_address  # noqa: E402,F401

@@ -141,7 +141,8 @@ def test_program_itself_ends_as_serf_does(lab):
             raise Failure("%s: %r and %r" % (words, real, ours))
     for words in (["version"], ["-v"], ["--version"], ["members", "-v"], ["version", "more"]):
         both_versions = [run(lab, program, words) for program in ("real", "ours")]
-        lines = [(code, out.split("\n")[1:], err) for code, out, err in both_versions]
+        lines = [(code, re.sub("This static build.*\n", "", out).split("\n")[1:], err)
+                 for code, out, err in both_versions]
         if lines[0] != lines[1] or lines[0][0] != 0:
             raise Failure("%s: %r and %r" % (words, *both_versions))
     for program in ("real", "ours"):

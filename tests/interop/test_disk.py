@@ -5,7 +5,7 @@ import pathlib
 import signal
 import subprocess
 
-from support import Rpc, RpcError, Skip, interop, random_key, until
+from support import Rpc, RpcError, Skip, interop, random_key, skip_if_static, until
 from test_files import Folder
 
 # Preloaded into the agent. While the file $HUNG_DISK/hang exists, calls on other files of that folder wait. Each
@@ -41,6 +41,7 @@ int fsync(int fd) { return call_late(SYS_fsync, fd, NULL, 0); }
 
 def agent_with_files(lab, key, has_data=False):
     """Starts an agent whose files and console are all on the disk that can hang. Returns its folder and the agent."""
+    skip_if_static(lab.binaries["ours"])
     folder = Folder(lab)
     if os.statvfs(folder.path).f_flag & os.ST_NOEXEC:
         raise Skip("the temporary folder is mounted with noexec: set TMPDIR to another one")

@@ -9,11 +9,17 @@ from typing import Any
 from .http_client import HttpClient
 from .linux import die_with_parent, inside
 from .rpc import Member, Rpc
-from .waiting import PATIENCE, Failure, Late, until
+from .waiting import PATIENCE, Failure, Late, Skip, until
 
 GOSSIP_PORT = 7946
 RPC_PORT = 7373
 HTTP_PORT = 8500
+
+
+def skip_if_static(program: str) -> None:
+    """For a test that preloads a library, which a static program ignores."""
+    if "static build" in subprocess.run([program, "version"], capture_output=True, text=True, check=True).stdout:
+        raise Skip("a static program preloads no library")
 
 
 def text_of(address: tuple[str, int]) -> str:

@@ -76,13 +76,22 @@ largest_worlds() {
     return $largest_rc
 }
 
+# agent_tests names the ordinary program first, and run.py takes the last --bruit.
+agents_with_static_program() {
+    for static_folder in discovery interop; do
+        agent_tests $static_folder "$static_folder, static program" --bruit build/static/bruit/bruit --long
+    done
+}
+
 part_packages() {
     step "build from source, as the manual says" python3 tests/docs/from_source.py
     if step "build debian packages" packaging/build debian; then
         step "debian packages" sh tests/packaging/run.sh debian
     fi
+    step "build lean static program" packaging/build static --lean
     if step "build static program" packaging/build static; then
         step "static program" sh tests/packaging/run.sh static
+        agents_with_static_program
         step "image of the static program" sh tests/packaging/run.sh static_container
     fi
     if step "build container" packaging/build container; then
