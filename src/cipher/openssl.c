@@ -8,6 +8,8 @@
  * A key has two prepared contexts, one for each direction. A packet only sets the nonce, so nothing is allocated
  * after the creation of a key.
  */
+#include "cipher/types.h"
+
 #include <bruit/cipher.h>
 
 #include <dlfcn.h>
@@ -23,17 +25,14 @@
 /* EVP_CTRL_AEAD_GET_TAG and EVP_CTRL_AEAD_SET_TAG of <openssl/evp.h>. */
 enum { CONTROL_GET_TAG = 0x10, CONTROL_SET_TAG = 0x11 };
 
-struct evp_cipher; /* OpenSSL's own, opaque here */
-struct evp_context;
-
-typedef struct evp_context *context_new_fn(void);
-typedef void context_free_fn(struct evp_context *);
-typedef int control_fn(struct evp_context *, int type, int size, void *data);
-typedef const struct evp_cipher *cipher_fn(void);
-typedef int init_fn(struct evp_context *, const struct evp_cipher *, void *engine, const uint8_t *key,
+typedef EVP_CIPHER_CTX *context_new_fn(void);
+typedef void context_free_fn(EVP_CIPHER_CTX *);
+typedef int control_fn(EVP_CIPHER_CTX *, int type, int size, void *data);
+typedef const EVP_CIPHER *cipher_fn(void);
+typedef int init_fn(EVP_CIPHER_CTX *, const EVP_CIPHER *, ENGINE *engine, const uint8_t *key,
                     const uint8_t *nonce);
-typedef int update_fn(struct evp_context *, uint8_t *out, int *out_size, const uint8_t *in, int in_size);
-typedef int final_fn(struct evp_context *, uint8_t *out, int *out_size);
+typedef int update_fn(EVP_CIPHER_CTX *, uint8_t *out, int *out_size, const uint8_t *in, int in_size);
+typedef int final_fn(EVP_CIPHER_CTX *, uint8_t *out, int *out_size);
 typedef void *allocate_fn(size_t size, const char *file, int line);
 typedef void release_fn(void *memory, const char *file, int line);
 
@@ -62,8 +61,8 @@ struct library {
 };
 
 struct key {
-    struct evp_context *sealing;
-    struct evp_context *opening;
+    EVP_CIPHER_CTX *sealing;
+    EVP_CIPHER_CTX *opening;
 };
 
 static int load(struct library *library);
@@ -178,7 +177,7 @@ static bool resolve(struct library *library)
 static void *key_new(void *context, const uint8_t *bytes, size_t size)
 {
     struct library *library = context;
-    const struct evp_cipher *cipher = size == 16   ? library->aes_128_gcm()
+    const EVP_CIPHER *cipher = size == 16   ? library->aes_128_gcm()
                                       : size == 24 ? library->aes_192_gcm()
                                       : size == 32 ? library->aes_256_gcm()
                                                    : NULL;
@@ -212,7 +211,7 @@ static int seal(void *context, void *opaque, const uint8_t nonce[12], struct bru
                 const uint8_t *plain, size_t size, uint8_t *out)
 {
     struct library *library = context;
-    struct evp_context *evp = ((struct key *)opaque)->sealing;
+    EVP_CIPHER_CTX *evp = ((struct key *)opaque)->sealing;
     int written = 0;
 
     if (size > INT_MAX - TAG_SIZE || aad.size > INT_MAX)
@@ -233,7 +232,7 @@ static int open_sealed(void *context, void *opaque, const uint8_t nonce[12], str
                        const uint8_t *sealed, size_t size, uint8_t *out)
 {
     struct library *library = context;
-    struct evp_context *evp = ((struct key *)opaque)->opening;
+    EVP_CIPHER_CTX *evp = ((struct key *)opaque)->opening;
     uint8_t tag[TAG_SIZE];
     int written = 0;
 

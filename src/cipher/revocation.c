@@ -13,15 +13,15 @@ static bool is_administrator(const struct br_ssl_identity *signer)
     return false;
 }
 
-const void *br_ssl_digest_for(const struct br_ssl *ssl, const void *key)
+const EVP_MD *br_ssl_digest_for(const struct br_ssl *ssl, const EVP_PKEY *key)
 {
     bool hashes_itself = ssl->EVP_PKEY_is_a(key, "ED25519") == 1 || ssl->EVP_PKEY_is_a(key, "ED448") == 1;
     return hashes_itself ? NULL : ssl->EVP_sha256();
 }
 
-static bool is_signed_by(const struct br_ssl *ssl, void *key, const struct bruit_tls_proof *proof)
+static bool is_signed_by(const struct br_ssl *ssl, EVP_PKEY *key, const struct bruit_tls_proof *proof)
 {
-    void *check = ssl->EVP_MD_CTX_new();
+    EVP_MD_CTX *check = ssl->EVP_MD_CTX_new();
     bool is_signed =
         check != NULL &&
         ssl->EVP_DigestVerifyInit(check, NULL, br_ssl_digest_for(ssl, key), NULL, key) == 1 &&
@@ -31,9 +31,9 @@ static bool is_signed_by(const struct br_ssl *ssl, void *key, const struct bruit
     return is_signed;
 }
 
-static void read_crl_number(const struct br_ssl *ssl, const void *crl, uint8_t out[BRUIT_TLS_CRL_NUMBER_SIZE])
+static void read_crl_number(const struct br_ssl *ssl, const X509_CRL *crl, uint8_t out[BRUIT_TLS_CRL_NUMBER_SIZE])
 {
-    void *number = ssl->X509_CRL_get_ext_d2i(crl, BR_NID_crl_number, NULL, NULL);
+    ASN1_INTEGER *number = ssl->X509_CRL_get_ext_d2i(crl, BR_NID_crl_number, NULL, NULL);
     struct bruit_bytes digits = number != NULL ? br_ssl_bytes_of_string(ssl, number) : br_bytes(NULL, 0);
     memset(out, 0, BRUIT_TLS_CRL_NUMBER_SIZE);
     if (digits.size > 0 && digits.size <= BRUIT_TLS_CRL_NUMBER_SIZE)
@@ -42,7 +42,7 @@ static void read_crl_number(const struct br_ssl *ssl, const void *crl, uint8_t o
 }
 
 /* Returns NULL unless the text is exactly what the issuer has signed, so that a CRL has one ID. */
-static void *join_crl(const struct br_ssl *ssl, const struct bruit_tls_proof *proof)
+static X509_CRL *join_crl(const struct br_ssl *ssl, const struct bruit_tls_proof *proof)
 {
     size_t content = proof->text.size + proof->signature.size, size = 2 + sizeof(uint32_t) + content;
     uint8_t *der = ssl->CRYPTO_zalloc(size, "", 0);
@@ -58,19 +58,19 @@ static void *join_crl(const struct br_ssl *ssl, const struct bruit_tls_proof *pr
     br_write_bytes(&w, proof->text);
     br_write_bytes(&w, proof->signature);
     bool is_exact = br_crl_split(br_writer_bytes(&w), &text, &signature) && text.size == proof->text.size;
-    void *crl = is_exact ? ssl->d2i_X509_CRL(NULL, &at, (long)size) : NULL;
+    X509_CRL *crl = is_exact ? ssl->d2i_X509_CRL(NULL, &at, (long)size) : NULL;
     ssl->CRYPTO_free(der, "", 0);
     return crl;
 }
 
 /* The content of the CRL's extension at `place`, in DER. */
-static struct bruit_bytes extension_at(const struct br_ssl *ssl, const void *crl, int place)
+static struct bruit_bytes extension_at(const struct br_ssl *ssl, const X509_CRL *crl, int place)
 {
     return br_ssl_bytes_of_string(ssl, ssl->X509_EXTENSION_get_data(ssl->X509_CRL_get_ext(crl, place)));
 }
 
 /* RFC 5280 wants both extensions critical (5.2.4, 5.2.5), but they mean the same if an issuer forgets that. */
-bool br_ssl_is_complete_crl(const struct br_ssl *ssl, const void *crl)
+bool br_ssl_is_complete_crl(const struct br_ssl *ssl, const X509_CRL *crl)
 {
     int point = ssl->X509_CRL_get_ext_by_NID(crl, BR_NID_issuing_distribution_point, -1);
     for (int place = -1; (place = ssl->X509_CRL_get_ext_by_critical(crl, 1, place)) >= 0;)
@@ -82,9 +82,9 @@ bool br_ssl_is_complete_crl(const struct br_ssl *ssl, const void *crl)
                          br_crl_scope_has_members(extension_at(ssl, crl, point)));
 }
 
-static bool read_crl(struct br_ssl *ssl, void *key, const struct bruit_tls_proof *proof, struct bruit_tls_crl *out)
+static bool read_crl(struct br_ssl *ssl, EVP_PKEY *key, const struct bruit_tls_proof *proof, struct bruit_tls_crl *out)
 {
-    void *crl = join_crl(ssl, proof);
+    X509_CRL *crl = join_crl(ssl, proof);
     bool is_good = crl != NULL && ssl->X509_CRL_verify(crl, key) == 1 && br_ssl_is_complete_crl(ssl, crl);
     int count = is_good ? ssl->OPENSSL_sk_num(ssl->X509_CRL_get_REVOKED(crl)) : 0;
     size_t size = count > 0 ? (size_t)count * BRUIT_TLS_MARK_SIZE : 0;
@@ -92,7 +92,7 @@ static bool read_crl(struct br_ssl *ssl, void *key, const struct bruit_tls_proof
     ssl->serials = ssl->CRYPTO_zalloc(size + 1, "", 0);
     is_good = is_good && ssl->serials != NULL;
     for (int i = 0; i < count && is_good; i++) {
-        const void *entry = ssl->OPENSSL_sk_value(ssl->X509_CRL_get_REVOKED(crl), i);
+        const X509_REVOKED *entry = ssl->OPENSSL_sk_value(ssl->X509_CRL_get_REVOKED(crl), i);
         is_good = br_ssl_mark_serial(ssl, out->issuer, ssl->X509_REVOKED_get0_serialNumber(entry),
                                      ssl->serials + (size_t)i * BRUIT_TLS_MARK_SIZE);
     }
@@ -106,10 +106,10 @@ static bool read_crl(struct br_ssl *ssl, void *key, const struct bruit_tls_proof
 }
 
 /* Returns NULL unless we trust this key, and it may issue certificates. */
-static void *key_of_authority(const struct br_ssl *ssl, const uint8_t *authority)
+static EVP_PKEY *key_of_authority(const struct br_ssl *ssl, const uint8_t *authority)
 {
     for (int i = 0; i < ssl->OPENSSL_sk_num(ssl->files.roots); i++) {
-        void *root = ssl->OPENSSL_sk_value(ssl->files.roots, i);
+        X509 *root = ssl->OPENSSL_sk_value(ssl->files.roots, i);
         if (br_ssl_has_key(ssl, root, authority) && ssl->X509_check_ca(root) != 0)
             return ssl->X509_get0_pubkey(root);
     }
@@ -123,10 +123,10 @@ static void *key_of_authority(const struct br_ssl *ssl, const uint8_t *authority
  * An intermediate signs only its CRL, which bans only what it has issued. With an order, or through an administrator
  * of its making, it could undo the CRL that revokes it. Through intermediates of its making, it could fill the table.
  */
-static void *key_of_signer(const struct br_ssl *ssl, void *certificate, const struct br_ssl_identity *signer,
-                           const struct bruit_tls_proof *proof)
+static EVP_PKEY *key_of_signer(const struct br_ssl *ssl, X509 *certificate, const struct br_ssl_identity *signer,
+                               const struct bruit_tls_proof *proof)
 {
-    void *root = key_of_authority(ssl, proof->authority);
+    EVP_PKEY *root = key_of_authority(ssl, proof->authority);
     /* Our copy of the key: a mark does not cover the curve, which a made-up certificate could choose. */
     if (root == NULL || memcmp(signer->marks, proof->authority, BRUIT_TLS_MARK_SIZE) == 0)
         return root;
@@ -140,10 +140,11 @@ int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struc
 {
     struct br_ssl *ssl = context;
     struct br_ssl_identity signer = {0};
-    void *chain = ssl->OPENSSL_sk_new_null(), *certificate = br_ssl_read_signer(ssl, proof->chain);
+    OPENSSL_STACK *chain = ssl->OPENSSL_sk_new_null();
+    X509 *certificate = br_ssl_read_signer(ssl, proof->chain);
     if (chain != NULL && certificate != NULL)
         (void)ssl->OPENSSL_sk_push(chain, certificate); /* an empty chain has no identity */
-    void *key = br_ssl_identify(ssl, chain, NULL, &signer) ? key_of_signer(ssl, certificate, &signer, proof) : NULL;
+    EVP_PKEY *key = br_ssl_identify(ssl, chain, NULL, &signer) ? key_of_signer(ssl, certificate, &signer, proof) : NULL;
     memcpy(crl->issuer, signer.marks, sizeof crl->issuer);
     bool is_good = key != NULL && (proof->is_crl ? read_crl(ssl, key, proof, crl) : is_signed_by(ssl, key, proof));
     ssl->CRYPTO_free(signer.names, "", 0);
@@ -155,12 +156,12 @@ int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struc
 /* ---- what the agent asks before it takes a note; see inspect.h ---- */
 
 /* Of the listed certificates with this key, the one that lasts longest. */
-static void *find_latest_listed(const struct br_ssl *ssl, const uint8_t *key)
+static X509 *find_latest_listed(const struct br_ssl *ssl, const uint8_t *key)
 {
-    void *latest = NULL;
+    X509 *latest = NULL;
     int64_t last = INT64_MIN;
     for (int i = 0; i < ssl->OPENSSL_sk_num(ssl->files.roots); i++) {
-        void *one = ssl->OPENSSL_sk_value(ssl->files.roots, i);
+        X509 *one = ssl->OPENSSL_sk_value(ssl->files.roots, i);
         int64_t expires = br_ssl_seconds_of(ssl, ssl->X509_get0_notAfter(one));
         if (expires >= last && br_ssl_has_key(ssl, one, key)) {
             latest = one;
@@ -171,14 +172,14 @@ static void *find_latest_listed(const struct br_ssl *ssl, const uint8_t *key)
 }
 
 /* We trust only our copy of a CA: the holder of the CA's key can issue another copy with any date. */
-static bool list_signer_chain(const struct br_ssl *ssl, void *signer, const uint8_t *authority, void *chain)
+static bool list_signer_chain(const struct br_ssl *ssl, X509 *signer, const uint8_t *authority, OPENSSL_STACK *chain)
 {
     if (!br_ssl_has_key(ssl, signer, authority) && ssl->OPENSSL_sk_push(chain, signer) <= 0)
         return false;
-    void *next = find_latest_listed(ssl, authority);
+    X509 *next = find_latest_listed(ssl, authority);
     while (next != NULL && ssl->OPENSSL_sk_num(chain) < BR_SSL_CHAIN_MAX) {
         uint8_t key[BRUIT_TLS_MARK_SIZE];
-        const void *issuer = br_ssl_find_listed_issuer(ssl, ssl->files.roots, next);
+        const X509 *issuer = br_ssl_find_listed_issuer(ssl, ssl->files.roots, next);
         if (ssl->OPENSSL_sk_push(chain, next) <= 0)
             return false;
         next = issuer != NULL && br_ssl_mark_key(ssl, issuer, key) ? find_latest_listed(ssl, key) : NULL;
@@ -188,7 +189,7 @@ static bool list_signer_chain(const struct br_ssl *ssl, void *signer, const uint
 
 static bool inspect_scope(const struct br_ssl *ssl, const struct bruit_tls_proof *proof, struct br_note_facts *out)
 {
-    void *crl = join_crl(ssl, proof);
+    X509_CRL *crl = join_crl(ssl, proof);
     if (crl == NULL)
         return false;
     int point = ssl->X509_CRL_get_ext_by_NID(crl, BR_NID_issuing_distribution_point, -1);
@@ -205,7 +206,8 @@ bool br_ssl_inspect_note(const struct bruit_tls_provider *provider, const struct
 {
     const struct br_ssl *ssl = provider->context;
     struct br_ssl_identity found = {0};
-    void *signer = br_ssl_read_signer(provider->context, proof->chain), *chain = ssl->OPENSSL_sk_new_null();
+    X509 *signer = br_ssl_read_signer(provider->context, proof->chain);
+    OPENSSL_STACK *chain = ssl->OPENSSL_sk_new_null();
     bool is_good = signer != NULL && chain != NULL && list_signer_chain(ssl, signer, proof->authority, chain) &&
                    br_ssl_identify(ssl, chain, NULL, &found);
     _Static_assert(sizeof out->marks == sizeof found.marks, "BR_NOTE_FACTS_MARKS_MAX is twice BR_SSL_CHAIN_MAX");

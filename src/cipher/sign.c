@@ -12,7 +12,7 @@
 
 struct br_signer {
     struct br_ssl ssl; /* without a context, a cipher or a transport */
-    void *key;
+    EVP_PKEY *key;
     uint8_t chain[SIGNER_CHAIN_SIZE_MAX];
     size_t chain_size;
     uint8_t mark[BRUIT_TLS_MARK_SIZE];
@@ -40,7 +40,7 @@ void br_signer_close(struct br_signer *signer)
     if (signer == NULL)
         return;
     signer->ssl.ASN1_TIME_free(signer->ssl.epoch);
-    signer->ssl.OPENSSL_sk_pop_free(signer->ssl.files.roots, signer->ssl.X509_free);
+    br_ssl_free_certificates(&signer->ssl, signer->ssl.files.roots);
     signer->ssl.X509_free(signer->ssl.signer);
     signer->ssl.EVP_PKEY_free(signer->key);
     signer->ssl.CRYPTO_free(signer->crl, "", 0);
@@ -48,7 +48,7 @@ void br_signer_close(struct br_signer *signer)
     signer->ssl.CRYPTO_free(signer, "", 0);
 }
 
-static bool add_to_chain(struct br_signer *signer, const void *certificate)
+static bool add_to_chain(struct br_signer *signer, const X509 *certificate)
 {
     uint8_t *end = signer->chain + signer->chain_size;
     int size = signer->ssl.i2d_X509(certificate, NULL);
@@ -59,15 +59,15 @@ static bool add_to_chain(struct br_signer *signer, const void *certificate)
 }
 
 /* A note carries one certificate: that of the issuer of `crl`, or without one that of our key. */
-static const char *take_chain(struct br_signer *signer, struct bruit_bytes certificates, void *crl)
+static const char *take_chain(struct br_signer *signer, struct bruit_bytes certificates, X509_CRL *crl)
 {
     const struct br_ssl *ssl = &signer->ssl;
-    void *list = br_ssl_read_certificates(ssl, certificates);
+    OPENSSL_STACK *list = br_ssl_read_certificates(ssl, certificates);
     int count = ssl->OPENSSL_sk_num(list), first = 0;
     const char *wrong = NULL;
     BR_ASSERT(signer->chain_size == 0);
     for (; first < count; first++) {
-        void *certificate = ssl->OPENSSL_sk_value(list, first);
+        X509 *certificate = ssl->OPENSSL_sk_value(list, first);
         if ((crl != NULL ? ssl->X509_CRL_verify(crl, ssl->X509_get0_pubkey(certificate))
                          : ssl->X509_check_private_key(certificate, signer->key)) == 1)
             break;
@@ -78,7 +78,7 @@ static const char *take_chain(struct br_signer *signer, struct bruit_bytes certi
                               : "no certificate in the signer's file belongs to the key";
     else if (!add_to_chain(signer, ssl->OPENSSL_sk_value(list, first)))
         wrong = "the signer's certificate is too large";
-    ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
+    br_ssl_free_certificates(ssl, list);
     ssl->ERR_clear_error();
     return wrong;
 }
@@ -86,7 +86,7 @@ static const char *take_chain(struct br_signer *signer, struct bruit_bytes certi
 const char *br_signer_take_key(struct br_signer *signer, struct bruit_bytes certificates, struct bruit_bytes key)
 {
     const struct br_ssl *ssl = &signer->ssl;
-    void *bio = br_ssl_open_pem(ssl, key);
+    BIO *bio = br_ssl_open_pem(ssl, key);
     BR_ASSERT(signer->key == NULL);
     signer->key = bio == NULL ? NULL : ssl->PEM_read_bio_PrivateKey(bio, NULL, NULL, NULL);
     (void)ssl->BIO_free(bio);
@@ -100,10 +100,10 @@ const char *br_signer_take_crl(struct br_signer *signer, struct bruit_bytes cert
     const struct br_ssl *ssl = &signer->ssl;
     const uint8_t *rest = crl.data;
     BR_ASSERT(signer->crl == NULL);
-    void *list = crl.size == 0 ? NULL : ssl->d2i_X509_CRL(NULL, &rest, (long)crl.size);
+    X509_CRL *list = crl.size == 0 ? NULL : ssl->d2i_X509_CRL(NULL, &rest, (long)crl.size);
     bool is_single = rest == crl.data + crl.size;
     if (list == NULL) {
-        void *bio = br_ssl_open_pem(ssl, crl);
+        BIO *bio = br_ssl_open_pem(ssl, crl);
         list = bio == NULL ? NULL : ssl->PEM_read_bio_X509_CRL(bio, NULL, NULL, NULL);
         is_single = br_ssl_count_in_pem(crl, " CRL-----") <= 2 && br_ssl_has_whole_blocks(crl);
         (void)ssl->BIO_free(bio);
@@ -136,7 +136,7 @@ const char *br_signer_sign(const struct br_signer *signer, struct bruit_bytes te
 {
     const struct br_ssl *ssl = &signer->ssl;
     BR_ASSERT(signer->key != NULL);
-    void *context = ssl->EVP_MD_CTX_new();
+    EVP_MD_CTX *context = ssl->EVP_MD_CTX_new();
     *size = BR_SIGNATURE_SIZE_MAX;
     bool is_signed =
         context != NULL &&
@@ -153,7 +153,7 @@ const char *br_signer_trust(struct br_signer *signer, struct bruit_bytes authori
     ssl->files.roots = br_ssl_read_certificates(ssl, authorities);
     if (ssl->OPENSSL_sk_num(ssl->files.roots) < 1)
         return "the file of the old CA has no certificate in PEM, or a damaged one";
-    void *own = ssl->d2i_X509(NULL, &(const uint8_t *){signer->chain}, (long)signer->chain_size);
+    X509 *own = ssl->d2i_X509(NULL, &(const uint8_t *){signer->chain}, (long)signer->chain_size);
     if (own != NULL && ssl->OPENSSL_sk_push(ssl->files.roots, own) > 0)
         return NULL;
     ssl->X509_free(own);
@@ -170,7 +170,7 @@ struct br_signer_label br_signer_label_of(struct br_signer *signer, const struct
 {
     struct br_ssl *ssl = &signer->ssl;
     struct br_signer_label label = {.name = ""};
-    const void *certificate = br_ssl_read_signer(ssl, proof->chain);
+    const X509 *certificate = br_ssl_read_signer(ssl, proof->chain);
     if (certificate != NULL && br_ssl_mark_key(ssl, certificate, label.key)) /* without a name it writes nothing */
         (void)ssl->X509_NAME_get_text_by_NID(ssl->X509_get_subject_name(certificate), NID_COMMON_NAME, label.name,
                                              sizeof label.name);
@@ -179,14 +179,14 @@ struct br_signer_label br_signer_label_of(struct br_signer *signer, const struct
 }
 
 /* Do signatures lead from the first certificate up to `key`? The list may have any order, and foreign certificates. */
-static bool is_below_key(const struct br_ssl *ssl, const void *list, void *key)
+static bool is_below_key(const struct br_ssl *ssl, const OPENSSL_STACK *list, EVP_PKEY *key)
 {
     int count = ssl->OPENSSL_sk_num(list);
     unsigned reached = 1;
     BR_ASSERT(count >= 1 && count <= BR_SSL_CHAIN_MAX);
     for (int round = 0; round < count; round++)
         for (int i = 0; i < count; i++) {
-            void *certificate = ssl->OPENSSL_sk_value(list, i);
+            X509 *certificate = ssl->OPENSSL_sk_value(list, i);
             if (!(reached >> i & 1))
                 continue;
             if (ssl->X509_verify(certificate, key) == 1)
@@ -199,9 +199,9 @@ static bool is_below_key(const struct br_ssl *ssl, const void *list, void *key)
 }
 
 /* A group's host gives its certificate no subject, and the dates of its issuer. */
-static bool is_dated_by_invitation(const struct br_ssl *ssl, const void *chain)
+static bool is_dated_by_invitation(const struct br_ssl *ssl, const OPENSSL_STACK *chain)
 {
-    const void *own = ssl->OPENSSL_sk_value(chain, 0);
+    const X509 *own = ssl->OPENSSL_sk_value(chain, 0);
     bool is_shared = false;
     for (int i = 1; i < ssl->OPENSSL_sk_num(chain); i++)
         is_shared |= br_ssl_seconds_of(ssl, ssl->X509_get0_notBefore(own)) ==
@@ -212,7 +212,7 @@ static bool is_dated_by_invitation(const struct br_ssl *ssl, const void *chain)
 const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem, struct bruit_tls_identity *out)
 {
     const struct br_ssl *ssl = &signer->ssl;
-    void *list = br_ssl_read_certificates(ssl, pem);
+    OPENSSL_STACK *list = br_ssl_read_certificates(ssl, pem);
     const char *wrong = NULL;
     BR_ASSERT(signer->member.names == NULL);
     if (!br_ssl_identify(ssl, list, NULL, &signer->member))
@@ -225,7 +225,7 @@ const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem,
     *out = br_ssl_describe(ssl, &signer->member);
     signer->has_member_of_group = wrong == NULL && is_dated_by_invitation(ssl, list);
     signer->has_issued_member = wrong == NULL && signer->key != NULL && is_below_key(ssl, list, signer->key);
-    ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
+    br_ssl_free_certificates(ssl, list);
     ssl->ERR_clear_error();
     return wrong;
 }
@@ -234,15 +234,16 @@ void br_signer_visit_further_names(struct br_signer *signer, struct bruit_bytes 
                                    void *context)
 {
     const struct br_ssl *ssl = &signer->ssl;
-    void *list = br_ssl_read_certificates(ssl, pem), *first = ssl->OPENSSL_sk_value(list, 0);
-    void *names = first == NULL ? NULL : ssl->X509_get_ext_d2i(first, BR_NID_subject_alt_name, NULL, NULL);
+    OPENSSL_STACK *list = br_ssl_read_certificates(ssl, pem);
+    X509 *first = ssl->OPENSSL_sk_value(list, 0);
+    OPENSSL_STACK *names = first == NULL ? NULL : ssl->X509_get_ext_d2i(first, BR_NID_subject_alt_name, NULL, NULL);
     for (int i = 1, type; i < ssl->OPENSSL_sk_num(names); i++) {
-        const void *value = ssl->GENERAL_NAME_get0_value(ssl->OPENSSL_sk_value(names, i), &type);
+        const ASN1_STRING *value = ssl->GENERAL_NAME_get0_value(ssl->OPENSSL_sk_value(names, i), &type);
         if (type == BR_GEN_DNS || type == BR_GEN_IPADD)
             visit(context, type == BR_GEN_IPADD, br_ssl_bytes_of_string(ssl, value));
     }
     ssl->GENERAL_NAMES_free(names);
-    ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
+    br_ssl_free_certificates(ssl, list);
     ssl->ERR_clear_error();
 }
 
@@ -250,7 +251,7 @@ const char *br_signer_mark_authorities(struct br_signer *signer, struct bruit_by
                                        uint8_t marks[BRUIT_TLS_AUTHORITIES_MAX][BRUIT_TLS_MARK_SIZE], size_t *count)
 {
     const struct br_ssl *ssl = &signer->ssl;
-    void *list = br_ssl_read_certificates(ssl, pem);
+    OPENSSL_STACK *list = br_ssl_read_certificates(ssl, pem);
     const char *wrong = NULL;
     int root_count = 0;
     if (!br_ssl_identify(ssl, list, NULL, &signer->member))
@@ -258,14 +259,14 @@ const char *br_signer_mark_authorities(struct br_signer *signer, struct bruit_by
     else if (br_ssl_describe(ssl, &signer->member).lasts == 0)
         wrong = "this CA has expired: make a new one with \"bruit tls ca -out=new\"";
     for (*count = 0; wrong == NULL && (int)*count < ssl->OPENSSL_sk_num(list); ++*count) {
-        void *certificate = ssl->OPENSSL_sk_value(list, (int)*count);
+        X509 *certificate = ssl->OPENSSL_sk_value(list, (int)*count);
         root_count += ssl->X509_verify(certificate, ssl->X509_get0_pubkey(certificate)) == 1;
         if (ssl->X509_check_ca(certificate) == 0 || !br_ssl_mark_key(ssl, certificate, marks[*count]))
             wrong = "the file has a certificate that is no CA's: give the new ca.pem";
         else if (root_count > 1)
             wrong = "the file has several CAs: give the new one alone";
     }
-    ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
+    br_ssl_free_certificates(ssl, list);
     ssl->ERR_clear_error();
     return wrong;
 }

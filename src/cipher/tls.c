@@ -18,7 +18,7 @@
 
 struct ssl_session {
     const struct br_ssl *ssl;
-    void *connection;
+    SSL *connection;
     bruit_tls_send_fn send;
     void *owner;
     struct bruit_bytes input; /* what OpenSSL has not read yet; empty outside read_session() */
@@ -33,16 +33,16 @@ struct ssl_session {
 /* ---- the transport: a BIO on the engine's own buffers ---- */
 
 /* A BIO's functions get nothing but the BIO. The library is never unloaded, so all providers find the same address. */
-static void *(*_Atomic data_of_bio)(void *);
+static void *(*_Atomic data_of_bio)(BIO *);
 
 /* gcc calls through an atomic pointer with a plain load. An assignment makes the load atomic. */
-static struct ssl_session *session_of(void *bio)
+static struct ssl_session *session_of(BIO *bio)
 {
-    void *(*get_data)(void *) = data_of_bio;
+    void *(*get_data)(BIO *) = data_of_bio;
     return get_data(bio);
 }
 
-static int read_transport(void *bio, char *buffer, int capacity)
+static int read_transport(BIO *bio, char *buffer, int capacity)
 {
     struct ssl_session *session = session_of(bio);
     size_t size = session->input.size < (size_t)capacity ? session->input.size : (size_t)capacity;
@@ -56,14 +56,14 @@ static int read_transport(void *bio, char *buffer, int capacity)
     return (int)size;
 }
 
-static int write_transport(void *bio, const char *bytes, int size)
+static int write_transport(BIO *bio, const char *bytes, int size)
 {
     const struct ssl_session *session = session_of(bio);
     session->ssl->BIO_clear_flags(bio, BIO_RETRY_READ);
     return session->send(session->owner, br_bytes(bytes, (size_t)size)) == 0 ? size : -1;
 }
 
-static long control_transport(void *bio, int command, long number, void *pointer)
+static long control_transport(BIO *bio, int command, long number, void *pointer)
 {
     (void)bio, (void)number, (void)pointer;
     return command == BR_BIO_CTRL_FLUSH;
@@ -216,7 +216,7 @@ static void *open_ssl_session(void *context, bool is_dialler, bruit_tls_send_fn 
     *session = (struct ssl_session){
         .ssl = ssl, .send = send_bytes, .owner = owner, .renewals = ssl->renewals, .is_dialler = is_dialler};
     session->connection = ssl->SSL_new(ssl->files.context);
-    void *bio = session->connection == NULL ? NULL : ssl->BIO_new(ssl->transport);
+    BIO *bio = session->connection == NULL ? NULL : ssl->BIO_new(ssl->transport);
     if (bio == NULL) {
         close_ssl_session(session);
         return NULL;
@@ -334,7 +334,7 @@ bool br_ssl_load(struct br_ssl *ssl)
 }
 
 /* OpenSSL 3 takes longer to parse a certificate than to verify a signature, and thousands of tokens have one signer. */
-void *br_ssl_read_signer(struct br_ssl *ssl, struct bruit_bytes chain)
+X509 *br_ssl_read_signer(struct br_ssl *ssl, struct bruit_bytes chain)
 {
     uint8_t digest[sizeof ssl->signer_digest];
     if (chain.size == 0 || ssl->EVP_Digest(chain.data, chain.size, digest, NULL, ssl->EVP_sha256(), NULL) != 1)
@@ -348,9 +348,9 @@ void *br_ssl_read_signer(struct br_ssl *ssl, struct bruit_bytes chain)
 }
 
 /* ASN1_TIME_set() takes a time_t, whose size on a 32-bit system depends on how the library was built. */
-void *br_ssl_new_epoch(const struct br_ssl *ssl)
+ASN1_TIME *br_ssl_new_epoch(const struct br_ssl *ssl)
 {
-    void *epoch = ssl->ASN1_TIME_new();
+    ASN1_TIME *epoch = ssl->ASN1_TIME_new();
     if (epoch != NULL && ssl->ASN1_TIME_set_string(epoch, "700101000000Z") == 1)
         return epoch;
     ssl->ASN1_TIME_free(epoch);

@@ -56,22 +56,22 @@ const char *br_ssl_verify_text(long error, bool is_ours)
 
 /* ---- identities ---- */
 
-int64_t br_ssl_seconds_of(const struct br_ssl *ssl, const void *moment)
+int64_t br_ssl_seconds_of(const struct br_ssl *ssl, const ASN1_TIME *moment)
 {
     int days = 0, seconds = 0;
     return ssl->ASN1_TIME_diff(&days, &seconds, ssl->epoch, moment) == 1 ? (int64_t)days * 86400 + seconds : 0;
 }
 
-struct bruit_bytes br_ssl_bytes_of_string(const struct br_ssl *ssl, const void *string)
+struct bruit_bytes br_ssl_bytes_of_string(const struct br_ssl *ssl, const ASN1_STRING *string)
 {
     return br_bytes(ssl->ASN1_STRING_get0_data(string), (size_t)ssl->ASN1_STRING_length(string));
 }
 
 /* A point has several encodings, but a key must have one mark: its bans depend on it. So the usual one counts. */
-bool br_ssl_mark_key(const struct br_ssl *ssl, const void *certificate, uint8_t *out)
+bool br_ssl_mark_key(const struct br_ssl *ssl, const X509 *certificate, uint8_t *out)
 {
     struct bruit_bytes shown = br_ssl_bytes_of_string(ssl, ssl->X509_get0_pubkey_bitstr(certificate));
-    void *key = ssl->X509_get0_pubkey(certificate);
+    EVP_PKEY *key = ssl->X509_get0_pubkey(certificate);
     uint8_t *point = NULL;
     if (key == NULL || shown.size == 0 || shown.data[0] == BR_POINT_CONVERSION_UNCOMPRESSED ||
         !ssl->EVP_PKEY_is_a(key, "EC"))
@@ -83,7 +83,7 @@ bool br_ssl_mark_key(const struct br_ssl *ssl, const void *certificate, uint8_t 
     return is_good;
 }
 
-bool br_ssl_mark_serial(const struct br_ssl *ssl, const uint8_t *issuer, const void *serial, uint8_t *out)
+bool br_ssl_mark_serial(const struct br_ssl *ssl, const uint8_t *issuer, const ASN1_INTEGER *serial, uint8_t *out)
 {
     uint8_t text[BRUIT_TLS_MARK_SIZE + SERIAL_SIZE_MAX];
     struct br_writer w;
@@ -97,12 +97,12 @@ bool br_ssl_mark_serial(const struct br_ssl *ssl, const uint8_t *issuer, const v
  * With `buffer` NULL it only counts. Addresses and the common name are no names of a member. Readers of the list tell
  * a URI by its colon, so a name that would pass for the other type is left out.
  */
-static size_t write_names(const struct br_ssl *ssl, const void *list, uint8_t *buffer)
+static size_t write_names(const struct br_ssl *ssl, const OPENSSL_STACK *list, uint8_t *buffer)
 {
     size_t size = 0;
     for (int i = 0; i < ssl->OPENSSL_sk_num(list); i++) {
         int type;
-        const void *value = ssl->GENERAL_NAME_get0_value(ssl->OPENSSL_sk_value(list, i), &type);
+        const ASN1_STRING *value = ssl->GENERAL_NAME_get0_value(ssl->OPENSSL_sk_value(list, i), &type);
         struct bruit_bytes name =
             type == BR_GEN_DNS || type == BR_GEN_URI ? br_ssl_bytes_of_string(ssl, value) : br_bytes(NULL, 0);
         if (name.size == 0 || name.size > UINT8_MAX || size + 1 + name.size > NAMES_SIZE_MAX)
@@ -119,12 +119,12 @@ static size_t write_names(const struct br_ssl *ssl, const void *list, uint8_t *b
 }
 
 /* OpenSSL goes on with another listed certificate of the same key and name when the one that it chose has expired. */
-static int64_t last_expiry(const struct br_ssl *ssl, const void *certificate, const void *roots)
+static int64_t last_expiry(const struct br_ssl *ssl, const X509 *certificate, const OPENSSL_STACK *roots)
 {
     int64_t last = br_ssl_seconds_of(ssl, ssl->X509_get0_notAfter(certificate));
     uint8_t ours[BRUIT_TLS_MARK_SIZE], theirs[BRUIT_TLS_MARK_SIZE];
     for (int i = 0; i < ssl->OPENSSL_sk_num(roots); i++) {
-        const void *root = ssl->OPENSSL_sk_value(roots, i);
+        const X509 *root = ssl->OPENSSL_sk_value(roots, i);
         if (ssl->X509_subject_name_cmp(certificate, root) != 0 || !br_ssl_mark_key(ssl, certificate, ours) ||
             !br_ssl_mark_key(ssl, root, theirs) || memcmp(ours, theirs, sizeof ours) != 0)
             continue;
@@ -134,14 +134,15 @@ static int64_t last_expiry(const struct br_ssl *ssl, const void *certificate, co
     return last;
 }
 
-bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, const void *roots, struct br_ssl_identity *out)
+bool br_ssl_identify(const struct br_ssl *ssl, const OPENSSL_STACK *chain, const OPENSSL_STACK *roots,
+                     struct br_ssl_identity *out)
 {
     int count = ssl->OPENSSL_sk_num(chain);
     *out = (struct br_ssl_identity){.expiry = BR_EXPIRY_NONE};
     if (count < 1 || count > BR_SSL_CHAIN_MAX)
         return false;
     for (int i = 0; i < count; i++, out->marks_size += 2 * (size_t)BRUIT_TLS_MARK_SIZE) {
-        const void *certificate = ssl->OPENSSL_sk_value(chain, i);
+        const X509 *certificate = ssl->OPENSSL_sk_value(chain, i);
         uint8_t issuer[BRUIT_TLS_MARK_SIZE], *mark = out->marks + out->marks_size;
         br_expiry_add(&out->expiry, br_ssl_seconds_of(ssl, ssl->X509_get0_notBefore(certificate)),
                       last_expiry(ssl, certificate, i == 0 ? NULL : roots));
@@ -153,7 +154,7 @@ bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, const void *ro
     out->marks_size -= BRUIT_TLS_MARK_SIZE; /* a root is its key: members may list it with different serial numbers */
     int64_t valid_from = br_ssl_seconds_of(ssl, ssl->X509_get0_notBefore(ssl->OPENSSL_sk_value(chain, 0)));
     out->valid_from = valid_from > 0 ? (uint64_t)valid_from : 0;
-    void *list = ssl->X509_get_ext_d2i(ssl->OPENSSL_sk_value(chain, 0), BR_NID_subject_alt_name, NULL, NULL);
+    OPENSSL_STACK *list = ssl->X509_get_ext_d2i(ssl->OPENSSL_sk_value(chain, 0), BR_NID_subject_alt_name, NULL, NULL);
     out->names = ssl->CRYPTO_zalloc(write_names(ssl, list, NULL) + 1, "", 0);
     if (out->names != NULL)
         out->names_size = write_names(ssl, list, out->names);
@@ -184,7 +185,7 @@ bruit_time br_ssl_authority_lasts(void *context, const uint8_t mark[BRUIT_TLS_MA
 {
     const struct br_ssl *ssl = context;
     for (int i = 0; i < ssl->OPENSSL_sk_num(ssl->files.roots); i++) {
-        const void *listed = ssl->OPENSSL_sk_value(ssl->files.roots, i);
+        const X509 *listed = ssl->OPENSSL_sk_value(ssl->files.roots, i);
         uint8_t key[BRUIT_TLS_MARK_SIZE];
         if (br_ssl_mark_key(ssl, listed, key) && memcmp(key, mark, sizeof key) == 0)
             return time_until_expiry(ssl, last_expiry(ssl, listed, ssl->files.roots));
@@ -193,15 +194,15 @@ bruit_time br_ssl_authority_lasts(void *context, const uint8_t mark[BRUIT_TLS_MA
 }
 
 /* OpenSSL calls an authority unknown if a certificate names another serial number than that of our copy of it. */
-static bool fail_verification(const struct br_ssl *ssl, const void *listed, void *check)
+static bool fail_verification(const struct br_ssl *ssl, const OPENSSL_STACK *listed, X509_STORE_CTX *check)
 {
-    const void *shown = ssl->X509_STORE_CTX_get0_untrusted(check);
+    const OPENSSL_STACK *shown = ssl->X509_STORE_CTX_get0_untrusted(check);
     bool is_unknown = is_unknown_authority(ssl->X509_STORE_CTX_get_error(check));
     for (int i = 0; is_unknown && i < ssl->OPENSSL_sk_num(shown) && i < BR_SSL_CHAIN_MAX; i++) {
-        void *certificate = ssl->OPENSSL_sk_value(shown, i);
+        X509 *certificate = ssl->OPENSSL_sk_value(shown, i);
         bool has_issuer = false, has_other_copy = false;
         for (int k = 0; k < ssl->OPENSSL_sk_num(listed); k++) {
-            void *copy = ssl->OPENSSL_sk_value(listed, k);
+            X509 *copy = ssl->OPENSSL_sk_value(listed, k);
             int error = ssl->X509_check_issued(copy, certificate);
             has_issuer |= error == 0;
             has_other_copy |= error == BR_X509_V_ERR_AKID_ISSUER_SERIAL_MISMATCH &&
@@ -217,9 +218,11 @@ static bool fail_verification(const struct br_ssl *ssl, const void *listed, void
  * Verifies the certificate of `check` by its parameters, but with other stacks. After success `check` has the chain.
  * Returns 0, or an X509_V_ERR.
  */
-static int verify_up_to(const struct br_ssl *ssl, void *trusted, void *untrusted, void *check)
+static int verify_up_to(const struct br_ssl *ssl, OPENSSL_STACK *trusted, OPENSSL_STACK *untrusted,
+                        X509_STORE_CTX *check)
 {
-    void *own = ssl->X509_STORE_CTX_new(), *chain = NULL;
+    X509_STORE_CTX *own = ssl->X509_STORE_CTX_new();
+    OPENSSL_STACK *chain = NULL;
     int error = 0;
     if (own != NULL && ssl->X509_STORE_CTX_init(own, NULL, ssl->X509_STORE_CTX_get0_cert(check), untrusted) == 1 &&
         ssl->X509_VERIFY_PARAM_set1(ssl->X509_STORE_CTX_get0_param(own), ssl->X509_STORE_CTX_get0_param(check)) == 1 &&
@@ -241,12 +244,12 @@ static int verify_up_to(const struct br_ssl *ssl, void *trusted, void *untrusted
  * members, who would then disagree on whom a CRL lists and on when a chain expires. Ours only stand in for a missing
  * or invalid one.
  */
-static bool verify_up_to_root(const struct br_ssl *ssl, const void *listed, void *check)
+static bool verify_up_to_root(const struct br_ssl *ssl, const OPENSSL_STACK *listed, X509_STORE_CTX *check)
 {
-    void *roots = ssl->OPENSSL_sk_new_null();
+    OPENSSL_STACK *roots = ssl->OPENSSL_sk_new_null();
     bool is_good = roots != NULL;
     for (int i = 0; i < ssl->OPENSSL_sk_num(listed) && is_good; i++) {
-        void *one = ssl->OPENSSL_sk_value(listed, i);
+        X509 *one = ssl->OPENSSL_sk_value(listed, i);
         is_good = ssl->X509_self_signed(one, 0) != 1 || ssl->OPENSSL_sk_push(roots, one) > 0;
     }
     is_good = is_good && verify_up_to(ssl, roots, ssl->X509_STORE_CTX_get0_untrusted(check), check) == 0;
@@ -254,7 +257,7 @@ static bool verify_up_to_root(const struct br_ssl *ssl, const void *listed, void
     return is_good || ssl->X509_verify_cert(check) == 1;
 }
 
-static bool push_all(const struct br_ssl *ssl, void *to, const void *from)
+static bool push_all(const struct br_ssl *ssl, OPENSSL_STACK *to, const OPENSSL_STACK *from)
 {
     for (int i = 0; i < ssl->OPENSSL_sk_num(from); i++)
         if (ssl->OPENSSL_sk_push(to, ssl->OPENSSL_sk_value(from, i)) <= 0)
@@ -263,9 +266,9 @@ static bool push_all(const struct br_ssl *ssl, void *to, const void *from)
 }
 
 /* As for a root, the shown intermediates come first, and then our copies. The result replaces the error of `check`. */
-static bool verify_up_to_anchor(const struct br_ssl *ssl, const struct br_ssl_files *files, void *check)
+static bool verify_up_to_anchor(const struct br_ssl *ssl, const struct br_ssl_files *files, X509_STORE_CTX *check)
 {
-    void *shown = ssl->X509_STORE_CTX_get0_untrusted(check), *both = ssl->OPENSSL_sk_new_null();
+    OPENSSL_STACK *shown = ssl->X509_STORE_CTX_get0_untrusted(check), *both = ssl->OPENSSL_sk_new_null();
     int error = verify_up_to(ssl, files->anchors, shown, check);
     if (error != 0 && both != NULL && push_all(ssl, both, files->roots) && push_all(ssl, both, shown))
         error = verify_up_to(ssl, files->anchors, both, check);
@@ -275,7 +278,7 @@ static bool verify_up_to_anchor(const struct br_ssl *ssl, const struct br_ssl_fi
 }
 
 /* A chain that reaches a root goes all the way, so that the root's CRL counts against each certificate in it. */
-static bool verify_as_shown(const struct br_ssl *ssl, const struct br_ssl_files *files, void *check)
+static bool verify_as_shown(const struct br_ssl *ssl, const struct br_ssl_files *files, X509_STORE_CTX *check)
 {
     if (verify_up_to_root(ssl, files->roots, check))
         return true;
@@ -285,7 +288,7 @@ static bool verify_as_shown(const struct br_ssl *ssl, const struct br_ssl_files 
 }
 
 /* Whoever steals a key that can issue certificates makes new members with it, which no ban of that key keeps out. */
-static bool verify_member(const struct br_ssl *ssl, const struct br_ssl_files *files, void *check)
+static bool verify_member(const struct br_ssl *ssl, const struct br_ssl_files *files, X509_STORE_CTX *check)
 {
     if (ssl->X509_check_ca(ssl->X509_STORE_CTX_get0_cert(check)) == 0)
         return verify_as_shown(ssl, files, check);
@@ -293,18 +296,18 @@ static bool verify_member(const struct br_ssl *ssl, const struct br_ssl_files *f
     return false;
 }
 
-static int verify_in_handshake(void *check, void *context)
+static int verify_in_handshake(X509_STORE_CTX *check, void *context)
 {
     const struct br_ssl *ssl = context;
     return verify_member(ssl, &ssl->files, check);
 }
 
 /* Verifies the first of `certificates` for a purpose. Returns 0, or an X509_V_ERR. */
-static int verify_chain(const struct br_ssl *ssl, const struct br_ssl_files *files, void *certificates, int purpose,
-                        int level, struct br_ssl_identity *out)
+static int verify_chain(const struct br_ssl *ssl, const struct br_ssl_files *files, OPENSSL_STACK *certificates,
+                        int purpose, int level, struct br_ssl_identity *out)
 {
     int error = BR_X509_V_ERR_UNSPECIFIED;
-    void *check = ssl->X509_STORE_CTX_new();
+    X509_STORE_CTX *check = ssl->X509_STORE_CTX_new();
     if (check != NULL && ssl->OPENSSL_sk_num(certificates) > 0 &&
         ssl->X509_STORE_CTX_init(check, ssl->SSL_CTX_get_cert_store(files->context),
                                  ssl->OPENSSL_sk_value(certificates, 0), certificates) == 1 &&
@@ -319,11 +322,11 @@ static int verify_chain(const struct br_ssl *ssl, const struct br_ssl_files *fil
     return error;
 }
 
-bool br_ssl_verify_peer(const struct br_ssl *ssl, const void *connection, bool is_dialler, struct br_ssl_identity *out)
+bool br_ssl_verify_peer(const struct br_ssl *ssl, const SSL *connection, bool is_dialler, struct br_ssl_identity *out)
 {
     /* For an acceptor, `shown` lacks the peer's own certificate. */
-    void *shown = ssl->SSL_get_peer_cert_chain(connection), *chain = ssl->OPENSSL_sk_new_null();
-    void *leaf = ssl->OPENSSL_sk_value(ssl->SSL_get0_verified_chain(connection), 0);
+    OPENSSL_STACK *shown = ssl->SSL_get_peer_cert_chain(connection), *chain = ssl->OPENSSL_sk_new_null();
+    X509 *leaf = ssl->OPENSSL_sk_value(ssl->SSL_get0_verified_chain(connection), 0);
     bool is_good = chain != NULL && leaf != NULL && ssl->OPENSSL_sk_push(chain, leaf) > 0 &&
                    push_all(ssl, chain, shown);
     int purpose = is_dialler ? BR_X509_PURPOSE_SSL_SERVER : BR_X509_PURPOSE_SSL_CLIENT;
@@ -343,12 +346,19 @@ static int refuse_password(char *buffer, int size, int is_writing, void *context
     return -1;
 }
 
-void *br_ssl_open_pem(const struct br_ssl *ssl, struct bruit_bytes pem)
+BIO *br_ssl_open_pem(const struct br_ssl *ssl, struct bruit_bytes pem)
 {
     return pem.size == 0 || pem.size > INT_MAX ? NULL : ssl->BIO_new_mem_buf(pem.data, (int)pem.size);
 }
 
-bool br_ssl_has_second_leaf(const struct br_ssl *ssl, const void *chain)
+void br_ssl_free_certificates(const struct br_ssl *ssl, OPENSSL_STACK *list)
+{
+    for (int i = 0; i < ssl->OPENSSL_sk_num(list); i++)
+        ssl->X509_free(ssl->OPENSSL_sk_value(list, i));
+    ssl->OPENSSL_sk_free(list);
+}
+
+bool br_ssl_has_second_leaf(const struct br_ssl *ssl, const OPENSSL_STACK *chain)
 {
     int leaves = 0;
     for (int i = 0; i < ssl->OPENSSL_sk_num(chain); i++)
@@ -357,9 +367,11 @@ bool br_ssl_has_second_leaf(const struct br_ssl *ssl, const void *chain)
 }
 
 /* A part of the authorities would end the revocations of the others. */
-void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem)
+OPENSSL_STACK *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem)
 {
-    void *bio = br_ssl_open_pem(ssl, pem), *list = ssl->OPENSSL_sk_new_null(), *one = NULL;
+    BIO *bio = br_ssl_open_pem(ssl, pem);
+    OPENSSL_STACK *list = ssl->OPENSSL_sk_new_null();
+    X509 *one = NULL;
     ssl->ERR_clear_error();
     while (bio != NULL && list != NULL && (one = ssl->PEM_read_bio_X509(bio, NULL, refuse_password, NULL)) != NULL &&
            ssl->OPENSSL_sk_push(list, one) > 0)
@@ -369,7 +381,7 @@ void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem)
     (void)ssl->BIO_free(bio);
     if (pem.size == 0 || (is_at_end && br_ssl_has_whole_blocks(pem)))
         return list;
-    ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
+    br_ssl_free_certificates(ssl, list);
     return NULL;
 }
 
@@ -377,7 +389,7 @@ void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem)
  * P-384 takes four times as long as the other two, so a stranger must not be able to choose it. OpenSSL refuses a whole
  * list if it lacks one group, and the FIPS provider of 3.5 lacks X25519.
  */
-static bool choose_groups(const struct br_ssl *ssl, void *context)
+static bool choose_groups(const struct br_ssl *ssl, SSL_CTX *context)
 {
     char lists[][sizeof "X25519:P-256"] = {"X25519:P-256", "P-256", "X25519", "P-384"};
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++)
@@ -386,7 +398,7 @@ static bool choose_groups(const struct br_ssl *ssl, void *context)
     return false;
 }
 
-static bool set_up_context(struct br_ssl *ssl, void *context)
+static bool set_up_context(struct br_ssl *ssl, SSL_CTX *context)
 {
     /* These four return values, not errors. */
     (void)ssl->SSL_CTX_ctrl(context, BR_SSL_CTRL_MODE, BR_SSL_MODE_RELEASE_BUFFERS | BR_SSL_MODE_NO_AUTO_CHAIN, NULL);
@@ -402,20 +414,20 @@ static bool set_up_context(struct br_ssl *ssl, void *context)
            ssl->SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384") == 1;
 }
 
-bool br_ssl_has_key(const struct br_ssl *ssl, const void *certificate, const uint8_t *key)
+bool br_ssl_has_key(const struct br_ssl *ssl, const X509 *certificate, const uint8_t *key)
 {
     uint8_t mark[BRUIT_TLS_MARK_SIZE];
     return br_ssl_mark_key(ssl, certificate, mark) && memcmp(mark, key, sizeof mark) == 0;
 }
 
 /* The listed certificate of another key that has signed this one, or NULL. */
-void *br_ssl_find_listed_issuer(const struct br_ssl *ssl, const void *listed, void *certificate)
+X509 *br_ssl_find_listed_issuer(const struct br_ssl *ssl, const OPENSSL_STACK *listed, X509 *certificate)
 {
     uint8_t own[BRUIT_TLS_MARK_SIZE];
     if (ssl->X509_self_signed(certificate, 0) == 1 || !br_ssl_mark_key(ssl, certificate, own))
         return NULL;
     for (int i = 0; i < ssl->OPENSSL_sk_num(listed); i++) {
-        void *other = ssl->OPENSSL_sk_value(listed, i);
+        X509 *other = ssl->OPENSSL_sk_value(listed, i);
         if (!br_ssl_has_key(ssl, other, own) && ssl->X509_verify(certificate, ssl->X509_get0_pubkey(other)) == 1)
             return other;
     }
@@ -427,7 +439,7 @@ static bool find_anchors(const struct br_ssl *ssl, struct br_ssl_files *files)
 {
     files->anchors = ssl->OPENSSL_sk_new_null();
     for (int i = 0; i < ssl->OPENSSL_sk_num(files->roots) && files->anchors != NULL; i++) {
-        void *one = ssl->OPENSSL_sk_value(files->roots, i);
+        X509 *one = ssl->OPENSSL_sk_value(files->roots, i);
         if (ssl->X509_self_signed(one, 0) != 1 && br_ssl_find_listed_issuer(ssl, files->roots, one) == NULL &&
             ssl->OPENSSL_sk_push(files->anchors, one) <= 0)
             return false;
@@ -439,13 +451,13 @@ static bool find_anchors(const struct br_ssl *ssl, struct br_ssl_files *files)
 static const char *trust_authorities(const struct br_ssl *ssl, struct br_ssl_files *files)
 {
     int count = ssl->OPENSSL_sk_num(files->roots);
-    void *store = ssl->SSL_CTX_get_cert_store(files->context);
+    X509_STORE *store = ssl->SSL_CTX_get_cert_store(files->context);
     if (files->roots == NULL)
         return "the file of authorities is damaged or cut short";
     if (count < 1 || count > BRUIT_TLS_AUTHORITIES_MAX)
         return "the file of authorities needs 1 to 16 certificates in PEM";
     for (int i = 0; i < count; i++) {
-        void *root = ssl->OPENSSL_sk_value(files->roots, i);
+        X509 *root = ssl->OPENSSL_sk_value(files->roots, i);
         uint8_t *mark = files->authorities + files->authorities_size, *first = files->authorities;
         if (ssl->X509_check_ca(root) == 0 && ssl->X509_self_signed(root, 0) != 1)
             return "the file of authorities has a certificate that is no authority, such as a member's: take it out";
@@ -458,7 +470,8 @@ static const char *trust_authorities(const struct br_ssl *ssl, struct br_ssl_fil
     return find_anchors(ssl, files) ? NULL : "out of memory";
 }
 
-static const char *take_own_certificate(const struct br_ssl *ssl, void *chain, void *key, struct br_ssl_files *files)
+static const char *take_own_certificate(const struct br_ssl *ssl, OPENSSL_STACK *chain, EVP_PKEY *key,
+                                        struct br_ssl_files *files)
 {
     if (chain == NULL)
         return "the file of our certificate is damaged or cut short";
@@ -473,7 +486,7 @@ static const char *take_own_certificate(const struct br_ssl *ssl, void *chain, v
         error = verify_chain(ssl, files, chain, BR_X509_PURPOSE_SSL_SERVER, 0, &files->self);
     if (error != 0)
         return br_ssl_verify_text(error, true);
-    void *intermediates = ssl->OPENSSL_sk_new_null();
+    OPENSSL_STACK *intermediates = ssl->OPENSSL_sk_new_null();
     bool is_taken = intermediates != NULL;
     for (int i = 1; i < ssl->OPENSSL_sk_num(chain) && is_taken; i++)
         is_taken = ssl->OPENSSL_sk_push(intermediates, ssl->OPENSSL_sk_value(chain, i)) > 0;
@@ -485,9 +498,9 @@ static const char *take_own_certificate(const struct br_ssl *ssl, void *chain, v
 
 int br_ssl_read_files(struct br_ssl *ssl, const struct bruit_tls_pem *pem, struct br_ssl_files *out, const char **why)
 {
-    void *chain = br_ssl_read_certificates(ssl, pem->certificate);
-    void *bio = br_ssl_open_pem(ssl, pem->key);
-    void *key = bio == NULL ? NULL : ssl->PEM_read_bio_PrivateKey(bio, NULL, refuse_password, NULL);
+    OPENSSL_STACK *chain = br_ssl_read_certificates(ssl, pem->certificate);
+    BIO *bio = br_ssl_open_pem(ssl, pem->key);
+    EVP_PKEY *key = bio == NULL ? NULL : ssl->PEM_read_bio_PrivateKey(bio, NULL, refuse_password, NULL);
     *out = (struct br_ssl_files){.context = ssl->SSL_CTX_new(ssl->TLS_method()),
                                  .roots = br_ssl_read_certificates(ssl, pem->authorities)};
     *why = out->context != NULL && set_up_context(ssl, out->context) ? br_ssl_find_skipped_blocks(pem->authorities)
@@ -500,7 +513,7 @@ int br_ssl_read_files(struct br_ssl *ssl, const struct bruit_tls_pem *pem, struc
         *why = take_own_certificate(ssl, chain, key, out);
     (void)ssl->BIO_free(bio);
     ssl->EVP_PKEY_free(key);
-    ssl->OPENSSL_sk_pop_free(chain, ssl->X509_free);
+    br_ssl_free_certificates(ssl, chain);
     ssl->ERR_clear_error();
     if (*why == NULL)
         return 0;
@@ -512,7 +525,7 @@ void br_ssl_free_files(const struct br_ssl *ssl, struct br_ssl_files *files)
 {
     ssl->SSL_CTX_free(files->context);
     ssl->OPENSSL_sk_free(files->anchors);
-    ssl->OPENSSL_sk_pop_free(files->roots, ssl->X509_free);
+    br_ssl_free_certificates(ssl, files->roots);
     ssl->CRYPTO_free(files->self.names, "", 0);
     *files = (struct br_ssl_files){0};
 }

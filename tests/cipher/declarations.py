@@ -25,16 +25,17 @@ PRELUDE = """
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include "cipher/types.h"
 using namespace std;
-struct evp_cipher; struct evp_context;
 
 /* Does our type `A` stand for OpenSSL's `B`? Numbers must have the same type. */
 template <class A, class B> struct fits : is_same<A, B> {};
-/* A pointer to void or to an opaque struct of ours stands for any pointer. Others must point to what fits. */
-template <class A> constexpr bool is_opaque = is_void_v<A> || is_same_v<A, evp_cipher> || is_same_v<A, evp_context>;
-template <class A, class B> struct fits<A *, B *>
-    : disjunction<bool_constant<is_opaque<remove_cv_t<A>>>, fits<remove_cv_t<A>, remove_cv_t<B>>> {};
-template <> struct fits<const char *, const unsigned char *> : true_type {};
+/* Pointers must point to what fits. OpenSSL's releases differ in `const`. */
+template <class A, class B> struct fits<A *, B *> : fits<remove_cv_t<A>, remove_cv_t<B>> {};
+template <> struct fits<void, pem_password_cb> : true_type {}; /* where we always pass NULL */
+template <> struct fits<OPENSSL_STACK, STACK_OF(X509)> : true_type {};
+template <> struct fits<OPENSSL_STACK, STACK_OF(X509_REVOKED)> : true_type {};
+template <> struct fits<OPENSSL_STACK, STACK_OF(GENERAL_NAME)> : true_type {};
 template <class... T> struct list;
 template <class A, class... As, class B, class... Bs> struct fits<list<A, As...>, list<B, Bs...>>
     : conjunction<fits<A, B>, fits<list<As...>, list<Bs...>>> {};
@@ -44,7 +45,8 @@ template <class R, class... As, class S, class... Bs> struct fits<R(As..., ...),
     : fits<list<R, As...>, list<S, Bs...>> {};
 
 /* The comparison can fail. */
-static_assert(fits<int(void *, const uint8_t **), int(X509 *, const unsigned char **)>::value);
+static_assert(fits<int(const X509 *, const uint8_t **), int(X509 *, const unsigned char **)>::value);
+static_assert(!fits<int(EVP_PKEY *), int(X509 *)>::value && !fits<int(void *), int(X509 *)>::value);
 static_assert(!fits<int(int), int(long)>::value && !fits<int(int), int(unsigned)>::value);
 static_assert(!fits<int(int), int(int, int)>::value && !fits<int(int), int(int, ...)>::value);
 static_assert(!fits<int(void *), int(long)>::value && !fits<void(), int()>::value);
@@ -87,7 +89,7 @@ def main() -> int:
     if not any('"SSL_read"' in check for check in checks) or not any('"X509_sign"' in check for check in checks):
         sys.exit("the lists of functions have moved: correct FILES")
     command = [os.environ.get("CXX", "c++"), "-std=c++17", "-fsyntax-only", "-Werror=deprecated-declarations",
-               *sys.argv[1:], "-x", "c++", "-"]
+               f"-I{SOURCES}", *sys.argv[1:], "-x", "c++", "-"]
     status = subprocess.run(command, input="\n".join([PRELUDE, *types, *checks]), text=True, check=False).returncode
     print(f"{len(checks)} declarations: {'some differ' if status else 'all match'}")
     return status

@@ -2,6 +2,7 @@
 #include "agent/invitation/issue.h"
 
 #include "base/bytes.h"
+#include "cipher/types.h"
 #include "driver/disk/library.h"
 #include "text/libc.h"
 
@@ -18,57 +19,57 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Declared here, so the build needs no OpenSSL. Its objects are all `void *`. */
-#define CRYPTO_FUNCTIONS(X)                                                                      \
-    X(void *, EVP_PKEY_Q_keygen, (void *, const char *, const char *, ...))                      \
-    X(void, EVP_PKEY_free, (void *))                                                             \
-    X(void *, PEM_read_X509, (FILE *, void *, void *, void *))                                   \
-    X(void *, PEM_read_PrivateKey, (FILE *, void *, void *, void *))                             \
-    X(int, PEM_write_X509, (FILE *, void *))                                                     \
-    X(int, PEM_write_PrivateKey, (FILE *, void *, void *, void *, int, void *, void *))          \
-    X(int, ASN1_INTEGER_set_uint64, (void *, uint64_t))                                          \
-    X(int, ASN1_TIME_diff, (int *, int *, const void *, const void *))                           \
-    X(void, ASN1_TIME_free, (void *))                                                            \
-    X(void *, d2i_X509, (void **, const uint8_t **, long))                                       \
-    X(char *, X509_NAME_oneline, (const void *, char *, int))                                    \
-    X(void *, X509_new, (void))                                                                  \
-    X(void, X509_free, (void *))                                                                 \
-    X(int, X509_check_ca, (void *))                                                              \
-    X(int, X509_check_issued, (void *, void *))                                                  \
-    X(int, X509_check_private_key, (void *, void *))                                             \
-    X(int, X509_set_version, (void *, long))                                                     \
-    X(int, X509_set_pubkey, (void *, void *))                                                    \
-    X(int, X509_set_issuer_name, (void *, void *))                                               \
-    X(void *, X509_get_subject_name, (void *))                                                   \
-    X(void *, X509_get_serialNumber, (void *))                                                   \
-    X(void *, X509_getm_notBefore, (void *))                                                     \
-    X(void *, X509_getm_notAfter, (void *))                                                      \
-    X(int, X509_set1_notBefore, (void *, const void *))                                          \
-    X(int, X509_set1_notAfter, (void *, const void *))                                           \
-    X(void *, X509_time_adj_ex, (void *, int, long, void *))                                     \
-    X(int, X509_NAME_add_entry_by_txt, (void *, const char *, int, const char *, int, int, int)) \
-    X(void, X509V3_set_ctx, (void *, void *, void *, void *, void *, int))                       \
-    X(void *, X509V3_EXT_nconf, (void *, void *, const char *, const char *))                    \
-    X(int, X509_add_ext, (void *, void *, int))                                                  \
-    X(void, X509_EXTENSION_free, (void *))                                                       \
-    X(int, EVP_PKEY_get_bn_param, (const void *, const char *, void **))                         \
-    X(int, EVP_PKEY_get_raw_private_key, (const void *, uint8_t *, size_t *))                    \
-    X(int, BN_num_bits, (const void *))                                                          \
-    X(int, BN_bn2binpad, (const void *, uint8_t *, int))                                         \
-    X(void, BN_clear_free, (void *))                                                             \
-    X(const void *, EVP_sha512, (void))                                                          \
-    X(void *, HMAC, (const void *, const void *, int, const char *, size_t, void *, void *))     \
-    X(void *, d2i_AutoPrivateKey, (void **, const uint8_t **, long))                             \
-    X(void *, X509_CRL_new, (void))                                                              \
-    X(void, X509_CRL_free, (void *))                                                             \
-    X(int, X509_CRL_set_issuer_name, (void *, const void *))                                     \
-    X(int, X509_CRL_set1_lastUpdate, (void *, const void *))                                     \
-    X(int, X509_CRL_add0_revoked, (void *, void *))                                              \
-    X(int, X509_CRL_sign, (void *, void *, const void *))                                        \
-    X(void *, d2i_X509_REVOKED, (void **, const uint8_t **, long))                               \
-    X(void, X509_REVOKED_free, (void *))                                                         \
-    X(int, PEM_write_X509_CRL, (FILE *, const void *))                                           \
-    X(int, X509_sign, (void *, void *, const void *))
+/* Declared here, so the build needs no OpenSSL. */
+#define CRYPTO_FUNCTIONS(X)                                                                                            \
+    X(EVP_PKEY *, EVP_PKEY_Q_keygen, (OSSL_LIB_CTX *, const char *, const char *, ...))                                \
+    X(void, EVP_PKEY_free, (EVP_PKEY *))                                                                               \
+    X(X509 *, PEM_read_X509, (FILE *, X509 **, void *, void *))                                                        \
+    X(EVP_PKEY *, PEM_read_PrivateKey, (FILE *, EVP_PKEY **, void *, void *))                                          \
+    X(int, PEM_write_X509, (FILE *, const X509 *))                                                                     \
+    X(int, PEM_write_PrivateKey, (FILE *, const EVP_PKEY *, const EVP_CIPHER *, const uint8_t *, int, void *, void *)) \
+    X(int, ASN1_INTEGER_set_uint64, (ASN1_INTEGER *, uint64_t))                                                        \
+    X(int, ASN1_TIME_diff, (int *, int *, const ASN1_TIME *, const ASN1_TIME *))                                       \
+    X(void, ASN1_TIME_free, (ASN1_TIME *))                                                                             \
+    X(X509 *, d2i_X509, (X509 **, const uint8_t **, long))                                                             \
+    X(char *, X509_NAME_oneline, (const X509_NAME *, char *, int))                                                     \
+    X(X509 *, X509_new, (void))                                                                                        \
+    X(void, X509_free, (X509 *))                                                                                       \
+    X(int, X509_check_ca, (X509 *))                                                                                    \
+    X(int, X509_check_issued, (X509 *, X509 *))                                                                        \
+    X(int, X509_check_private_key, (const X509 *, const EVP_PKEY *))                                                   \
+    X(int, X509_set_version, (X509 *, long))                                                                           \
+    X(int, X509_set_pubkey, (X509 *, EVP_PKEY *))                                                                      \
+    X(int, X509_set_issuer_name, (X509 *, const X509_NAME *))                                                          \
+    X(X509_NAME *, X509_get_subject_name, (const X509 *))                                                              \
+    X(ASN1_INTEGER *, X509_get_serialNumber, (X509 *))                                                                 \
+    X(ASN1_TIME *, X509_getm_notBefore, (const X509 *))                                                                \
+    X(ASN1_TIME *, X509_getm_notAfter, (const X509 *))                                                                 \
+    X(int, X509_set1_notBefore, (X509 *, const ASN1_TIME *))                                                           \
+    X(int, X509_set1_notAfter, (X509 *, const ASN1_TIME *))                                                            \
+    X(ASN1_TIME *, X509_time_adj_ex, (ASN1_TIME *, int, long, time_t *))                                               \
+    X(int, X509_NAME_add_entry_by_txt, (X509_NAME *, const char *, int, const uint8_t *, int, int, int))               \
+    X(void, X509V3_set_ctx, (X509V3_CTX *, X509 *, X509 *, X509_REQ *, X509_CRL *, int))                               \
+    X(X509_EXTENSION *, X509V3_EXT_nconf, (CONF *, X509V3_CTX *, const char *, const char *))                          \
+    X(int, X509_add_ext, (X509 *, X509_EXTENSION *, int))                                                              \
+    X(void, X509_EXTENSION_free, (X509_EXTENSION *))                                                                   \
+    X(int, EVP_PKEY_get_bn_param, (const EVP_PKEY *, const char *, BIGNUM **))                                         \
+    X(int, EVP_PKEY_get_raw_private_key, (const EVP_PKEY *, uint8_t *, size_t *))                                      \
+    X(int, BN_num_bits, (const BIGNUM *))                                                                              \
+    X(int, BN_bn2binpad, (const BIGNUM *, uint8_t *, int))                                                             \
+    X(void, BN_clear_free, (BIGNUM *))                                                                                 \
+    X(const EVP_MD *, EVP_sha512, (void))                                                                              \
+    X(uint8_t *, HMAC, (const EVP_MD *, const void *, int, const uint8_t *, size_t, uint8_t *, unsigned *))            \
+    X(EVP_PKEY *, d2i_AutoPrivateKey, (EVP_PKEY **, const uint8_t **, long))                                           \
+    X(X509_CRL *, X509_CRL_new, (void))                                                                                \
+    X(void, X509_CRL_free, (X509_CRL *))                                                                               \
+    X(int, X509_CRL_set_issuer_name, (X509_CRL *, const X509_NAME *))                                                  \
+    X(int, X509_CRL_set1_lastUpdate, (X509_CRL *, const ASN1_TIME *))                                                  \
+    X(int, X509_CRL_add0_revoked, (X509_CRL *, X509_REVOKED *))                                                        \
+    X(int, X509_CRL_sign, (X509_CRL *, EVP_PKEY *, const EVP_MD *))                                                    \
+    X(X509_REVOKED *, d2i_X509_REVOKED, (X509_REVOKED **, const uint8_t **, long))                                     \
+    X(void, X509_REVOKED_free, (X509_REVOKED *))                                                                       \
+    X(int, PEM_write_X509_CRL, (FILE *, const X509_CRL *))                                                             \
+    X(int, X509_sign, (X509 *, EVP_PKEY *, const EVP_MD *))
 
 /* Constants of OpenSSL's headers, which are part of its ABI. */
 #define VERSION_3 2
@@ -91,8 +92,9 @@ static struct libcrypto {
 } crypto;
 
 struct key_pair {
-    void *certificate, *key;
-    void *above[INTERMEDIATES_MAX]; /* the intermediates that follow the certificate in its file */
+    X509 *certificate;
+    EVP_PKEY *key;
+    X509 *above[INTERMEDIATES_MAX]; /* the intermediates that follow the certificate in its file */
 };
 
 __attribute__((format(printf, 2, 3))) static bool refuse(struct br_issue *issue, const char *format, ...)
@@ -242,7 +244,7 @@ bool br_issue_name_subject(struct bruit_bytes certificate, char out[BR_WHY_MAX])
 {
     struct br_issue issue;
     const uint8_t *rest = certificate.data;
-    void *parsed = load_libcrypto(&issue) ? crypto.d2i_X509(NULL, &rest, (long)certificate.size) : NULL;
+    X509 *parsed = load_libcrypto(&issue) ? crypto.d2i_X509(NULL, &rest, (long)certificate.size) : NULL;
     if (parsed == NULL)
         return false;
     bool is_named = crypto.X509_NAME_oneline(crypto.X509_get_subject_name(parsed), out, BR_WHY_MAX) != NULL;
@@ -263,7 +265,7 @@ static FILE *open_input(struct br_issue *issue, const char *path)
     return file;
 }
 
-static bool outlasts(void *one, void *other)
+static bool outlasts(X509 *one, X509 *other)
 {
     int days = 0, seconds = 0;
     return crypto.ASN1_TIME_diff(&days, &seconds, crypto.X509_getm_notAfter(other), crypto.X509_getm_notAfter(one)) &&
@@ -271,10 +273,10 @@ static bool outlasts(void *one, void *other)
 }
 
 /* Returns the longest-lived authority in the file that has issued `issued`, or without that has `key`; or NULL. */
-static void *find_authority(FILE *file, void *issued, void *key)
+static X509 *find_authority(FILE *file, X509 *issued, EVP_PKEY *key)
 {
-    void *best = NULL;
-    for (void *one; (one = crypto.PEM_read_X509(file, NULL, NULL, NULL)) != NULL;) {
+    X509 *best = NULL;
+    for (X509 *one; (one = crypto.PEM_read_X509(file, NULL, NULL, NULL)) != NULL;) {
         bool is_better =
             crypto.X509_check_ca(one) == 1 && (best == NULL || outlasts(one, best)) &&
             (issued != NULL ? crypto.X509_check_issued(one, issued) == 0 : crypto.X509_check_private_key(one, key));
@@ -285,7 +287,7 @@ static void *find_authority(FILE *file, void *issued, void *key)
 }
 
 /* A certificate is good only while its whole chain is. The days become 0 if this authority has expired. */
-static void end_with_authority(struct br_issue *issue, void *authority)
+static void end_with_authority(struct br_issue *issue, X509 *authority)
 {
     int days = 0, seconds = 0;
     (void)crypto.ASN1_TIME_diff(&days, &seconds, NULL, crypto.X509_getm_notAfter(authority));
@@ -296,9 +298,9 @@ static void end_with_authority(struct br_issue *issue, void *authority)
 }
 
 /* A peer may trust only the root, so a member must show the certificates between. */
-static void find_intermediates(struct br_issue *issue, FILE *file, void *key, struct key_pair *own)
+static void find_intermediates(struct br_issue *issue, FILE *file, EVP_PKEY *key, struct key_pair *own)
 {
-    void *last = NULL;
+    X509 *last = NULL;
     for (size_t count = 0; fseek(file, 0, SEEK_SET) == 0; own->above[count++] = last) {
         last = find_authority(file, last, key);
         if (last != NULL)
@@ -334,9 +336,9 @@ static bool read_authority(struct br_issue *issue, struct key_pair *out, struct 
 /* ---- a group's CA ---- */
 
 /* Writes the secret number of a key, which its file's format and password do not alter. Returns its size, or 0. */
-static size_t read_secret(const void *key, uint8_t out[SECRET_SIZE_MAX])
+static size_t read_secret(const EVP_PKEY *key, uint8_t out[SECRET_SIZE_MAX])
 {
-    void *number = NULL;
+    BIGNUM *number = NULL;
     size_t size = SECRET_SIZE_MAX;
     if (crypto.EVP_PKEY_get_bn_param(key, "priv", &number) != 1 && crypto.EVP_PKEY_get_bn_param(key, "d", &number) != 1)
         return crypto.EVP_PKEY_get_raw_private_key(key, out, &size) == 1 ? size : 0;
@@ -347,7 +349,7 @@ static size_t read_secret(const void *key, uint8_t out[SECRET_SIZE_MAX])
 }
 
 /* Returns the key, or NULL. A change here would make the existing groups irrevocable (wire/invitation.md). */
-static void *derive_group_key(const void *ca_key, const char *group, char name[COMMON_NAME_MAX + 1])
+static EVP_PKEY *derive_group_key(const EVP_PKEY *ca_key, const char *group, char name[COMMON_NAME_MAX + 1])
 {
     enum { NUMBER_AT = 7 };
     uint8_t secret[SECRET_SIZE_MAX], digest[2 * P256_SIZE] = {0};
@@ -356,11 +358,12 @@ static void *derive_group_key(const void *ca_key, const char *group, char name[C
                      0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7};
     size_t size = read_secret(ca_key, secret);
     (void)snprintf(name, COMMON_NAME_MAX + 1, "bruit group %s", group);
-    bool is_good = size > 0 && crypto.HMAC(crypto.EVP_sha512(), secret, (int)size, name, strlen(name), digest, NULL);
+    bool is_good = size > 0 &&
+                   crypto.HMAC(crypto.EVP_sha512(), secret, (int)size, (uint8_t *)name, strlen(name), digest, NULL);
     (void)snprintf(name, COMMON_NAME_MAX + 1, "group %s %016" PRIx64, group, br_load_u64(digest + P256_SIZE));
     digest[0] &= 0x7f; /* the number must be below the order of the curve */
     memcpy(der + NUMBER_AT, digest, P256_SIZE);
-    void *key = is_good ? crypto.d2i_AutoPrivateKey(NULL, &(const uint8_t *){der}, sizeof der) : NULL;
+    EVP_PKEY *key = is_good ? crypto.d2i_AutoPrivateKey(NULL, &(const uint8_t *){der}, sizeof der) : NULL;
     explicit_bzero(secret, sizeof secret);
     explicit_bzero(digest, sizeof digest);
     explicit_bzero(der, sizeof der);
@@ -372,8 +375,9 @@ static bool print_group_crl(FILE *file, const struct key_pair *group)
     /* An entry of a CRL in DER: the serial number, revoked since 1970. */
     static const uint8_t der[] = {0x30, 18,  2,   1,   INVITATION_SERIAL, 0x17, 13,  '7', '0', '0', '1',
                                   '0',  '1', '0', '0', '0', '0', '0', '0', 'Z'};
-    void *crl = crypto.X509_CRL_new(), *entry = crypto.d2i_X509_REVOKED(NULL, &(const uint8_t *){der}, sizeof der);
-    void *now = crypto.X509_time_adj_ex(NULL, 0, 0, NULL);
+    X509_CRL *crl = crypto.X509_CRL_new();
+    X509_REVOKED *entry = crypto.d2i_X509_REVOKED(NULL, &(const uint8_t *){der}, sizeof der);
+    ASN1_TIME *now = crypto.X509_time_adj_ex(NULL, 0, 0, NULL);
     bool is_good = crl != NULL && now != NULL && entry != NULL && crypto.X509_CRL_add0_revoked(crl, entry) == 1;
     if (!is_good)
         crypto.X509_REVOKED_free(entry);
@@ -387,7 +391,7 @@ static bool print_group_crl(FILE *file, const struct key_pair *group)
 
 /* ---- the certificate ---- */
 
-static bool add_extensions(struct br_issue *issue, void *certificate, void *issuer)
+static bool add_extensions(struct br_issue *issue, X509 *certificate, X509 *issuer)
 {
     bool is_invitation = issue->role == BR_ISSUE_GROUP_INVITATION, is_added = !issue->names.failed;
     bool is_authority = certificate == issuer || issue->role == BR_ISSUE_GROUP || is_invitation;
@@ -408,7 +412,7 @@ static bool add_extensions(struct br_issue *issue, void *certificate, void *issu
         const char *value = extensions[i][is_authority ? 1 : 2];
         if (value[0] == 0)
             continue;
-        void *extension = crypto.X509V3_EXT_nconf(NULL, (void *)context, extensions[i][0], value);
+        X509_EXTENSION *extension = crypto.X509V3_EXT_nconf(NULL, (void *)context, extensions[i][0], value);
         is_added = extension != NULL && crypto.X509_add_ext(certificate, extension, -1) == 1;
         crypto.X509_EXTENSION_free(extension);
     }
@@ -416,7 +420,7 @@ static bool add_extensions(struct br_issue *issue, void *certificate, void *issu
 }
 
 /* A group's host issues its certificate while it boots, when its clock may still be hours ahead. */
-static bool set_dates(const struct br_issue *issue, void *made, void *issuer)
+static bool set_dates(const struct br_issue *issue, X509 *made, X509 *issuer)
 {
     if (issue->role == BR_ISSUE_GROUP_HOST)
         return crypto.X509_set1_notBefore(made, crypto.X509_getm_notBefore(issuer)) == 1 &&
@@ -430,7 +434,7 @@ static bool make_pair(struct br_issue *issue, struct key_pair *own, const struct
 {
     char name[COMMON_NAME_MAX + 1];
     uint64_t serial = INVITATION_SERIAL;
-    void *made = own->certificate = crypto.X509_new();
+    X509 *made = own->certificate = crypto.X509_new();
     bool is_made =
         issue->role == BR_ISSUE_GROUP_INVITATION || bruit_entropy_os(NULL, (uint8_t *)&serial, sizeof serial) == 0;
     (void)snprintf(name, sizeof name, own == issuer ? "%s %016" PRIx64 : "%s", issue->subject, serial);
@@ -439,7 +443,8 @@ static bool make_pair(struct br_issue *issue, struct key_pair *own, const struct
     is_made = is_made && made != NULL && own->key != NULL;
     if (is_made && issue->role != BR_ISSUE_GROUP_HOST)
         is_made =
-            crypto.X509_NAME_add_entry_by_txt(crypto.X509_get_subject_name(made), "CN", TEXT_UTF8, name, -1, -1, 0);
+            crypto.X509_NAME_add_entry_by_txt(crypto.X509_get_subject_name(made), "CN", TEXT_UTF8, (uint8_t *)name,
+                                              -1, -1, 0);
     is_made = is_made && crypto.X509_set_version(made, VERSION_3) == 1 && crypto.X509_set_pubkey(made, own->key) == 1 &&
               crypto.ASN1_INTEGER_set_uint64(crypto.X509_get_serialNumber(made), serial) == 1 &&
               crypto.X509_set_issuer_name(made, crypto.X509_get_subject_name(issuer->certificate)) == 1 &&
