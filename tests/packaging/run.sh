@@ -66,14 +66,13 @@ use_debian_packages() {
 }
 
 test_static() {
-    need unzip
     need dig
     mkdir root
     tar -C root --strip-components=1 -xf "$top/build/packages/bruit-$version-linux-$(uname -m).tar.gz"
     readelf -h root/bin/bruit | grep -q DYN || fail "the program is not position-independent"
     isolated use_empty_root
     mkdir -p lone/bin lone/etc
-    unzip -q "$top/build/packages/bruit-$version-linux-$(uname -m)-consul.zip" consul -d lone/bin
+    (cd lone/bin && cmake -E tar xf "$top/build/packages/bruit-$version-linux-$(uname -m)-consul.zip" consul)
     chroot lone /bin/consul version | grep -q '^Consul v' || fail "the zip does not stand in for Consul's"
     mv lone/bin/consul lone/bin/bruit
     isolated use_one_file
