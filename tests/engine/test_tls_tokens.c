@@ -78,6 +78,10 @@ static void test_a_revoked_member_takes_no_token_and_no_ban_from_a_revoked_peer(
     world_run(w, S);
     assert_int_equal(state_of(1, 1), BR_TOKEN_UNKNOWN);
     assert_int_equal(status_of(1).notes, 2);
+    give(0, crl_of(ROOT, ROOT, 2, 0, 99)); /* a newer CRL may end a ban, as an undo does */
+    (void)world_join(w, 1, 0);
+    world_run(w, S);
+    assert_int_equal(status_of(1).notes, 3);
 }
 
 static void test_a_peer_forges_nothing_and_an_older_one_is_sent_nothing(void **state)
