@@ -43,7 +43,7 @@ struct br_host {
     const char *folder;
     struct br_options options; /* what the folder has so far */
     char name[BRUIT_NAME_MAX + 1];
-    char own_name[BRUIT_NAME_MAX + 1]; /* -node or the host name, whatever the settings have */
+    char own_name[BRUIT_NAME_MAX + 1]; /* -node, or else the host name; node_name does not count */
     bool has_node, replaces;           /* the flags -node and -replace */
     bool is_foreign;                   /* the files are those of a group's member on another host */
     bool is_named;  /* by -node or by the settings; otherwise `name` is the host name */

@@ -27,7 +27,7 @@ bool br_status_is_leave_outdated(const struct bruit_engine *engine, struct bruit
 /* Has a force-leave removed this name from our list? That is remembered for tombstone_timeout. */
 bool br_status_is_pruned(const struct bruit_engine *engine, struct bruit_bytes name);
 
-/* The next member that we list as leaving, or 0. Start with *position 0. It costs nothing while nobody is leaving. */
+/* Returns the next leaving member, or 0. Start with *position 0. The call is free while no member is leaving. */
 bruit_node br_status_next_leaving(const struct bruit_engine *engine, uint32_t *position);
 
 /* Is cut_off_timeout 0? A minority then answers as a majority would. */
