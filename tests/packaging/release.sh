@@ -46,11 +46,10 @@ expect_sources() {
 # Takes as long as both builds of the static program.
 test_reproducible() {
     git -C "$top" ls-files -z | tar -C "$top" --null -T - -c | tar -x
+    # The build asks git for the commit that bruit-sim names, and for the date of the files.
+    echo "gitdir: $(git -C "$top" rev-parse --absolute-git-dir)" >.git
     [ ! -d "$top/build/web" ] || install -D -t build/web "$top"/build/web/*
-    for each in x86_64 aarch64; do
-        SOURCE_DATE_EPOCH=$(git -C "$top" log -1 --format=%ct) packaging/build static $each >build.log ||
-            fail "the build has failed"
-    done
+    for each in x86_64 aarch64; do packaging/build static $each >build.log || fail "the build has failed"; done
     for archive in build/packages/*; do cmp "$archive" "$top/$archive" || fail "another folder gives other bytes"; done
     echo "another folder gives the same archives"
 }
