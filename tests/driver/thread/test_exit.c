@@ -70,6 +70,8 @@ static void expect_messages(const char *ending, int count)
 static void test_messages_arrive_after_each_ending(void **state)
 {
     (void)state;
+    if (getenv("BRUIT_TEST_EMULATED") != NULL)
+        skip(); /* the kernel cannot start this program again without qemu */
     expect_messages("return", MESSAGES);
     expect_messages("free", MESSAGES);
     expect_messages("flush", MESSAGES);
