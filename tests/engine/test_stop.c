@@ -1165,10 +1165,10 @@ PLANT(void, br_direct_note_request, struct br_direct *d, struct br_direct_peer *
         __real_br_direct_note_request(d, peer, call);
 }
 
-PLANT(void, br_unseen_add, struct br_unseen *unseen, struct bruit_host *host, uint64_t ltime)
+PLANT(void, br_unseen_add, struct br_unseen *unseen, struct bruit_host *host, uint64_t ltime, bruit_time sent_at)
 {
     if (planted_bug != FORGETS_ITS_EVENTS)
-        __real_br_unseen_add(unseen, host, ltime);
+        __real_br_unseen_add(unseen, host, ltime, sent_at);
 }
 
 static void test_planted_bugs_are_found(void **state)

@@ -6,10 +6,12 @@
 #ifndef BR_TESTS_SUPPORT_PLANTED_H
 #define BR_TESTS_SUPPORT_PLANTED_H
 
-/* Declares the real function and its stand-in, whose body follows. It must stand at the beginning of a line. */
-#define PLANT(result, name, ...)       \
-    result __real_##name(__VA_ARGS__); \
-    result __wrap_##name(__VA_ARGS__); \
+/*
+ * Declares the real function and its stand-in, whose body follows. It must stand at the beginning of a line, after the
+ * function's header. The compiler compares the two, because the linker would let a stand-in drop an argument.
+ */
+#define PLANT(result, name, ...)                   \
+    __typeof__(name) __real_##name, __wrap_##name; \
     result __wrap_##name(__VA_ARGS__)
 
 /* The bug that is planted now, from an enum of the test program; 0 for none. */

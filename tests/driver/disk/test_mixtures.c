@@ -13,6 +13,7 @@
 #include "driver/disk/database.h"
 #include "driver/disk/frames.h"
 #include "driver/disk/sqlite.h"
+#include "driver/disk/tables.h"
 #include "support/memory.h"
 #include "support/planted.h"
 #include "text/blob.h"

@@ -3,6 +3,7 @@
  */
 #include "codec/aggregate.h"
 #include "codec/serf.h"
+#include "module/aggregate/figure.h"
 #include "module/aggregate/state.h"
 #include "support/peer.h"
 #include "support/planted.h"

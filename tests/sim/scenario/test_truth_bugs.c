@@ -8,7 +8,9 @@
 #include "member/reach.h"
 #include "module/partition/lookup.h"
 #include "module/kv/core.h"
+#include "module/kv/initial_sync/state.h"
 #include "module/service/core.h"
+#include "module/topic/parts.h"
 #include "sim/scenario/swarm/swarm.h"
 #include "support/planted.h"
 
@@ -114,11 +116,11 @@ PLANT(int, br_claim_suspect, struct bruit_engine *engine, const struct br_suspec
     return __real_br_claim_suspect(engine, &told);
 }
 
-PLANT(uint32_t, br_suspicion_first_due, struct br_suspicion *s, bruit_time now)
+PLANT(uint32_t, br_suspicion_first_due, const struct br_suspicion *s, bruit_time now)
 {
     uint32_t slot;
     while ((slot = __real_br_suspicion_first_due(s, now)) != 0 && planted_bug == WAITS_FOR_THE_STALLED)
-        br_suspicion_cancel(s, slot);
+        br_suspicion_cancel((struct br_suspicion *)s, slot);
     return slot;
 }
 

@@ -77,11 +77,11 @@ uint64_t __wrap_br_kv_store_root(const struct br_kv_store *s)
 }
 
 int __real_br_kv_store_put(struct br_kv_store *s, const struct br_kv_put *put, bruit_time now,
-                           struct br_kv_write *write, struct br_kv_past *past, enum br_kv_refusal *refusal);
+                           struct br_kv_write *write, struct br_kv_past *past, struct br_kv_merged *merged);
 int __wrap_br_kv_store_put(struct br_kv_store *s, const struct br_kv_put *put, bruit_time now,
-                           struct br_kv_write *write, struct br_kv_past *past, enum br_kv_refusal *refusal);
+                           struct br_kv_write *write, struct br_kv_past *past, struct br_kv_merged *merged);
 int __wrap_br_kv_store_put(struct br_kv_store *s, const struct br_kv_put *put, bruit_time now,
-                           struct br_kv_write *write, struct br_kv_past *past, enum br_kv_refusal *refusal)
+                           struct br_kv_write *write, struct br_kv_past *past, struct br_kv_merged *merged)
 {
     struct br_kv_put blind = *put;
     if (!put->is_delete && happens(LEAVES_SEEN, 10)) {
@@ -99,7 +99,7 @@ int __wrap_br_kv_store_put(struct br_kv_store *s, const struct br_kv_put *put, b
         blind.ttl_ms = 1000;
         blind.owner = (struct bruit_bytes){0};
     }
-    return __real_br_kv_store_put(s, &blind, now, write, past, refusal);
+    return __real_br_kv_store_put(s, &blind, now, write, past, merged);
 }
 
 int __real_br_kv_store_reveal(struct br_kv_store *s, uint32_t sibling);
