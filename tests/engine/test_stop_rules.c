@@ -405,6 +405,15 @@ static void test_a_live_member_whose_port_refuses_has_ended(void **state)
     assert_int_equal(bruit_member_alive_count(engine), 2); /* the refusal is no verdict */
 }
 
+static void test_a_live_member_is_not_dialled_again_while_its_dial_hangs(void **state)
+{
+    (void)state;
+    meet("a", 1);
+    stop(BRUIT_STOP_RESTART, 30 * S);
+    world_run(w, 3 * S);
+    assert_int_equal(refuse_open_dials(), 1);
+}
+
 static void test_silent_members_are_dialled_32_at_a_time(void **state)
 {
     (void)state;
@@ -590,6 +599,7 @@ int main(void)
         TEST(test_a_member_that_crashes_during_the_stop_does_not_stay),
         TEST(test_a_member_that_crashed_before_the_stop_has_ended_although_its_host_is_silent),
         TEST(test_a_live_member_whose_port_refuses_has_ended),
+        TEST(test_a_live_member_is_not_dialled_again_while_its_dial_hangs),
         TEST(test_silent_members_are_dialled_32_at_a_time),
         TEST(test_a_silent_member_that_cannot_be_dialled_for_lack_of_memory_may_stay),
         TEST(test_a_stop_waits_up_to_a_second_for_a_long_message_that_nobody_confirms),

@@ -48,11 +48,24 @@ static bool has_link_with(const struct bruit_engine *engine, uint32_t slot)
     return false;
 }
 
+/* A dial to a silent host hangs until it times out. A new one in each round would pile up sockets and memory. */
+static bool is_dial_open(const struct bruit_engine *engine, uint32_t slot)
+{
+    for (uint32_t i = 0; i < engine->streams.count; i++) {
+        const struct br_stream *stream = engine->streams.items[i];
+        if (stream->purpose == BR_STREAM_LOOK && stream->stage != BR_STREAM_CLOSED &&
+            stream->look.reason == BR_LOOK_PORT && stream->look.index == slot)
+            return true;
+    }
+    return false;
+}
+
 static bool dial_port(struct bruit_engine *engine, uint32_t slot)
 {
     const struct br_core *core = &engine->core;
     struct br_ports *ports = &engine->stop.ports;
-    if (!bruit_host_is_staying(&(struct bruit_host){.engine = engine}, slot) || has_link_with(engine, slot))
+    if (!bruit_host_is_staying(&(struct bruit_host){.engine = engine}, slot) || has_link_with(engine, slot) ||
+        is_dial_open(engine, slot))
         return false;
     struct bruit_addr addr = br_core_addr(core, slot);
     struct br_look look = {
