@@ -28,6 +28,8 @@ struct br_true_progress {
     uint32_t passed;             /* the messages that it has read or missed */
     uint32_t passed_at[2];       /* the same at the last look, and at the one before */
     uint32_t passed_in_round[2]; /* the same in the last round of BR_TRUTH_TRAVEL_TIME, and in the one before */
+    uint64_t heard;              /* the newest message that it has heard of */
+    bruit_time heard_at;         /* the look that first saw that */
     bool is_overrun;             /* it has just read BRUIT_GAP_OVERRUN, and nothing of this feed since */
     bool was_live_at_stop;       /* the publisher listed it so when its stop was done */
     bool is_heir;                /* the publisher took it for a live member when its orderly stop ended */

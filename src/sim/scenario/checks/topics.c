@@ -420,11 +420,11 @@ static void expect_heard_of(struct br_run *run, struct br_topic_truth *topics, c
                             uint32_t node, const struct due *due)
 {
     struct br_true_reader *reader = &topics->readers[node];
-    uint64_t heard = br_truth_heard_of(run, node, feed->id);
+    uint64_t heard = feed->at[node].heard;
+    bruit_time since = br_time_max(due->since, br_time_max(feed->at[node].heard_at, feed->moved_at));
     bruit_time wait = br_time_add(br_run_topic_options(run, node).keep_time, due->allowed);
     if (heard <= feed->at[node].passed || heard > feed->count || reader->is_reported ||
-        !br_truth_has_lasted(run, br_time_max(due->since, feed->moved_at), wait) ||
-        is_excused(run, topics, node, &feed->messages[heard - 1]))
+        !br_truth_has_lasted(run, since, wait) || is_excused(run, topics, node, &feed->messages[heard - 1]))
         return;
     reader->is_reported = true;
     br_run_find(run, &br_check_topics, "n%u has had neither message %u of n%u nor a gap, though it has heard of it",
@@ -437,6 +437,15 @@ static bool is_round(const struct br_run *run)
     return br_run_now(run) % BR_TRUTH_TRAVEL_TIME < BRUIT_SECOND;
 }
 
+static void note_heard(const struct br_run *run, struct br_true_feed *feed, uint32_t node)
+{
+    struct br_true_progress *at = &feed->at[node];
+    uint64_t heard = at->passed < feed->count && br_truth_runs(run, node) ? br_truth_heard_of(run, node, feed->id) : 0;
+    if (heard != at->heard)
+        at->heard_at = br_run_now(run);
+    at->heard = heard;
+}
+
 static void note_progress(struct br_run *run, struct br_topic_truth *topics)
 {
     for (uint32_t node = 0; node < run->count; node++) {
@@ -446,6 +455,7 @@ static void note_progress(struct br_run *run, struct br_topic_truth *topics)
             topics->readers[node].looked_at = br_run_now(run);
         for (uint32_t i = 0; i < topics->count; i++) {
             struct br_true_progress *at = &topics->feeds[i].at[node];
+            note_heard(run, &topics->feeds[i], node);
             at->passed_at[1] = at->passed_at[0];
             at->passed_at[0] = at->passed;
             if (is_round(run)) {
