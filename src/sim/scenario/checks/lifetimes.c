@@ -28,14 +28,14 @@ static bool may_hold_up(const struct br_run *run)
 /*
  * "A member whose clock runs fast, or jumps ahead, ends a value early." It passes that on to the others, so the clock
  * that has gained most since the last call counts for all. So does the one that has lost most, and "the time
- * that a value spends on its way to a member does not count".
+ * that a value spends on its way to a member does not count": in any fault, and while its writer is revoked.
  */
 void br_follow_clocks(const struct br_run *run, struct ledger *ledger)
 {
-    bruit_time gain = 0, loss = ledger->holds_up ? br_run_now(run) - ledger->clocks_read_at : 0;
+    bruit_time elapsed = br_run_now(run) - ledger->clocks_read_at, gain = 0, loss = ledger->holds_up ? elapsed : 0;
     for (uint32_t node = 0; node < run->count; node++) {
         bruit_time clock = bruit_sim_clock(run->sim, node);
-        bruit_time right = br_time_add(ledger->clocks[node], br_run_now(run) - ledger->clocks_read_at);
+        bruit_time right = br_time_add(ledger->clocks[node], elapsed);
         if (ledger->clocks[node] != 0 && br_run_has_module(run, node, &bruit_kv_module)) {
             gain = br_time_max(gain, br_time_since(right, clock));
             loss = br_time_max(loss, br_time_since(clock, right));
@@ -48,8 +48,9 @@ void br_follow_clocks(const struct br_run *run, struct ledger *ledger)
     ledger->clocks_read_at = br_run_now(run);
     ledger->holds_up = may_hold_up(run);
     for (uint32_t i = 0; i < ledger->count; i++) {
-        ledger->values[i]->lead = br_time_add(ledger->values[i]->lead, gain);
-        ledger->values[i]->lag = br_time_add(ledger->values[i]->lag, loss);
+        struct value *value = ledger->values[i];
+        value->lead = br_time_add(value->lead, gain);
+        value->lag = br_time_add(value->lag, run->nodes[value->writer].is_banned ? br_time_max(loss, elapsed) : loss);
     }
 }
 
