@@ -401,9 +401,9 @@ def machine(results):
     for m in sorted((r["machine"] for r in on_real_clocks(results)), key=lambda m: m["when"], reverse=True):
         # A run of one step may have had only some of the peers installed.
         machines[m["processor"]] = max(machines.get(m["processor"], ""), describe_machine(m), key=len)
-    noise = max((r["neighbours"] for r in on_real_clocks(results) if r is not results.get("regions")), default=0)
+    noise = max((r["neighbours"] for r in on_real_clocks(results)), default=0)
     few = any(r.get("quick") for r in results.values())
-    warning = "\n\n%sOther programs used at most %s cores during a measurement, apart from that of regions." % (
+    warning = "\n\n%sOther programs used at most %s cores during a measurement." % (
         "These are the figures of a quick run. " if few else "", number(noise, 2))
     return "\n\nWhere a table says so: ".join(machines.values()) + warning
 

@@ -119,8 +119,8 @@ void br_tool_catch_stop(void (*on_stop)(void));
 bool br_tool_stopped(void);
 
 /*
- * Before a run: says on stderr how long it will take, if that is over ten seconds. `seconds` is a guess for the
- * machine of docs/reference/performance.md, and `flags` are those that shorten the run. Without such a line,
+ * Before a run: says on stderr how long it will take, if that is over ten seconds. `seconds` is a guess for a
+ * 2 GHz Xeon, and `flags` are those that shorten the run. Without such a line,
  * br_tool_progress() prints one from the speed of the first seconds.
  */
 void br_tool_expect(double seconds, const char *flags);
