@@ -24,7 +24,7 @@ def is_kept(name, parameters):
     return by_place[:len(ordered)] == ordered and required <= set(parameters)
 
 
-@pytest.mark.parametrize("commit", ["f009fde", "4d32ae8", "566faf6", "cf2d820", "fc7c1bd"])
+@pytest.mark.parametrize("commit", ["f009fde", "4d32ae8", "566faf6", "cf2d820", "fc7c1bd", "895d1e2"])
 def test_released_names_are_kept(commit):
     lines = [line.split() for line in (RECORDS / commit / "python-names.txt").read_text().splitlines()]
     assert len(lines) > 100

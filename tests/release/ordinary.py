@@ -31,7 +31,7 @@ ANSWER_SECONDS = 20
 SECONDS = 60  # ends only a test that hangs
 # The days that went wrong with a program's own release. Today none may.
 KNOWN_FAULTS = {"0.3": set(), "0.4": {"a seed is down", "the last member ends", "a developer works alone"},
-                "0.5": set(), "0.6": set()}
+                "0.5": set(), "0.6": set(), "0.7": set()}
 NETWORKS = itertools.count(100)
 
 

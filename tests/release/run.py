@@ -10,7 +10,8 @@ sys.dont_write_bytecode = True
 QUICK = ["library.Interface", "library.Wrappers", "library.Programs", "library.Binaries", "agents.Commands",
          "agents.Routes", "agents.DirectRoutes", "stored.State", "stored.Services", "stored.Members",
          "stored.ConsulAgent", "stored.Backup", "stored.Sealed", "stored.SealedBackup", "stored.Invited",
-         "stored.External", "stored.TokenRecords", "stored.InvitedGroup", "stored.HashedToken", "stored.Migration"]
+         "stored.External", "stored.TokenRecords", "stored.InvitedGroup", "stored.HashedToken",
+         "stored.CopiedDisk", "stored.NewServer", "stored.Maker", "stored.Accepted", "stored.Migration"]
 LONG = ["library.OtherBinaries", "library.GrownStructs", "mixed.MixedCluster", "mixed.ServicesThroughTheFirstRelease",
         "mixed.CrlWithDistributionPoint", "mixed.ExternalServices", "mixed.ServicesAboveTheLimit",
         "rolling.RollingUpgrade", "rolling.ThereAndBack", "rolling.Rollback", "rolling.Backup",

@@ -4,6 +4,7 @@ import json
 import os
 import re
 import shutil
+import socket
 import sqlite3
 import subprocess
 import tempfile
@@ -158,6 +159,46 @@ class Members(Stored):
         self.start_with_members().wait("-node=stored-c")
 
 
+class CopiedDisk(Stored):
+    """The fate 4 marks stored-a as the writer of `snapshot` and of `members.state`."""
+
+    releases = since("0.7")
+
+    def test_agent_under_another_name_does_not_wait_for_its_former_self(self) -> None:
+        """Only the mark can tell the writer of a `-snapshot`. An unmarked stored-a would count as a lost member."""
+        self.move_members_here(self.scratch / "snapshot")
+        agent = self.start("copy", 17002, "-data-dir=data-dir", "-snapshot=snapshot", "-http-addr", address(17202))
+        agent.wait("-synced")
+        self.assertEqual([member["name"] for member in agent.json("members")["members"]], ["copy"])
+        self.assert_entries(agent, self.recorded_entries())
+        wait_until(lambda: "#fate: 0 0 4 copy" in (self.scratch / "snapshot").read_text())
+        self.assertRegex((self.scratch / "snapshot").read_text(), r"#failed: \d+ stored-a ")
+
+
+class NewServer(Stored):
+    """stored-a was a new server with `-bootstrap-expect=3`, and had met nobody."""
+
+    releases = having("stored/new-server")
+    folder = "stored/new-server"
+
+    def start_server(self, name: str, port: int, *flags: str) -> Agent:
+        return self.start(name, port, "-server", "-bootstrap-expect=3", *flags, as_consul=True)
+
+    def test_server_has_no_leader_until_it_meets_another(self) -> None:
+        mark = self.scratch / "data-dir/bruit/awaits-server"
+        agent = self.start_server("stored-a", 17001, "-data-dir=data-dir")
+        self.assertEqual(agent.read("status/leader"), "")
+        self.assertTrue(mark.exists())
+        self.start_server("stored-b", 17002, "-join", address(17001))
+        wait_until(lambda: agent.read("status/leader") and not mark.exists())
+
+    def test_only_the_file_makes_it_wait(self) -> None:
+        mark = self.scratch / "data-dir/bruit/awaits-server"
+        mark.unlink()
+        self.start_server("stored-a", 17001, "-data-dir=data-dir")
+        self.assertFalse(mark.exists())
+
+
 class ConsulAgent(Stored):
     releases = having("stored/consul")
     folder = "stored/consul"
@@ -222,6 +263,33 @@ class External(Stored):
         agent = self.start("new", 17001, "-http-addr", address(17201))
         self.restore(agent)
         self.assert_service(agent)
+
+
+class Maker(Stored):
+    """The token `maker` had made the external node rds, and `guest` had added its only service.
+
+    On a node without the record of its maker, the two tokens would get each other's answers.
+    """
+
+    releases = having("stored/maker")
+    folder = "stored/maker"
+
+    def start_with_tokens(self, *flags: str) -> Agent:
+        return self.start("stored-a", 17001, "-http-token-file=tokens", "-http-addr", address(17201), *flags)
+
+    def assert_only_the_maker_removes_the_node(self, agent: Agent) -> None:
+        agent.wait("-synced")
+        self.assertEqual([agent.request("PUT", f"catalog/deregister?token=sample-{name}-token", {"Node": "rds"}).status
+                          for name in ("guest", "maker")], [403, 200])
+
+    def test_maker_opens_and_survives_another_crash(self) -> None:
+        self.start_with_tokens("-data-dir=data-dir").kill()
+        self.assert_only_the_maker_removes_the_node(self.start_with_tokens("-data-dir=data-dir"))
+
+    def test_backup_restores_the_maker(self) -> None:
+        agent = self.start_with_tokens()
+        self.restore(agent)
+        self.assert_only_the_maker_removes_the_node(agent)
 
 
 class Sealed(Stored):
@@ -340,6 +408,38 @@ class InvitedGroup(Invitations):
         first = self.accept_and_start("stored-b", 17001, "invitation.txt")
         self.accept_and_start("new", 17002, "group-invitation.txt", "-join", address(17001))
         first.wait("-node=new.worker")
+
+
+class Accepted(Invitations):
+    """`accept -node=chosen` had taken the group's invitation on stored-host, as a remark in member.pem says."""
+
+    releases = having("stored/invited/accepted")
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.replace_in("member.json", "/tmp/stored", str(self.scratch))
+
+    def replace_in(self, name: str, old: str, new: str) -> None:
+        path = self.scratch / "accepted" / name
+        path.write_text(path.read_text().replace(old, new))
+
+    def differences(self) -> Any:
+        ended = subprocess.run([self.build / "bruit", "accept", "-config-dir=accepted", "-format=json",
+                                "group-invitation.txt"], cwd=self.scratch, env={**os.environ, **self.clock(DAY)},
+                               stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, timeout=PATIENCE, check=False)
+        return json.loads(ended.stdout)["differences"]
+
+    def test_remark_tells_a_chosen_name_from_that_of_an_image(self) -> None:
+        self.assertEqual(self.differences(), ["host_name"])
+        self.replace_in("member.pem", "stored-host", socket.gethostname())
+        self.assertEqual(self.differences(), [])
+
+    def test_agent_joins_with_the_folder(self) -> None:
+        first = self.accept_and_start("stored-b", 17001, "invitation.txt")
+        self.replace_in("member.json", "127.90.0.1", address(17001))
+        with mock.patch.dict(os.environ, BRUIT_TOKEN_FILE=str(self.scratch / "accepted/tokens")):
+            self.start("chosen.worker", 17002, "-config-dir=accepted", "-http-addr", address(17202))
+        first.wait("-node=chosen.worker")
 
 
 class HashedToken(Stored):

@@ -44,6 +44,7 @@ RELEASES = [
     Release("0.4", "566faf6", "BRUIT_RELEASED_0_4", "2027-01-01T13:19"),
     Release("0.5", "cf2d820", "BRUIT_RELEASED_0_5", "2027-01-02T16:18"),
     Release("0.6", "fc7c1bd", "BRUIT_RELEASED_0_6", "2027-01-04T04:38"),
+    Release("0.7", "895d1e2", "BRUIT_RELEASED_0_7", "2027-01-05T10:29"),
 ]
 FIRST = RELEASES[0]
 
