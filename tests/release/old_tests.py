@@ -8,6 +8,7 @@
 excused.txt names the release, and the tests that must fail.
 """
 import argparse
+import os
 import shlex
 import sys
 from pathlib import Path
@@ -16,7 +17,7 @@ from unittest import SkipTest
 sys.dont_write_bytecode = True
 from old_suites import SUITES, Outcome, Suite  # noqa: E402
 from run import CANNOT_RUN  # noqa: E402
-from support import HERE, ROOT, Case, from_history  # noqa: E402
+from support import HERE, ROOT, UPGRADE_STEPS, Case, from_history  # noqa: E402
 
 EXCUSED = HERE / "excused.txt"
 
@@ -106,6 +107,7 @@ def main() -> int:
             parser.error(f"{arguments.build} has no program {program}: build it first")
     commit, renames, excused = read_excuses(EXCUSED.read_text())
     tree = old_tree(commit, renames)
+    os.environ.update(UPGRADE_STEPS)
     words: list[str] = []
     cannot_run = []
     for title in arguments.suites or SUITES:

@@ -14,6 +14,8 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 sys.path.append(str(HERE.parent))  # for the rig
+# What docs/operating/upgrade.md tells users of the last release to set, if they rely on its defaults.
+UPGRADE_STEPS = {"BRUIT_OPEN_TO": "0.0.0.0/0,::/0", "BRUIT_IN_MEMORY": "1"}
 
 
 @dataclass(frozen=True)
