@@ -8,6 +8,7 @@
 
 #include "agent/config/cautions.h"
 #include "agent/config/heartbeat.h"
+#include "agent/config/ignored.h"
 #include "agent/config/network.h"
 #include "agent/config/repeats.h"
 #include "agent/definition/set.h"
@@ -185,14 +186,14 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
     for (size_t i = 0; i < options->tags.count; i++)
         if (!br_pair_split(options->tags.items[i], &key, &value))
             return br_why(why, BRUIT_EINVAL, "Error: Invalid tag: '%.120s': write NAME=VALUE", options->tags.items[i]);
-    /* Other empty flags count as absent. Here an unset shell variable would silently keep the state in memory. */
+    /* Most empty flags count as absent. Here an unset shell variable would silently keep the state in memory. */
     if (options->data_dir != NULL && options->data_dir[0] == 0)
         return br_why(why, BRUIT_EINVAL, "The data directory is empty: name one, or leave -data-dir out");
-    if (options->tls_ca_file != NULL && options->tls_ca_file[0] == 0) /* or leave the cluster open */
-        return br_why(why, BRUIT_EINVAL, "-tls-ca-file is empty: name a file, or leave the flag out");
     options->files = (struct br_config_files){.warn = note, .context = context};
     (void)timespec_get(&options->files.read_at, TIME_UTC);
-    int error = (options->dialect != NULL ? options->dialect->merge : br_options_merge)(options, why);
+    int error = br_options_check_words(options, why);
+    if (error == 0)
+        error = (options->dialect != NULL ? options->dialect->merge : br_options_merge)(options, why);
     if (error == 0)
         error = read_size(options, "kv-memory", options->kv_memory, &options->kv_memory_bytes, why);
     if (error == 0)
@@ -211,6 +212,8 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
         error = check_http_writers(options, why);
     if (error == 0)
         error = br_options_check_trust(options, why);
+    if (error == 0)
+        error = br_ignored_judge(options, why);
     if (error != 0)
         return error;
     lower_datacenter(options);

@@ -3,6 +3,7 @@
 
 #include "agent/common/text.h"
 #include "agent/config/consul_keys.h"
+#include "agent/config/ignored.h"
 #include "agent/definition/set.h"
 #include "agent/syntax/hcl.h"
 #include "base/check.h"
@@ -411,6 +412,7 @@ int br_config_read(const struct br_option *options, size_t count, void *target, 
     warn_about_line(&reader, reader.file.replaced_line, "has an invalid character: save the file as UTF-8");
     warn_about_line(&reader, reader.file.repeated_line, "repeats a key: only the last value counts");
     warn_about_line(&reader, reader.file.trailing_line, "has text after the closing bracket, which is ignored");
+    br_ignored_note_rest(files, path, &reader.file);
     br_json_file_release(&reader.file);
     if (error != 0 && reader.has_consul_key) /* the advice must survive the cut of a long list */
         return br_why(why, error, "Error %s '%.300s': %.600s\nThe file has keys of Consul: " BR_CONSUL_POINTER ".",
@@ -435,7 +437,8 @@ void br_config_release(struct br_config_files *files)
 {
     json_decref(files->definitions);
     json_decref(files->inputs);
-    files->definitions = files->inputs = NULL;
+    json_decref(files->ignored);
+    files->definitions = files->inputs = files->ignored = NULL;
     for (struct br_config_value *value; (value = files->values) != NULL; free(value)) {
         files->values = value->next;
         explicit_bzero(value->bytes, value->size);

@@ -13,10 +13,20 @@
 
 #include <time.h>
 
+/* What a key, token or certificate guards. Another secret of the same guard can stand in for it (ignored.h). */
+enum br_guard {
+    BR_GUARD_NONE, /* the option is no secret */
+    BR_GUARD_OWN,  /* nothing stands in for it */
+    BR_GUARD_GOSSIP,
+    BR_GUARD_RPC,
+    BR_GUARD_HTTP,
+};
+
 struct br_option {
     struct br_flag flag; /* without a name it is a key only; without a key it is a flag only */
     const char *key;     /* "group.key" is a key of an object of its own */
     bool is_map;         /* a list of name=value that is an object in a file */
+    enum br_guard guard;
 };
 
 /* A text or a number from a file, with its origin. */
@@ -37,6 +47,8 @@ struct br_config_files {
     void *context;
     struct timespec read_at; /* by the wall clock, just before the first file */
     struct json_t *inputs;   /* {path: whether it existed}, of each file and folder that was read or tried */
+    struct json_t *ignored;  /* {name: sentence}, of each secret in text that is ignored (ignored.h) */
+    bool has_lost_ignored;   /* memory ran out for one of those */
 };
 
 /* Call it before reading a file or folder that a reload reads again. -auto-reload-config follows these paths. */

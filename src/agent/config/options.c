@@ -3,6 +3,7 @@
 
 #include "agent/config/cautions.h"
 #include "agent/config/consul_keys.h"
+#include "agent/config/ignored.h"
 #include "agent/config/repeats.h"
 #include "agent/syntax/hcl.h"
 #include "base/check.h"
@@ -24,11 +25,7 @@ static bool has_consul_flag(int argc, char **argv)
     for (int at = 0; at < argc; at++) {
         const char *word = argv[at] + strspn(argv[at], "-");
         (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(word, "="), word);
-        size_t i = 0;
-        while (i < br_option_count &&
-               (br_option_table[i].flag.name == NULL || strcmp(br_option_table[i].flag.name, name) != 0))
-            i++;
-        if (word != argv[at] && i == br_option_count && br_consul_flag_find(name) != NULL)
+        if (word != argv[at] && br_option_of_flag(name) == NULL && br_consul_flag_find(name) != NULL)
             return true;
     }
     return false;
@@ -73,6 +70,7 @@ enum br_flags_result br_options_parse(struct br_options *options, int argc, char
     options->stray = rest < argc ? argv[rest] : NULL;
     options->flags = argv;
     options->flag_count = rest;
+    options->word_count = argc;
     return br_options_join_repeats(options) ? BR_FLAGS_OK : br_why(why, BR_FLAGS_BAD_VALUE, "out of memory");
 }
 
@@ -177,9 +175,9 @@ static bool has_config_suffix(const char *name)
 }
 
 /* Also the files that look like settings in a form that is not read. */
-static int looks_like_config(const struct dirent *entry)
+static bool looks_like_config(const char *path)
 {
-    const char *dot = strrchr(entry->d_name, '.');
+    const char *dot = strrchr(path, '.');
     return dot != NULL && (strcasecmp(dot, ".json") == 0 || strcasecmp(dot, ".hcl") == 0 ||
                            br_word_is_one_of(dot, ".yaml|.yml|.toml|.conf|.cfg|.jsonc|.json5"));
 }
@@ -190,11 +188,17 @@ static int merge_entry(struct br_options *options, const char *path, char *why)
         return 0;
     if (has_config_suffix(path))
         br_config_note_input(&options->files, path);
-    if (br_has_suffix(path, ".hcl") && br_hcl_is_foreign(options, path))
+    if (br_has_suffix(path, ".hcl") && br_hcl_is_foreign(options, path)) {
+        br_ignored_note_file(&options->files, path,
+                             "the file has a key that bruit lacks, and so counts as another program's: correct that "
+                             "key, or move the file out of the directory");
         return 0;
+    }
     if (has_config_suffix(path))
         return merge_file(options, path, why);
-    BR_CONFIG_WARN(options->files, "Warning: '%.300s' is ignored: only *.json and *.hcl are read", path);
+    if (looks_like_config(path))
+        BR_CONFIG_WARN(options->files, "Warning: '%.300s' is ignored: only *.json and *.hcl are read", path);
+    br_ignored_note_file(&options->files, path, BR_IGNORED_ENDING);
     return 0;
 }
 
@@ -203,7 +207,7 @@ static int merge_directory(struct br_options *options, const char *path, char *w
     struct dirent **entries;
     BR_ASSERT(path[0] != 0);
     /* The agent sets no locale, so alphasort compares bytes, as Serf does. */
-    int error = 0, count = scandir(path, &entries, looks_like_config, alphasort);
+    int error = 0, count = scandir(path, &entries, NULL, alphasort);
     if (count < 0)
         return br_why(why, br_why_errno(why, "open", path), "Error reading '%.300s': %s", path, why);
     for (int i = 0; i < count; i++) {
@@ -278,10 +282,12 @@ int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
         (struct br_options){.stray = flags.stray,
                             .flags = flags.flags,
                             .flag_count = flags.flag_count,
+                            .word_count = flags.word_count,
                             .joined_addrs = {flags.joined_addrs[0], flags.joined_addrs[1], flags.joined_addrs[2]},
                             .is_strict = flags.is_strict,
                             .files = flags.files};
     flags.joined_addrs[0] = flags.joined_addrs[1] = flags.joined_addrs[2] = BR_BLOB_EMPTY;
+    flags.files = (struct br_config_files){.values = NULL};
     for (size_t i = 0; i < br_option_count; i++)
         br_flags_defaults(&br_option_table[i].flag, 1, options);
     for (size_t i = 0; i < flags.config_paths.count && error == 0; i++) {

@@ -95,8 +95,8 @@ struct br_options {
     bool ignored;      /* the target of keys without effect */
     const char *stray; /* the first word on the command line that is not a flag; or NULL */
 
-    char **flags; /* the words of the command line before `stray`; borrowed */
-    int flag_count;
+    char **flags;                   /* the words of the command line before `stray`; borrowed */
+    int flag_count, word_count;     /* `word_count` includes `stray` and the words behind it */
     struct br_blob joined_addrs[3]; /* the texts of a repeated -http-addr, -dns-addr and -https-addr */
     bool is_strict;                 /* a file with any of our keys is never taken for another program's */
 
@@ -215,6 +215,9 @@ void br_options_help(struct br_blob *out);
 
 /* The row of the option table with this index, or NULL. */
 const struct br_option *br_option_at(size_t index);
+
+/* The row of this flag, or NULL. */
+const struct br_option *br_option_of_flag(const char *name);
 
 /* All rows, their number, and a bound of it for arrays on the stack. */
 extern const struct br_option br_option_table[];

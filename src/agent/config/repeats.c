@@ -5,6 +5,7 @@
  */
 #include "agent/config/repeats.h"
 
+#include "agent/config/ignored.h"
 #include "text/blob.h"
 
 /* A flag of the command line, with its value. */
@@ -53,6 +54,18 @@ bool br_options_join_repeats(struct br_options *options)
     return join_values(options, "http-addr", &options->http_addr, &options->joined_addrs[0]) &&
            join_values(options, "dns-addr", &options->dns_addr, &options->joined_addrs[1]) &&
            join_values(options, "https-addr", &options->https_addr, &options->joined_addrs[2]);
+}
+
+int br_options_check_words(struct br_options *options, char why[BR_WHY_MAX])
+{
+    struct given given;
+    int error = 0;
+    for (int at = 0; error == 0 && (given = next_given(options, &at)).option != NULL;)
+        error = br_ignored_check_flag(&options->files, given.option, given.value, why);
+    if (options->stray != NULL)
+        br_ignored_note_words(&options->files, options->flags + options->flag_count,
+                              options->word_count - options->flag_count);
+    return error;
 }
 
 static bool is_on(const struct br_options *options, const struct br_option *option)

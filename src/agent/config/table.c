@@ -3,19 +3,23 @@
 
 #include "text/blob.h"
 
-#define OPTION(is_map, flag, type, member, shown, initial, key, text) \
-    {{.name = (flag),                                                 \
-      .kind = (type),                                                 \
-      .offset = offsetof(struct br_options, member),                  \
-      .argument = (shown),                                            \
-      .fallback = (initial),                                          \
-      .help = (text)},                                                \
-     key,                                                             \
-     is_map}
+#define OPTION(is_map, guard, flag, type, member, shown, initial, key, text) \
+    {{.name = (flag),                                                        \
+      .kind = (type),                                                        \
+      .offset = offsetof(struct br_options, member),                         \
+      .argument = (shown),                                                   \
+      .fallback = (initial),                                                 \
+      .help = (text)},                                                       \
+     key,                                                                    \
+     is_map,                                                                 \
+     BR_GUARD_##guard}
 /* A flag and its key (NULL: none); the same for name=value pairs, which are an object in a file; a key alone. */
-#define FLAG(...) OPTION(false, __VA_ARGS__)
-#define PAIRS(flag, member, shown, key, text) OPTION(true, flag, BR_FLAG_LIST, member, shown, NULL, key, text)
-#define KEY(key, type, member, initial, text) OPTION(false, NULL, type, member, NULL, initial, key, text)
+#define FLAG(...) OPTION(false, NONE, __VA_ARGS__)
+#define PAIRS(flag, member, shown, key, text) OPTION(true, NONE, flag, BR_FLAG_LIST, member, shown, NULL, key, text)
+#define KEY(key, type, member, initial, text) OPTION(false, NONE, NULL, type, member, NULL, initial, key, text)
+/* The flag of a key, token or certificate. It must not be empty, and is never ignored in silence (ignored.h). */
+#define SECRET(guard, flag, member, shown, key, text) \
+    OPTION(false, guard, flag, BR_FLAG_TEXT, member, shown, NULL, key, text)
 
 const struct br_option br_option_table[] = {
     FLAG("advertise", BR_FLAG_TEXT, advertise, "addr[:port]", NULL, "advertise",
@@ -66,9 +70,9 @@ const struct br_option br_option_table[] = {
     FLAG("enable-script-checks", BR_FLAG_SWITCH, enable_script_checks, NULL, NULL, "enable_script_checks",
          "Allow health checks that run a program, also over HTTP and RPC. Every client that may write can "
          "then run any command as the agent's user."),
-    FLAG("encrypt", BR_FLAG_TEXT, encrypt, "key", NULL, "encrypt_key",
-         "Encrypt all gossip with this key: 16, 24 or 32 bytes in base64. \"bruit keygen\" makes "
-         "one. All members need the same key."),
+    SECRET(GOSSIP, "encrypt", encrypt, "key", "encrypt_key",
+           "Encrypt all gossip with this key: 16, 24 or 32 bytes in base64. \"bruit keygen\" makes "
+           "one. All members need the same key."),
     FLAG("event-handler", BR_FLAG_LIST, event_handlers, "script", NULL, "event_handlers",
          "A shell command to run at events, written as [filters=]command; may be repeated. Filters, "
          "with commas between: member-join, member-leave, member-failed, member-update, member-reap, "
@@ -91,34 +95,34 @@ const struct br_option br_option_table[] = {
     FLAG("http-open", BR_FLAG_SWITCH, http_open, NULL, NULL, "http_open",
          "Without a token file, let every host read and write over HTTP, as Consul does. Scripts and the "
          "keyring stay with loopback, and browsers need an address or -http-allow-host."),
-    FLAG("http-token-file", BR_FLAG_TEXT, http_token_file, "path", NULL, "http_token_file",
-         "Like -token-file, but only HTTP asks for a token. RPC takes those with scopes, and asks for one only with "
-         "-rpc-auth."),
+    SECRET(HTTP, "http-token-file", http_token_file, "path", "http_token_file",
+           "Like -token-file, but only HTTP asks for a token. RPC takes those with scopes, and asks for one only with "
+           "-rpc-auth."),
     FLAG("http-writer", BR_FLAG_LIST, http_writers, "network", NULL, "http_writers",
          "Refuse writes over HTTP from outside this network, such as 10.0.0.0/8, even with a token or on "
          "loopback; may be repeated. Default: no limit."),
     FLAG("https-addr", BR_FLAG_TEXT, https_addr, "[addr]:port", NULL, "https_addr",
          "Like -http-addr, but with TLS; both may be given. Needs -https-cert-file and -https-key-file. "
          "May be repeated. Default: off."),
-    FLAG("https-cert-file", BR_FLAG_TEXT, https_cert_file, "path", NULL, "https_cert_file",
-         "The certificate of -https-addr in PEM, followed by its chain. The agent takes a renewed one by itself."),
-    FLAG("https-client-ca-file", BR_FLAG_TEXT, https_client_ca_file, "path", NULL, "https_client_ca_file",
-         "Admit over HTTPS only clients with a certificate of the CAs in this PEM file. Without "
-         "a token file they need no token."),
-    FLAG("https-key-file", BR_FLAG_TEXT, https_key_file, "path", NULL, "https_key_file",
-         "The private key of -https-cert-file in PEM, without a passphrase."),
+    SECRET(OWN, "https-cert-file", https_cert_file, "path", "https_cert_file",
+           "The certificate of -https-addr in PEM, followed by its chain. The agent takes a renewed one by itself."),
+    SECRET(OWN, "https-client-ca-file", https_client_ca_file, "path", "https_client_ca_file",
+           "Admit over HTTPS only clients with a certificate of the CAs in this PEM file. Without "
+           "a token file they need no token."),
+    SECRET(OWN, "https-key-file", https_key_file, "path", "https_key_file",
+           "The private key of -https-cert-file in PEM, without a passphrase."),
     FLAG("iface", BR_FLAG_TEXT, iface, "name", NULL, "interface",
          "Bind to the address of this network interface. With -bind, check that the interface has "
          "that address."),
     FLAG("join", BR_FLAG_LIST, join, "addr", NULL, "start_join",
          "Join the cluster through this seed: host[:port], srv://NAME, file://PATH or exec://COMMAND. May "
          "be repeated. The agent exits if it can reach none of them."),
-    FLAG("join-token", BR_FLAG_TEXT, join_token, "@path", NULL, NULL,
-         "A file with the line of \"bruit invite\". Default: the line in $BRUIT_JOIN_TOKEN. The first start unpacks "
-         "it into the directory tls of -data-dir, which from then on has the name, seeds, certificate and token."),
-    FLAG("keyring-file", BR_FLAG_TEXT, keyring_file, "path", NULL, "keyring_file",
-         "Read the encryption keys from this file, a JSON list. The first key encrypts, and all of "
-         "them decrypt. Changes of keys are written to the file."),
+    SECRET(GOSSIP, "join-token", join_token, "@path", NULL,
+           "A file with the line of \"bruit invite\". Default: the line in $BRUIT_JOIN_TOKEN. The first start unpacks "
+           "it into the directory tls of -data-dir, which from then on has the name, seeds, certificate and token."),
+    SECRET(GOSSIP, "keyring-file", keyring_file, "path", "keyring_file",
+           "Read the encryption keys from this file, a JSON list. The first key encrypts, and all of "
+           "them decrypt. Changes of keys are written to the file."),
     FLAG("kv-memory", BR_FLAG_TEXT, kv_memory, "64MiB", NULL, "kv_memory",
          "The limit for the keys and values of replicated state. It allows one key for each 64 bytes, "
          "and each key needs about 150 bytes besides. Give all agents the same limit. "
@@ -175,8 +179,8 @@ const struct br_option br_option_table[] = {
     FLAG("rpc-addr", BR_FLAG_TEXT, rpc_addr, "addr:port", "127.0.0.1:7373", "rpc_addr",
          "The address for \"bruit\" and other RPC clients. \":7373\" listens on all addresses. "
          "Default: 127.0.0.1:7373."),
-    FLAG("rpc-auth", BR_FLAG_TEXT, rpc_auth, "token", NULL, "rpc_auth",
-         "A token for everything over RPC, which then asks for a token. Prefer -token-file."),
+    SECRET(RPC, "rpc-auth", rpc_auth, "token", "rpc_auth",
+           "A token for everything over RPC, which then asks for a token. Prefer -token-file."),
     FLAG("skip-leave-on-interrupt", BR_FLAG_SWITCH, skip_leave_on_interrupt, NULL, NULL, "skip_leave_on_interrupt",
          "Stop at once on SIGINT instead of leaving gracefully."),
     FLAG("service-grace", BR_FLAG_TEXT, service_grace, "5s", NULL, "service_grace",
@@ -197,26 +201,26 @@ const struct br_option br_option_table[] = {
           "A tag of this member; may be repeated. All tags together may have 512 bytes."),
     FLAG("tags-file", BR_FLAG_TEXT, tags_file, "path", NULL, "tags_file",
          "Store the tags in this file: changes are written to it, and the next start reads them."),
-    FLAG("tls-ca-file", BR_FLAG_TEXT, tls_ca_file, "path", NULL, "tls_ca_file",
-         "For TLS between members: the trusted CAs in PEM, or a directory of such files. Needs "
-         "-tls-cert-file, -tls-key-file and -tls-name. Changed files take effect by themselves."),
-    FLAG("tls-cert-file", BR_FLAG_TEXT, tls_cert_file, "path", NULL, "tls_cert_file",
-         "The certificate of this member in PEM, followed by any intermediates. \"bruit tls\" makes one."),
-    FLAG("tls-key-file", BR_FLAG_TEXT, tls_key_file, "path", NULL, "tls_key_file",
-         "The private key of -tls-cert-file in PEM, without a passphrase."),
-    FLAG("tls-mode", BR_FLAG_TEXT, tls_mode, "off|accept|send|require", NULL, "tls_mode",
-         "The steps by which a running cluster moves to TLS. With accept, the agent also takes TLS; with send, "
-         "it also uses it; with require, it takes nothing else. Default: require if there are certificates "
-         "and no gossip key."),
+    SECRET(GOSSIP, "tls-ca-file", tls_ca_file, "path", "tls_ca_file",
+           "For TLS between members: the trusted CAs in PEM, or a directory of such files. Needs "
+           "-tls-cert-file, -tls-key-file and -tls-name. Changed files take effect by themselves."),
+    SECRET(GOSSIP, "tls-cert-file", tls_cert_file, "path", "tls_cert_file",
+           "The certificate of this member in PEM, followed by any intermediates. \"bruit tls\" makes one."),
+    SECRET(GOSSIP, "tls-key-file", tls_key_file, "path", "tls_key_file",
+           "The private key of -tls-cert-file in PEM, without a passphrase."),
+    SECRET(GOSSIP, "tls-mode", tls_mode, "off|accept|send|require", "tls_mode",
+           "The steps by which a running cluster moves to TLS. With accept, the agent also takes TLS; with send, "
+           "it also uses it; with require, it takes nothing else. Default: require if there are certificates "
+           "and no gossip key."),
     FLAG("tls-name", BR_FLAG_TEXT, tls_name, "pattern", NULL, "tls_name",
          "The DNS name or URI that the certificate of each member must have, such as {name}.prod.example, "
          "where {name} is the member's. Commas separate alternatives."),
-    FLAG("token-file", BR_FLAG_TEXT, token_file, "path", NULL, "token_file",
-         "Ask every client of RPC and HTTP for a token of this file. A line is \"write TOKEN\" or \"read TOKEN\", "
-         "and may go on with name=NAME and the scopes key:PREFIX, topic:PREFIX and service:NAME. A reload reads "
-         "the file again."),
-    FLAG("tls-notes-file", BR_FLAG_TEXT, tls_notes_file, "path", NULL, "tls_notes_file",
-         "Revocations to know before the first connection, as \"bruit revoke\" collects them in revocations.pem."),
+    SECRET(RPC, "token-file", token_file, "path", "token_file",
+           "Ask every client of RPC and HTTP for a token of this file. A line is \"write TOKEN\" or \"read TOKEN\", "
+           "and may go on with name=NAME and the scopes key:PREFIX, topic:PREFIX and service:NAME. A reload reads "
+           "the file again."),
+    SECRET(OWN, "tls-notes-file", tls_notes_file, "path", "tls_notes_file",
+           "Revocations to know before the first connection, as \"bruit revoke\" collects them in revocations.pem."),
     FLAG("topic-feeds", BR_FLAG_INT, topic_feeds, "count", "4096", "topic_feeds",
          "How many publishers' streams this agent carries. Each publisher of each topic needs one."),
     FLAG("topic-keep", BR_FLAG_DURATION, topic_keep, "2m", "2m", "topic_keep",
@@ -298,6 +302,14 @@ const size_t br_option_count = TABLE_SIZE;
 const struct br_option *br_option_at(size_t index)
 {
     return index < TABLE_SIZE ? &br_option_table[index] : NULL;
+}
+
+const struct br_option *br_option_of_flag(const char *name)
+{
+    for (size_t i = 0; i < TABLE_SIZE; i++)
+        if (br_option_table[i].flag.name != NULL && strcmp(br_option_table[i].flag.name, name) == 0)
+            return &br_option_table[i];
+    return NULL;
 }
 
 size_t br_options_flags(struct br_flag *out, size_t room)

@@ -1,6 +1,7 @@
 /* Finds Consul's settings in the command line, the environment and files, in their order; see settings.h. */
 #include "agent/dropin/settings.h"
 
+#include "agent/config/ignored.h"
 #include "agent/syntax/hcl.h"
 #include "base/check.h"
 
@@ -126,6 +127,15 @@ static int add_consul_flags(struct br_settings_reader *reader, const struct br_o
     return error;
 }
 
+static int check_consul_flags(struct br_settings_reader *reader, const struct br_options *options)
+{
+    struct consul_flag flag;
+    int error = 0, at = 0;
+    while (error == 0 && next_consul_flag(options->consul_flags, options->consul_flag_count, &at, &flag))
+        error = br_ignored_check_flag(reader->files, br_option_of_flag(flag.name), flag.value, reader->why);
+    return error;
+}
+
 const json_t *br_dropin_paths(const json_t *settings)
 {
     return br_setting(settings, "-config-dir"); /* the flag itself is kept as -config-file */
@@ -146,6 +156,7 @@ static int add_consul_file(const struct br_settings_reader *parent, const char *
     br_settings_warn(&reader, file->replaced_line, "has an invalid character: save the file as UTF-8");
     br_settings_warn(&reader, file->repeated_line, "repeats a key: only the last value counts");
     br_settings_warn(&reader, file->trailing_line, "has text after the closing bracket, which is ignored");
+    br_ignored_note_rest(reader.files, path, file);
     br_json_file_release(file);
     return error == 0 ? 0 : br_why(reader.why, error, BR_DROPIN_PARSE_ERROR, path, reader.why);
 }
@@ -214,6 +225,8 @@ static int read_folder_entry(struct br_settings_reader *reader, const char *fold
     bool is_wanted = br_setting_text(reader->settings, "-config-format")[0] != 0 || br_has_suffix(path, ".json") ||
                      br_has_suffix(path, ".hcl");
     int error = is_wanted && !br_is_folder(path) ? br_dropin_read_path(reader, path) : 0;
+    if (!is_wanted)
+        br_ignored_note_file(reader->files, path, BR_IGNORED_ENDING);
     br_blob_release(&joined);
     return error;
 }
@@ -327,7 +340,9 @@ static int merge_consul_sources(struct br_options *options, char why[BR_WHY_MAX]
                                         .why = why,
                                         .read_paths = json_object(),
                                         .refusals = &refusals};
-    int error = add_early_sources(&reader, options);
+    int error = check_consul_flags(&reader, options);
+    if (error == 0)
+        error = add_early_sources(&reader, options);
     if (error == 0)
         error = read_consul_paths(&reader);
     if (error == 0)

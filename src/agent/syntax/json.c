@@ -218,6 +218,7 @@ int br_json_file_parse(struct br_json_file *file, char why[BR_WHY_MAX])
     advance(&rest, (size_t)problem.position);
     advance(&rest, strspn(rest.at, BLANKS));
     file->trailing_line = rest.at < rest.end ? rest.line : 0;
+    file->trailing_size = (size_t)(rest.end - rest.at);
     file->lines = json_object();
     record_lines(file, start, file->root, file->skips_lines ? 0 : LINES_DEPTH);
     return 0;

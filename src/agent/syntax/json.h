@@ -21,9 +21,10 @@ struct br_json_file {
     json_t *lines;
     bool skips_lines; /* set by a caller that needs none; all lines are then 0 */
     /* The lines of likely mistakes that Go accepts, or 0. */
-    int replaced_line; /* a character became U+FFFD */
-    int repeated_line; /* a key appears a second time, and overrides the first */
-    int trailing_line; /* more text follows the first value */
+    int replaced_line;    /* a character became U+FFFD */
+    int repeated_line;    /* a key appears a second time, and overrides the first */
+    int trailing_line;    /* more text follows the first value */
+    size_t trailing_size; /* of that text, which ends `text` */
 };
 
 /* Both steps return 0, or an error with a sentence in `why`. Call br_json_file_release in any case. */
