@@ -22,19 +22,25 @@ struct parser {
     char *why;
 };
 
+/* A gossip key or a token begins with so many letters of base64. Every client may read the error of a reload. */
+#define SECRET_RUN_MIN 16
+#define BASE64_LETTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+
 /* Keeps the first error, and skips the rest of the text. Returns NULL. */
 static json_t *fail_syntax(struct parser *p, const char *advice)
 {
     int size = 0;
     if (p->error == 0)
         p->failed_at = p->at;
-    while (size < 30 && isprint((unsigned char)p->at[size]))
+    while (size < 30 && isprint((unsigned char)p->at[size]) && strspn(p->at + size, BASE64_LETTERS) < SECRET_RUN_MIN)
         size++;
     if (p->error == 0 && p->at == p->end)
         p->error = br_why(p->why, BRUIT_EINVAL, "line %d: unexpected EOF: close every quote and bracket", p->line);
     else if (p->error == 0 && (uint8_t)*p->at >= 0x80)
         p->error = br_why(p->why, BRUIT_EINVAL,
                           "line %d: outside plain double quotes, use only ASCII letters and blanks", p->line);
+    else if (p->error == 0 && size == 0)
+        p->error = br_why(p->why, BRUIT_EINVAL, "line %d: %s", p->line, advice);
     else if (p->error == 0)
         p->error = br_why(p->why, BRUIT_EINVAL, "line %d: near '%.*s': %s", p->line, size, p->at, advice);
     p->at = p->end;
