@@ -1,6 +1,7 @@
 /* The agent as a process: its command line, its resources and its loop; see agent.h. */
 #include "agent/agent.h"
 
+#include "agent/config/arguments.h"
 #include "agent/dropin/feature.h"
 #include "agent/dropin/settings.h"
 #include "agent/features/list.h"
@@ -143,16 +144,22 @@ static bool run_agent(struct br_agent *agent)
 
 static int agent_main(int argc, char **argv, br_options_parse_fn *parse_options)
 {
-    struct br_agent agent = {.argc = argc, .argv = argv, .parse_options = parse_options, .syslog.fd = -1};
+    struct br_agent agent = {.argc = argc, .parse_options = parse_options, .syslog.fd = -1};
     if (!open_standard_descriptors())
         return 1;
     tune_allocator();
+    agent.argv = br_arguments_hide_secrets(argc, argv);
+    if (agent.argv == NULL) {
+        (void)fputs("out of memory\n", stderr);
+        return 1;
+    }
     br_log_init(&agent.log, STDOUT_FILENO, BRUIT_TRACE_INFO);
     bool is_resolving = read_options(&agent) && !run_agent(&agent);
     br_agent_fini(&agent);
     /* exit() would wait for the lookup, whose thread also still needs the loop. */
     if (is_resolving)
         _exit(agent.exit_code);
+    free(agent.argv);
     return agent.exit_code;
 }
 

@@ -99,6 +99,8 @@ static struct process *start(char **words)
         (void)dup2(ends[1], STDOUT_FILENO);
         (void)close(ends[0]);
         (void)close(ends[1]);
+        for (int i = 0; i < argc; i++) /* the agent overwrites secrets, which a literal would not survive */
+            argv[i] = strdup(argv[i]);
         exit(br_agent_main(argc, argv));
     }
     close(ends[1]);

@@ -1,6 +1,7 @@
 /* bruit reload: makes an agent read its configuration again, and says whether that worked. */
 #include "cli/command.h"
 
+#include "agent/config/arguments.h"
 #include "agent/config/options.h"
 #include "agent/syntax/json.h"
 #include "cli/clock.h"
@@ -29,8 +30,8 @@ static const struct br_flag flags[] = {
 static int read_flags_of(pid_t pid, struct br_json_file *file, struct br_values *words, struct br_options *options,
                          char why[BR_WHY_MAX])
 {
-    char path[40];
-    (void)snprintf(path, sizeof path, "/proc/%ld/cmdline", (long)pid);
+    char path[BR_ARGUMENTS_PATH_MAX];
+    br_arguments_path_of(pid, path);
     int error = br_json_file_read(file, path, why);
     const char *text = br_blob_string(&file->text);
     for (size_t at = 0; error == 0 && at < file->text.size; at += strlen(text + at) + 1)
