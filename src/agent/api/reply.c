@@ -113,6 +113,11 @@ static void reject_http_caller(struct br_caller *caller, enum br_rejection rejec
     br_http_finish(request);
 }
 
+static int descriptor_of_http_caller(const struct br_caller *caller)
+{
+    return br_http_descriptor(HTTP_CALLER_OF(caller)->request);
+}
+
 static const struct br_caller_ops http_caller_ops = {
     .opened = on_http_call_opened,
     .answer = answer_http_call,
@@ -120,6 +125,7 @@ static const struct br_caller_ops http_caller_ops = {
     .is_writable = is_http_call_writable,
     .closed = on_http_call_closed,
     .reject = reject_http_caller,
+    .descriptor = descriptor_of_http_caller,
 };
 
 static void resume_http_caller(struct br_http_request *request)

@@ -148,7 +148,9 @@ static void write_key_outcome(struct br_http_request *request, const char *error
     struct br_decoder decoder = {.lists = NULL};
     struct br_reply tally = {.decoder = &decoder, .encoded = body};
     struct br_blob details = BR_BLOB_EMPTY;
-    if (error != NULL) {
+    if (error != NULL && br_rpc_error_parse(br_bytes_string(error)) == BR_RPC_DENIED) {
+        br_http_fail(request, 403, "%s", error);
+    } else if (error != NULL) {
         struct br_replies messages = body.size == 0 ? (struct br_replies){NULL, 0} : br_reply_pairs(tally, "Messages");
         for (size_t i = 0; i < messages.count; i++) {
             struct bruit_bytes message = br_reply_text(messages.items[i], NULL);
@@ -202,8 +204,10 @@ void br_consul_operate_keyring(struct br_http_request *request)
     bool is_list = request->route->variant == BR_LIST_KEYS, is_local;
     if (!br_consul_read_flag(request, "local-only", &is_local))
         return;
+    /* The command judges the client's user. A health check has the agent's user, so it must not get that far. */
     if (!br_http_is_trusted(request))
-        br_http_fail(request, 403, BR_HTTP_UNTRUSTED, "the keyring");
+        br_http_deny(request,
+                     BR_KEYRING_DENIED "Send such a token. If the agent has no token file, ask it on loopback");
     else if (relays != NULL && relays[0] != 0 && (!br_number_parse(relays, &relay_count) || relay_count > 5))
         br_http_fail(request, 400, "Bad request: Invalid relay-factor: Relay factor must be in range: [0, 5]");
     else if (is_local && !is_list)

@@ -308,7 +308,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "Define the service at an agent, with its address and check. Or let a monitor register each new status, and "
          "leave the Definition out."},
     [BR_FAULT_OPEN_RPC] = {"open-rpc", "the RPC needs no token at this address",
-                           "Every host that reaches it may read the gossip keys, change all data, and stop this agent.",
+                           "Every host that reaches it may read and change all data, and stop this agent.",
                            "Set rpc_auth, or listen on 127.0.0.1: an empty host in rpc_addr means all addresses."},
     [BR_FAULT_OPEN_HTTP] =
         {"open-http", "the HTTP API needs no token at this address",

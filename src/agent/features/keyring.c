@@ -2,6 +2,10 @@
  * Encryption: the cipher, the keyring file, and the commands that change or list the keys of the whole cluster
  * (docs/spec/wire/serf.md section 8.2). One such command runs at a time, and collects the answers of the members.
  * A reload changes only this agent's keys.
+ *
+ *     compare-keys   -> {Keys: [{Members, Start}], NumResp}
+ *
+ * That is `list-keys` without the keys, and the only one of these commands for a client that may not use the keyring.
  */
 #include "agent/features/list.h"
 
@@ -22,15 +26,22 @@
 /* The longest key in a command, in base64. Every member would refuse a longer one. */
 #define KEY_TEXT_MAX 680
 
+/* `compare-keys` names a key by so many characters. People paste the report of `bruit doctor` into tickets. */
+#define KEY_CHARACTERS_SHOWN 4
+
+/* The rows of `commands`. */
+enum key_row { INSTALL_ROW, USE_ROW, REMOVE_ROW, LIST_ROW, COMPARE_ROW };
+
 /* The answers to the running command. */
 struct tally {
+    bool may_show_keys; /* to its client */
     uint32_t responses, errors;
     struct br_blob messages; /* encoded pairs of member and message */
     struct listed_key {
         uint8_t text[64];
         size_t size;
         uint32_t members;
-    } *keys; /* LISTED_MAX places for `list-keys`, else NULL */
+    } *keys; /* LISTED_MAX places for `list-keys` and `compare-keys`, else NULL */
     size_t key_count;
 };
 
@@ -116,19 +127,43 @@ static void write_empty_tally(struct br_blob *out)
     write_tally(out, &(struct tally){.keys = NULL}, 0);
 }
 
-/* Answers the running command. It has failed unless all `nodes` members reported success. */
+static void write_comparison(struct br_blob *out, const struct tally *tally)
+{
+    br_pack_map(out, NULL, 2);
+    br_pack_array(out, "Keys", tally->key_count);
+    for (size_t i = 0; i < tally->key_count; i++) {
+        bool is_named = tally->may_show_keys && tally->keys[i].size >= KEY_CHARACTERS_SHOWN;
+        br_pack_map(out, NULL, 2);
+        br_pack_uint(out, "Members", tally->keys[i].members);
+        br_pack_text(out, "Start", br_bytes(tally->keys[i].text, is_named ? KEY_CHARACTERS_SHOWN : 0));
+    }
+    br_pack_uint(out, "NumResp", tally->responses);
+}
+
+static enum key_row row_of(const struct br_rpc_command *command)
+{
+    BR_ASSERT(command >= br_feature_keyring.commands && command <= br_feature_keyring.commands + COMPARE_ROW);
+    return (enum key_row)(command - br_feature_keyring.commands);
+}
+
+/* Answers the running command. One of Serf's has failed unless all `nodes` members reported success. */
 static void finish_key_command(struct keyring *keyring, uint32_t nodes)
 {
     struct tally *tally = &keyring->tally;
     struct br_blob body = BR_BLOB_EMPTY;
     char error[64] = "";
     BR_ASSERT(keyring->calls.count == 1);
+    bool is_comparison = row_of(keyring->calls.first->command) == COMPARE_ROW;
+    BR_ASSERT(is_comparison || tally->may_show_keys);
     if (tally->errors > 0)
         (void)snprintf(error, sizeof error, "%u/%u nodes reported failure", tally->errors, nodes);
     else if (tally->responses != nodes)
         (void)snprintf(error, sizeof error, "%u/%u nodes reported success", tally->responses, nodes);
-    write_tally(&body, tally, nodes);
-    br_call_finish(keyring->calls.first, error, &body);
+    if (is_comparison)
+        write_comparison(&body, tally);
+    else
+        write_tally(&body, tally, nodes);
+    br_call_finish(keyring->calls.first, is_comparison ? NULL : error, &body);
     clear_tally(tally);
 }
 
@@ -158,7 +193,8 @@ static void warn_of_missing_members(struct br_agent *agent)
 }
 
 /* Sends a key command to the cluster, and leaves the request open. Returns NULL or an error message. */
-static const char *send_key_command(struct br_request *request, enum bruit_keys_command command, struct bruit_bytes key)
+static const char *send_key_command(struct br_request *request, enum bruit_keys_command command, struct bruit_bytes key,
+                                    bool may_show_keys)
 {
     struct keyring *keyring = request->state;
     struct tally *tally = &keyring->tally;
@@ -171,6 +207,7 @@ static const char *send_key_command(struct br_request *request, enum bruit_keys_
     if (command != BRUIT_KEYS_LIST)
         warn_of_missing_members(request->agent);
     clear_tally(tally);
+    tally->may_show_keys = may_show_keys;
     if (command == BRUIT_KEYS_LIST && (tally->keys = calloc(LISTED_MAX, sizeof *tally->keys)) == NULL)
         return br_agent_strerror(BRUIT_ENOMEM);
     br_call_open(request, &keyring->calls, BR_CALL_BLOCKING, id);
@@ -185,11 +222,14 @@ static const char *execute_key_command(struct br_request *request)
                                                     BRUIT_KEYS_LIST};
     static const char *const labels[] = {"key installation", "primary key change", "key removal", "key listing"};
     const struct key_args *args = request->args;
-    size_t row = (size_t)(request->command - br_feature_keyring.commands), size = KEY_TEXT_MAX;
+    enum key_row row = row_of(request->command);
+    size_t size = KEY_TEXT_MAX;
     char text[KEY_TEXT_MAX + 1] = "";
     uint8_t key[KEY_TEXT_MAX];
     const char *error = request->why;
-    BR_ASSERT(row < sizeof kinds / sizeof kinds[0]);
+    BR_ASSERT(row <= LIST_ROW);
+    if (!br_request_may_use_keyring(request))
+        return br_request_deny(request, &request->agent->access);
     BR_LOG(request->agent, INFO, "Initiating %s", labels[row]);
     BR_LOG(request->agent, INFO, "The %s is ordered by %s", labels[row], BR_REQUEST_WHO(request));
     if (args->key.size > KEY_TEXT_MAX)
@@ -197,10 +237,15 @@ static const char *execute_key_command(struct br_request *request)
     if (args->key.size > 0)
         memcpy(text, args->key.data, args->key.size);
     if (br_base64_decode(text, key, &size, request->why) == 0)
-        error = send_key_command(request, kinds[row], br_bytes(key, size));
+        error = send_key_command(request, kinds[row], br_bytes(key, size), true);
     explicit_bzero(text, sizeof text);
     explicit_bzero(key, sizeof key);
     return error;
+}
+
+static const char *execute_compare_keys(struct br_request *request)
+{
+    return send_key_command(request, BRUIT_KEYS_LIST, br_bytes(NULL, 0), br_request_may_use_keyring(request));
 }
 
 /* Loads OpenSSL if the agent has a key. Other agents do without its memory. */
@@ -378,6 +423,7 @@ static const struct br_rpc_command commands[] = {
     {"use-key", execute_key_command, BR_RPC_BODY(key_fields), .write_error_body = write_empty_tally},
     {"remove-key", execute_key_command, BR_RPC_BODY(key_fields), .write_error_body = write_empty_tally},
     {"list-keys", execute_key_command, BR_RPC_NO_BODY, .write_error_body = write_empty_tally},
+    {"compare-keys", execute_compare_keys, BR_RPC_NO_BODY},
     {0},
 };
 

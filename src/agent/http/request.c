@@ -223,3 +223,8 @@ void br_http_answer_release(struct br_http_answer *answer)
     answer->http->held -= answer->size;
     free(answer);
 }
+
+int br_http_descriptor(const struct br_http_request *request)
+{
+    return BR_HTTP_CONNECTION_OF(request)->fd;
+}

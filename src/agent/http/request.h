@@ -111,7 +111,10 @@ struct bruit_bytes br_http_key_filter(const struct br_http_request *request);
 /* Answers with 403 and a refusal of br_token_allows(), and logs it. */
 void br_http_deny(struct br_http_request *request, const char *why);
 
-/* Whether the client may register scripts and see keys: it may write all, or is on loopback where no tokens exist. */
+/* The socket of the request's connection, only to ask the system about the client. -1 for the agent's own request. */
+int br_http_descriptor(const struct br_http_request *request);
+
+/* Whether the client may register scripts: it may write all, or is on loopback where no tokens exist. */
 bool br_http_is_trusted(const struct br_http_request *request);
 
 /* Each HTTP check sends this header. Loopback does not make such a client trusted. */

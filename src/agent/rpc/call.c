@@ -1,6 +1,7 @@
 /* Requests that stay open; see call.h and caller.h. */
 #include "agent/rpc/caller.h"
 
+#include "agent/access/peer.h"
 #include "base/check.h"
 
 #include <inttypes.h>
@@ -47,6 +48,20 @@ const char *br_request_who(const struct br_request *request, char out[BR_WHO_MAX
 {
     (void)snprintf(out, BR_WHO_MAX, "%s from %s", br_request_token(request)->label, request->client->peer);
     return out;
+}
+
+bool br_request_may_use_keyring(struct br_request *request)
+{
+    const struct br_token *token = br_request_token(request);
+    if (token != &br_token_unasked)
+        return br_token_allows(token, BR_WRITE_ALL, br_bytes(NULL, 0), request->why);
+    enum br_peer_user user = br_peer_user_of(request->client->ops->descriptor(request->client));
+    if (user != BR_PEER_OWNER)
+        br_request_error(request, BR_KEYRING_DENIED "%s, or give the agent a token_file and send a token of it",
+                         user == BR_PEER_OTHER ? "This client is another user: use sudo"
+                                               : "The agent cannot tell the user of this client: run the command "
+                                                 "on its Linux host or in its container");
+    return user == BR_PEER_OWNER;
 }
 
 const char *br_request_deny(struct br_request *request, struct br_access *access)

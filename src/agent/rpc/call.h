@@ -96,6 +96,16 @@ const struct br_token *br_request_token(const struct br_request *request);
 #define BR_REQUEST_WHO(request) br_request_who(request, (char[BR_WHO_MAX]){0})
 const char *br_request_who(const struct br_request *request, char out[BR_WHO_MAX]);
 
+/*
+ * Whether the client may see and change the gossip keys: it has a write token without scopes, or no token is asked of
+ * it and it could read the agent's files. If not, request->why says what to do.
+ */
+bool br_request_may_use_keyring(struct br_request *request);
+
+/* How that refusal begins. */
+#define BR_KEYRING_DENIED \
+    BR_DENIED "the keyring needs a write token without scopes, or a local client that is root or the agent's user. "
+
 /* Logs the refusal that is in request->why, and returns it. */
 const char *br_request_deny(struct br_request *request, struct br_access *access);
 

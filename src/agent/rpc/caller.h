@@ -17,6 +17,7 @@ struct br_caller_ops {
     bool (*is_writable)(const struct br_call *call);
     void (*closed)(struct br_call *call); /* frees the call, now or after its queued records */
     void (*reject)(struct br_caller *caller, enum br_rejection rejection, const char *reason);
+    int (*descriptor)(const struct br_caller *caller);                 /* of its connection, or -1 */
     void (*postpone)(struct br_request *request, bruit_time patience); /* optional */
     void (*watch_closely)(struct br_caller *caller);                   /* optional */
 };

@@ -62,10 +62,16 @@ static void postpone_command(struct br_request *request, bruit_time patience)
     client->is_postponed = request->is_postponed = now - client->postponed_at < patience;
 }
 
-static void watch_client_closely(struct br_caller *caller)
+static int descriptor_of_client(const struct br_caller *caller)
 {
     uv_os_fd_t fd;
-    if (uv_fileno((uv_handle_t *)&BR_CLIENT_OF(caller)->tcp, &fd) == 0)
+    return uv_fileno((uv_handle_t *)&BR_CLIENT_OF(caller)->tcp, &fd) == 0 ? fd : -1;
+}
+
+static void watch_client_closely(struct br_caller *caller)
+{
+    int fd = descriptor_of_client(caller);
+    if (fd >= 0)
         br_socket_watch_closely(fd);
 }
 
@@ -76,6 +82,7 @@ const struct br_caller_ops br_client_ops = {
     .is_writable = br_client_is_writable,
     .closed = on_call_closed,
     .reject = reject_client,
+    .descriptor = descriptor_of_client,
     .postpone = postpone_command,
     .watch_closely = watch_client_closely,
 };

@@ -1,4 +1,4 @@
-/* bruit doctor: asks all members for their keys and views, and compares the answers. */
+/* bruit doctor: compares the keys and the views of all members. */
 #include "cli/doctor/checks.h"
 
 /* Gossip needs time, so views must differ in this many surveys, a second apart. */
@@ -6,6 +6,23 @@
 
 /* Keys are secrets, and people paste this report into tickets. */
 #define KEY_CHARACTERS_SHOWN 4
+
+/* An agent ends the connection after a command that it lacks. */
+static int reconnect(struct br_doctor *doctor)
+{
+    br_session_close(doctor->session);
+    int error = br_login_open(&doctor->cli->login, doctor->session, doctor->cli->rpc_addr, doctor->cli->deadline);
+    doctor->session->on_record = br_session_ignore_record;
+    return error;
+}
+
+/* Serf and older agents compare no keys, but give them to every client. */
+static int list_keys(struct br_session *session, struct br_reply *reply)
+{
+    /* The reply has a body even if some members failed. Any other error also fails the read. */
+    (void)br_session_request(session, "list-keys", NULL, NULL);
+    return br_session_read_reply(session, reply);
+}
 
 bool br_doctor_check_keys(struct br_doctor *doctor)
 {
@@ -19,19 +36,25 @@ bool br_doctor_check_keys(struct br_doctor *doctor)
                                       doctor->has_silent           ? "not all members answer"
                                       : doctor->diagnosis->has_tls ? "TLS needs no gossip key"
                                                                    : "this cluster is not encrypted");
-    /* The reply has a body even if some members failed. Any other error also fails the read. */
-    (void)br_session_request(doctor->session, "list-keys", NULL, NULL);
-    if (br_session_read_reply(doctor->session, &reply) != 0)
+    bool is_listing = !doctor->is_bruit;
+    int error = is_listing ? 0 : br_session_request(doctor->session, "compare-keys", NULL, &reply);
+    if (br_session_refusal(doctor->session, error) == BR_RPC_UNSUPPORTED) {
+        is_listing = true;
+        error = reconnect(doctor);
+    }
+    if (error == BRUIT_EREMOTE && !is_listing)
+        return br_doctor_report_check(doctor, "keys", BR_CHECK_SKIPPED, "%s", doctor->session->why);
+    if (error != 0 || (is_listing && list_keys(doctor->session, &reply) != 0))
         return false;
-    struct br_replies keys = br_reply_pairs(reply, "Keys");
+    struct br_replies keys = is_listing ? br_reply_pairs(reply, "Keys") : br_reply_list(reply, "Keys");
     uint64_t answers = br_reply_uint(reply, "NumResp");
     for (size_t i = 0; i < keys.count; i++) {
-        struct bruit_bytes key = keys.items[i].key;
-        uint64_t holders = br_reply_uint(keys.items[i], NULL);
-        key.size = key.size < KEY_CHARACTERS_SHOWN ? key.size : KEY_CHARACTERS_SHOWN;
+        struct bruit_bytes start = is_listing ? keys.items[i].key : br_reply_text(keys.items[i], "Start");
+        uint64_t holders = br_reply_uint(keys.items[i], is_listing ? NULL : "Members");
+        start.size = start.size < KEY_CHARACTERS_SHOWN ? start.size : KEY_CHARACTERS_SHOWN;
         if (holders < answers)
-            br_diagnosis_add(doctor->diagnosis, BR_FAULT_KEYS, "%.*s... (%" PRIu64 " of %" PRIu64 " members)",
-                             BR_PRINT_BYTES(key), holders, answers);
+            br_diagnosis_add(doctor->diagnosis, BR_FAULT_KEYS, "%.*s%s (%" PRIu64 " of %" PRIu64 " members)",
+                             BR_PRINT_BYTES(start), start.size > 0 ? "..." : "a key", holders, answers);
     }
     if (doctor->diagnosis->findings[BR_FAULT_KEYS].count > 0)
         return br_doctor_report_check(doctor, "keys", BR_CHECK_WRONG, "not all members have the same");

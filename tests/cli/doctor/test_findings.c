@@ -265,10 +265,11 @@ static void test_spare_keys_and_flaps_are_warnings(void **state)
     pings();
     reply("");
     br_pack_map(&server.replies, NULL, 2);
-    text("Keys");
-    br_pack_map(&server.replies, NULL, 2);
-    number("qBlAjOUBDKLgnvWaw9ifX/hZXQK1JOYb+K+olKldWU8=", 2);
-    number("gXQJloeiZiH04s3XzAOz2s7bP7liJVsar9Azyr6DFTA=", 2);
+    br_pack_array(&server.replies, "Keys", 2);
+    for (int i = 0; i < 2; i++) {
+        br_pack_map(&server.replies, NULL, 1);
+        number("Members", 2);
+    }
     number("NumResp", 2);
     views(2, 2);
     store(0);
