@@ -159,6 +159,11 @@ static int read_part(struct br_backup_file *backup, struct br_reader *r, char *w
     return backup->checksum == br_load_u32(part + BODY_OFFSET + size) ? 0 : refuse_damage(backup, why);
 }
 
+bool br_backup_has_magic(struct bruit_bytes start)
+{
+    return start.size >= MAGIC_SIZE && memcmp(start.data, MAGIC, MAGIC_SIZE) == 0;
+}
+
 bool br_backup_is_at(const char *path)
 {
     char start[MAGIC_SIZE];
@@ -168,7 +173,7 @@ bool br_backup_is_at(const char *path)
     size_t size = fread(start, 1, sizeof start, file);
     bool is_empty = size == 0 && !ferror(file); /* as mktemp leaves it */
     (void)fclose(file);                         /* it was only read */
-    return is_empty || (size == sizeof start && memcmp(start, MAGIC, size) == 0);
+    return is_empty || br_backup_has_magic(br_bytes(start, size));
 }
 
 static int read_note(struct br_backup_file *backup, bool may_be_token, char *why)

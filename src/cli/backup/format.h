@@ -55,6 +55,9 @@ bool br_backup_write_end(struct br_backup_file *backup);
 /* Is the file at `path` empty, or does it begin like a backup of any version, whole or not? */
 bool br_backup_is_at(const char *path);
 
+/* Whether a file that begins with these bytes claims to be a backup. */
+bool br_backup_has_magic(struct bruit_bytes start);
+
 /* Reads from the file's position, as if nothing was read before. Returns 0, or an error with a clause in `why`. */
 int br_backup_read_head(struct br_backup_file *backup, char why[BR_WHY_MAX]);
 

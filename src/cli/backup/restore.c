@@ -6,10 +6,10 @@
  */
 #include "cli/backup/walk.h"
 
+#include "cli/backup/input.h"
 #include "cli/backup/tokens.h"
 #include "text/why.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 /* An agent hides the values of an owner for up to 30 s after its return, and then asks it every 5 s. */
@@ -39,25 +39,6 @@ static const struct br_flag flags[] = {
      "Let -prune or -missing go by the keys that the agent knows, even if it cannot know all, as after the loss of all "
      "disks."},
 };
-
-/* The file is read several times, so a pipe is copied first. Returns NULL with errno set. */
-static FILE *open_input(const char *name)
-{
-    char block[16384];
-    FILE *file = strcmp(name, "-") == 0 ? stdin : fopen(name, "re");
-    if (file == NULL || ftello(file) == 0)
-        return file;
-    FILE *copy = tmpfile();
-    for (size_t size; copy != NULL && !ferror(copy) && (size = fread(block, 1, sizeof block, file)) > 0;)
-        (void)fwrite(block, 1, size, copy); /* the stream remembers an error */
-    bool is_copied = copy != NULL && !ferror(file) && !ferror(copy) && fflush(copy) == 0;
-    int cause = errno;
-    (void)fclose(file);
-    if (!is_copied && copy != NULL)
-        (void)fclose(copy);
-    errno = cause;
-    return is_copied ? copy : NULL;
-}
 
 static int check_before_writing(struct restoring *r, bruit_time patience)
 {
@@ -106,7 +87,7 @@ static int await_owners(struct restoring *r)
 static int make_plan(struct restoring *r)
 {
     struct br_session *session = &r->writer.session;
-    r->backup.file = open_input(r->cli->words[0]);
+    r->backup.file = br_backup_input_open(r->cli->words[0]);
     if (r->backup.file == NULL)
         return br_why_errno(r->source.why, "open", r->cli->words[0]);
     int error = br_backup_source_open(&r->source, r->cli);
