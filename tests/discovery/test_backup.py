@@ -4,10 +4,13 @@ import json
 import os
 import random
 import select
+import struct
 import subprocess
+import time
+import zlib
 
 from harness import Node, discovery, folder, same
-from support import Network, enter, until
+from support import Lab, Network, enter, until
 
 
 def run(lab, *words, data=b""):
@@ -70,6 +73,29 @@ def write_at_random(node, chance, count):
         else:
             put(node, key, value, **{1: {"Lifetime": "expires", "TTL": 3600 * 10**9}, 2: {"Lifetime": "owned"},
                                      3: {"Mode": "seen"}}.get(kind, {}))
+
+
+def backup_of_many_keys(count: int, size: int) -> bytes:
+    """As docs/spec/wire/backup.md says. An agent would take longer to write so many keys one by one."""
+    records = [struct.pack(">BBQQHB", 2, 0, 0, 0, 9, 0) + b"k/%07d" % number + b"v" * size for number in range(count)]
+    parts, checksum = [b"bruit backup\r\n\x1a\n\x01"], bytes(4)
+    for body in (struct.pack(">BQ", 1, int(time.time() * 1000)), *records, struct.pack(">BQ", 3, count)):
+        framed = struct.pack(">I", len(body)) + body
+        checksum = struct.pack(">I", zlib.crc32(checksum + framed))
+        parts.append(framed + checksum)
+    return b"".join(parts)
+
+
+@discovery(once=True)
+def test_a_large_store_needs_no_folder_but_its_own(lab: Lab) -> None:
+    """The newcomer folds a log of 48 MiB in slices, while further keys arrive."""
+    first, backup = Node(lab, flags=["-data-dir=" + folder(lab)]), backup_of_many_keys(60000, 950)
+    command(lab, first, "restore", "-", data=backup)
+    newcomer = Node(lab, "newcomer", ["-data-dir=" + folder(lab)], join=first.agent)
+    command(lab, newcomer, "wait", "-synced", "-timeout=100s")
+    same(len(command(lab, newcomer, "backup", "-")), len(backup))
+    for _ in range(6):  # each write folds one slice
+        put(newcomer, b"late", b"1")
 
 
 @discovery()

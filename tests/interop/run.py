@@ -29,12 +29,14 @@ sys.modules.setdefault("run", sys.modules[__name__])
 
 import support  # noqa: E402  (the path above comes first)
 from rig.linux import HasThreads  # noqa: E402
+from rig.read_only import forbid_temporary_files  # noqa: E402
 
 SKIPPED = 77        # the exit code of a test process that cannot run here, as automake has it
 LATE = 75           # that of one whose agents were late; EX_TEMPFAIL
 LOG_LINES = 20      # of each agent, in the output of a failure
 AGAIN_MAX = 6       # that many late tests may be chance; more are not, nor is a crash of ours
 AGAIN_PATIENCE = 2  # and deadlines are that much longer then: the machine may be slow as well as busy
+READ_ONLY_AREAS = ("backup", "disk", "snapshot", "volume")  # they run without /tmp, as the shipped containers do
 CRASH = re.compile(r"\(ours\) at .*, ended with -(4|6|7|8|11),|Sanitizer|runtime error")
 
 
@@ -113,10 +115,12 @@ def run_one(options):
     """Runs one test and ends the process: 0, SKIPPED, LATE, or 1 when it failed in any other way."""
     support.die_with_parent()
     test = next(test for test in support.TESTS if test.name == options.one)
-    lab = None
+    lab = folders = None
     try:
         if options.own_namespace:
             support.become_root_of_own_namespace()
+        if test.area in READ_ONLY_AREAS:
+            folders = forbid_temporary_files()
         if "network" in inspect.signature(test.function).parameters:
             # Before the first thread: a process with threads cannot get a user namespace.
             test.arguments = dict(test.arguments, network=support.Network())
@@ -141,6 +145,8 @@ def run_one(options):
         lab.close()
         if code in (1, LATE):
             lab.last_words(LOG_LINES)
+    if folders:
+        folders.close()
     sys.stdout.flush()
     os._exit(code)
 

@@ -46,7 +46,8 @@ def agent_with_files(lab, key, has_data=False):
     if os.statvfs(folder.path).f_flag & os.ST_NOEXEC:
         raise Skip("the temporary folder is mounted with noexec: set TMPDIR to another one")
     library = folder.file("disk.so")
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, folder.file("disk.c", HUNG_DISK)], check=True)
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, folder.file("disk.c", HUNG_DISK)], check=True,
+                   env=dict(os.environ, TMPDIR=folder.path))
     program = folder.file("bruit", f"""#!/bin/sh
         export HUNG_DISK={os.path.realpath(folder.path)} LD_PRELOAD={library} ASAN_OPTIONS=verify_asan_link_order=0
         exec "{lab.binaries["ours"]}" "$@" >{folder.file("console")} 2>{folder.file("stderr")}""")

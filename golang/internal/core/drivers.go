@@ -1,6 +1,7 @@
 package core
 
 // #include "driver/disk/batch.c"
+// #include "driver/disk/copy.c"
 // #include "driver/disk/folder.c"
 // #include "driver/disk/frames.c"
 // #include "driver/disk/load.c"

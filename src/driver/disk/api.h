@@ -35,6 +35,7 @@
 
 typedef struct sqlite3 sqlite3;
 typedef struct sqlite3_stmt sqlite3_stmt;
+typedef struct sqlite3_backup sqlite3_backup;
 typedef void (*sqlite3_destructor_type)(void *);
 #define SQLITE_STATIC ((sqlite3_destructor_type)0)
 
@@ -57,5 +58,8 @@ const char *sqlite3_errstr(int);
 int sqlite3_db_config(sqlite3 *, int, ...);
 int sqlite3_file_control(sqlite3 *, const char *, int, void *);
 void *sqlite3_wal_hook(sqlite3 *, int (*)(void *, sqlite3 *, const char *, int), void *);
+sqlite3_backup *sqlite3_backup_init(sqlite3 *, const char *, sqlite3 *, const char *);
+int sqlite3_backup_step(sqlite3_backup *, int);
+int sqlite3_backup_finish(sqlite3_backup *);
 
 #endif

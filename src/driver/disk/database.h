@@ -21,7 +21,7 @@
 #define BR_DATABASE_FUNCTIONS(X)                                                                             \
     X(open_v2) X(close) X(exec) X(prepare_v2) X(bind_text) X(bind_blob) X(bind_int) X(step) X(reset)         \
     X(finalize) X(column_int) X(column_int64) X(column_bytes) X(column_blob) X(errstr) X(db_config)          \
-    X(file_control) X(wal_hook) X(bind_int64)
+    X(file_control) X(wal_hook) X(bind_int64) X(backup_init) X(backup_step) X(backup_finish)
 /* clang-format on */
 
 struct br_sqlite {
@@ -44,8 +44,12 @@ struct br_sqlite {
     bool is_unproven;         /* at the start: a file without a seal lay beside a write-ahead log */
     bool lacked_wal;          /* at the start, although the last user had not closed the file */
     bool had_damaged_wal;     /* at the start */
+    bool may_have_waste;      /* after a start, an error or a long fold: the next write looks for room to give back */
     struct br_seal seal;      /* as of the last commit */
     struct br_slices fold;    /* with `has_more`: a long log that is partly in the table */
+    int fold_error;           /* of the last fold of a long log */
+    unsigned fold_pause;      /* the writes that get `fold_error` at once after the next such error */
+    unsigned fold_pause_left; /* the same, for the last such error */
     struct br_wal wal;
     struct br_lock lock;
     dev_t device; /* of the file that is open: these two say which one it is */

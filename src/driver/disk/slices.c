@@ -111,16 +111,20 @@ int br_slices_next(struct br_slices *log)
 {
     BR_ASSERT(log->has_more);
     uint64_t total = log->total;
+    int row_count = log->row_count;
     br_batch_release(&log->merged);
     log->rows.size = log->at_end.size = 0;
     (void)br_blob_reserve(&log->rows, log->size < SLICE_WEIGHT_MAX ? log->size : SLICE_WEIGHT_MAX);
     log->has_more = log->index < log->ends.count;
     int code = visit_log(log, collect_op);
-    if (code != SQLITE_OK)
-        return code;
+    if (code != SQLITE_OK || log->total != total) {
+        log->total = total; /* a later attempt must find the same rows */
+        log->row_count = row_count;
+        return code != SQLITE_OK ? code : SQLITE_CORRUPT;
+    }
     log->index++;
     br_blob_add(&log->rows, br_blob_bytes(&log->at_end));
-    return log->total == total ? merge_slice(log) : SQLITE_CORRUPT;
+    return merge_slice(log);
 }
 
 void br_slices_pause(struct br_slices *log)
@@ -128,6 +132,14 @@ void br_slices_pause(struct br_slices *log)
     br_batch_release(&log->merged);
     br_blob_release(&log->rows);
     br_blob_release(&log->at_end);
+}
+
+void br_slices_return_to(struct br_slices *log, size_t index)
+{
+    BR_ASSERT(index <= log->index);
+    br_slices_pause(log);
+    log->index = index;
+    log->has_more = index > 0;
 }
 
 void br_slices_release(struct br_slices *log)

@@ -37,6 +37,8 @@ int br_slices_first(struct br_slices *log, struct br_sqlite *store, const struct
 int br_slices_next(struct br_slices *log);
 /* Frees the current slice. br_slices_next() may follow. */
 void br_slices_pause(struct br_slices *log);
+/* After an error: br_slices_next() then reads the slice that `index` named before. With 0, `has_more` is false. */
+void br_slices_return_to(struct br_slices *log, size_t index);
 void br_slices_release(struct br_slices *log);
 
 #endif

@@ -5,6 +5,7 @@
 #include "driver/disk/sqlite.h"
 
 #include "base/bytes.h"
+#include "driver/disk/copy.h"
 #include "driver/disk/database.h"
 #include "driver/disk/folder.h"
 #include "driver/disk/frames.h"
@@ -14,8 +15,6 @@
 #include <bruit/error.h>
 
 #include <dlfcn.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -226,25 +225,6 @@ static int check_owner(struct br_sqlite *store, int64_t *format, bool has_wal, c
 #define KEEP_FREE_PAGES "PRAGMA auto_vacuum=NONE;"
 #define SET_APPLICATION "PRAGMA application_id=" TEXT(APPLICATION) ";"
 
-/* Writes the whole database, with what its write-ahead log holds, to a new file. */
-static int copy_database(struct br_sqlite *store, const char *path)
-{
-    sqlite3_stmt *statement;
-    (void)unlink(path); /* of a migration that was interrupted */
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return errno == ENOSPC ? SQLITE_FULL : SQLITE_CANTOPEN;
-    (void)close(fd);
-    int code = store->prepare_v2(store->database, "VACUUM INTO ?1", -1, &statement, NULL);
-    if (code != SQLITE_OK)
-        return code;
-    code = store->bind_text(statement, 1, path, -1, SQLITE_STATIC);
-    if (code == SQLITE_OK)
-        code = store->step(statement);
-    (void)store->finalize(statement); /* says the same as the step */
-    return code != SQLITE_DONE ? code : br_folder_sync(path) == 0 ? SQLITE_OK : SQLITE_IOERR;
-}
-
 /*
  * From format 1 to 2. The copy for a rollback is complete and durable before one transaction changes the format, so a
  * crash leaves the old format, or the new one and the copy.
@@ -256,7 +236,7 @@ static int migrate_file(struct br_sqlite *store)
     (void)snprintf(unfinished, sizeof unfinished, "%s" ROLLBACK_SUFFIX ".tmp", store->path);
     (void)snprintf(folder, sizeof folder, "%s", store->path);
     strrchr(folder, '/')[1] = 0;
-    int code = copy_database(store, unfinished);
+    int code = br_copy_write(store, unfinished);
     if (code == SQLITE_OK && (rename(unfinished, copy) != 0 || br_folder_sync(folder) != 0))
         code = SQLITE_IOERR;
     if (code != SQLITE_OK) {
@@ -303,6 +283,7 @@ static int configure_connection(struct br_sqlite *store)
         "PRAGMA journal_size_limit=-1;"  /* wal.c takes a log that has shrunk for damage */
         "PRAGMA wal_autocheckpoint=0;"   /* wal.c decides when */
         "PRAGMA fullfsync=ON;"           /* on macOS, fsync() leaves the data in the drive's cache */
+        "PRAGMA temp_store=MEMORY;"      /* a container may have no other writable folder than ours */
         "PRAGMA cache_size=-1024;";      /* 1 MiB, since the store reads its file once */
     int keeps_wal = 0;                   /* the next start takes a log that is left over for a crash */
     int code = store->file_control(store->database, "main", SQLITE_FCNTL_PERSIST_WAL, &keeps_wal);
@@ -392,6 +373,7 @@ static int open_file(struct br_sqlite *store, char *why)
     if (code == SQLITE_OK)
         code = br_wal_keep_at_close(store, false);
     store->is_in_use = code == SQLITE_OK;
+    store->may_have_waste = true;
     return code == SQLITE_OK ? 0 : explain_start(store, code, has_wal, why);
 }
 
@@ -433,6 +415,9 @@ int br_sqlite_write(struct br_sqlite *store, const struct bruit_store_op *ops, s
     int error = secure_files(store, why);
     if (error == 0) {
         int code = br_tables_write(store, ops, count);
+        if (code == SQLITE_OK && store->may_have_waste)
+            br_copy_shrink(store);
+        store->may_have_waste = code != SQLITE_OK;
         error = code == SQLITE_OK ? secure_files(store, why) : explain_error(store, code, why);
     }
     return error == 0 || error == BRUIT_EFULL ? error : BRUIT_EIO;

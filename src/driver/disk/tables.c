@@ -29,6 +29,10 @@
  */
 #define FILLING_LOG_SIZE_MAX (48u << 20)
 #define FILLING_LOG_OPS_MAX 262144
+/* The rows that come between the slices of a fold never make it so long. Release 0.7 did, when its folds failed. */
+#define OVERGROWN_LOG_SIZE (2 * FILLING_LOG_SIZE_MAX)
+/* A driver repeats a failed write each second. A fold that keeps failing then runs about twice a minute. */
+#define FOLD_PAUSE_MAX 31
 /* A longer log stays when the file is closed, because a stopped agent waits only 5 s for its disk. */
 #define CLOSING_LOG_SIZE_MAX (12u << 20)
 /* One key in so many is sampled. The longest log then sets an eighth of the bits in `sampled_keys`. */
@@ -306,12 +310,15 @@ static int append_to_log(struct br_sqlite *store, const struct bruit_store_op *o
 
 /* ------------------------------------------------------------------ a long log */
 
-/* One transaction that writes the last slice, and removes the rows of `log`. Readers expect numbers from 1 on. */
+/*
+ * One transaction that writes the last slice, and removes the rows of `log`. Readers expect numbers from 1 on. Without
+ * OR FAIL, SQLite would keep a copy of each page that the UPDATE changes, to be able to undo that statement alone.
+ */
 static int move_last_slice(struct br_sqlite *store, const struct br_slices *log)
 {
     char sql[128];
     struct br_seal seal;
-    (void)snprintf(sql, sizeof sql, "DELETE FROM log WHERE number <= %d; UPDATE log SET number = number - %d",
+    (void)snprintf(sql, sizeof sql, "DELETE FROM log WHERE number <= %d; UPDATE OR FAIL log SET number = number - %d",
                    log->row_count, log->row_count);
     int code = begin_transaction(store, &seal);
     seal.log_total -= log->total;
@@ -322,6 +329,7 @@ static int move_last_slice(struct br_sqlite *store, const struct br_slices *log)
     code = end_transaction(store, &seal, code);
     if (code != SQLITE_OK)
         return code;
+    store->may_have_waste = true;
     store->log_size -= log->size;
     store->log_ops -= log->op_count;
     store->is_filling = store->replaced_count < store->folded_count / 2;
@@ -350,6 +358,31 @@ static int fold_one_slice(struct br_sqlite *store)
     }
     code = log->has_more ? write_to_table(store, log->merged.ops, log->merged.count) : move_last_slice(store, log);
     br_slices_pause(log);
+    return code;
+}
+
+/*
+ * Folds one slice, or all slices of an overgrown log. After an error the next write repeats the slice that has failed.
+ * A fold that began anew would append rows behind each slice that succeeds, and the log would fill the volume.
+ */
+static int fold_long_log(struct br_sqlite *store)
+{
+    bool must_finish = store->log_size > OVERGROWN_LOG_SIZE;
+    size_t index;
+    int code;
+    do {
+        index = store->fold.has_more ? store->fold.index : 0;
+        code = fold_one_slice(store);
+    } while (code == SQLITE_OK && must_finish && store->fold.has_more);
+    if (code != SQLITE_OK)
+        br_slices_return_to(&store->fold, index);
+    store->fold_error = code;
+    if (code == SQLITE_OK || code == SQLITE_FULL) { /* a full volume must take the next delete */
+        store->fold_pause = 0;
+    } else {
+        store->fold_pause_left = store->fold_pause;
+        store->fold_pause = store->fold_pause < FOLD_PAUSE_MAX ? 2 * store->fold_pause + 1 : FOLD_PAUSE_MAX;
+    }
     return code;
 }
 
@@ -458,7 +491,7 @@ static int write_without_room(struct br_sqlite *store, const struct bruit_store_
 
 /* ------------------------------------------------------------------ the life of the tables */
 
-int br_tables_write(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
+static int write_or_fold(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
 {
     size_t size = 0;
     for (size_t i = 0; i < count; i++)
@@ -471,12 +504,41 @@ int br_tables_write(struct br_sqlite *store, const struct bruit_store_op *ops, s
     bool is_long = store->log_size > CLOSING_LOG_SIZE_MAX || store->log_ops > 2 * LOG_OPS_MAX;
     bool is_direct = !may_grow && size >= DIRECT_SIZE_MIN && size >= count * DIRECT_VALUE_MIN;
     bool folds = !fits_log || is_direct || store->fold.has_more;
-    int code = folds && is_long ? fold_one_slice(store) : SQLITE_OK;
+    int code = folds && is_long ? fold_long_log(store) : SQLITE_OK;
     if (code == SQLITE_OK)
         code = folds && !is_long ? fold_log(store, ops, count) : append_to_log(store, ops, count, size);
-    if (code != SQLITE_OK || !is_long || !store->fold.has_more)
+    if (code == SQLITE_FULL || !is_long || !store->fold.has_more)
         br_slices_release(&store->fold);
     return code == SQLITE_FULL ? write_without_room(store, ops, count) : code;
+}
+
+/*
+ * Some builds of SQLite fill freed pages with zeros, by way of the write-ahead log. A volume that the table `log` has
+ * filled has no room for that. br_copy_shrink() removes those pages afterwards.
+ */
+static int write_to_overgrown_log(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
+{
+    int64_t zeroes = 0;
+    int code = br_database_query(store, "PRAGMA secure_delete", &zeroes, 1);
+    if (code == SQLITE_OK && zeroes == 1)
+        code = br_database_execute(store, "PRAGMA secure_delete=FAST");
+    if (code == SQLITE_OK)
+        code = write_or_fold(store, ops, count);
+    if (zeroes == 1)
+        (void)br_database_execute(store, "PRAGMA secure_delete=ON"); /* the write's result stands */
+    return code;
+}
+
+int br_tables_write(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
+{
+    if (store->fold_pause_left > 0) {
+        store->fold_pause_left--;
+        return store->fold_error;
+    }
+    int code = store->wal.is_stuck ? br_wal_checkpoint(store, false) : SQLITE_OK;
+    if (code != SQLITE_OK)
+        return code;
+    return (store->log_size > OVERGROWN_LOG_SIZE ? write_to_overgrown_log : write_or_fold)(store, ops, count);
 }
 
 /* Says in the seal whether a member has the file open. A file without a seal gets one. */

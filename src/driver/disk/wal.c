@@ -143,6 +143,7 @@ int br_wal_checkpoint(struct br_sqlite *store, bool truncates)
     int code = br_database_execute(store, truncates ? "PRAGMA wal_checkpoint(TRUNCATE)" : "PRAGMA wal_checkpoint");
     if (truncates && code == SQLITE_OK)
         write_receipt(store);
+    store->wal.is_stuck = code != SQLITE_OK;
     note_database_size(store);
     return code;
 }
@@ -157,8 +158,8 @@ static uint64_t size_of_reserve(const struct br_sqlite *store, uint64_t volume_s
     return needed > usual ? needed : usual;
 }
 
-/* The bytes by which state.db may grow. Room that the log has already counts towards the reserve. */
-static uint64_t measure_room(const struct br_sqlite *store)
+/* Room that the log has already counts towards the reserve. */
+uint64_t br_wal_measure_room(const struct br_sqlite *store)
 {
     struct statvfs volume;
     if (statvfs(store->path, &volume) != 0 || volume.f_blocks == 0)
@@ -197,7 +198,7 @@ static int allocate_pages(struct br_sqlite *store)
     if (size <= about.st_size)
         return SQLITE_OK;
     uint64_t growth = (uint64_t)(size - about.st_size);
-    wal->room = measure_room(store);
+    wal->room = br_wal_measure_room(store);
     if (growth > wal->room)
         return SQLITE_FULL;
     wal->room -= growth;
@@ -231,7 +232,7 @@ int br_wal_begin(struct br_sqlite *store)
     if (code == SQLITE_OK)
         code = note_wal(store);
     (void)store->wal_hook(store->database, on_wal_commit, &store->wal); /* returns the previous context */
-    store->wal.room = measure_room(store);
+    store->wal.room = br_wal_measure_room(store);
     store->wal.file = open(store->path, O_RDWR | O_CLOEXEC);
     return code;
 }

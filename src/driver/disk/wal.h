@@ -23,6 +23,7 @@ struct br_wal {
     int frames;        /* pages in it after the last commit */
     bool has_header;   /* it has the first page of the database, and SQLite will append to it */
     bool is_cut;       /* somebody else has shortened it, so neither file can be trusted */
+    bool is_stuck;     /* the last checkpoint has failed, so further commits would only lengthen the log */
     bool can_allocate; /* the file system has once given room in advance */
     int file;          /* a descriptor of state.db with which to give it room, or -1 */
     int64_t page_size;
@@ -47,6 +48,9 @@ int br_wal_begin(struct br_sqlite *store);
 
 /* Call it after the database is closed, because closing any descriptor of a file drops the process's locks on it. */
 void br_wal_end(struct br_sqlite *store);
+
+/* The bytes by which state.db may grow. */
+uint64_t br_wal_measure_room(const struct br_sqlite *store);
 
 /* Commits the open transaction. SQLITE_FULL if state.db may not grow by so much. The caller rolls back. */
 int br_wal_commit(struct br_sqlite *store);

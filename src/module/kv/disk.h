@@ -72,6 +72,8 @@ struct br_kv_disk {
     uint64_t awaited;          /* FAILED, RECOVERING: the operation whose result decides the next step; 0: none */
     uint32_t cursor;           /* RECOVERING: the slot of the next key to write */
     uint32_t dirty_next;       /* RECOVERING: the next index into `dirty` */
+    uint64_t recovery_end;     /* the last operation of the last recovery */
+    uint8_t failed_recoveries; /* in a row; it stops growing when the interval of tests does */
 };
 
 /* Carries what the disk must know from before a change of a key to after it. */
@@ -133,6 +135,9 @@ struct br_kv_disk_news {
 /* Gives a working disk an operation without effect, and returns its token. The host notices only at a write that
  * its file has been removed. */
 uint64_t br_kv_disk_test(struct br_kv_disk *disk);
+
+/* How long a failed disk rests until its next test. */
+bruit_time br_kv_disk_test_interval(const struct br_kv_disk *disk);
 
 /* The result of all operations up to `token`. */
 struct br_kv_disk_news br_kv_disk_stored(struct br_kv_disk *disk, uint64_t token, int status);

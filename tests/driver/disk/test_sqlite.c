@@ -308,6 +308,113 @@ static void test_a_newcomer_deletes_when_its_log_has_no_room(void **state)
     br_sqlite_close(full_store);
 }
 
+static int (*real_exec)(sqlite3 *, const char *, int (*)(void *, int, char **, char **), void *, char **);
+static const char *failing_sql;
+static unsigned failed_count;
+
+static int exec_or_fail(sqlite3 *database, const char *sql, int (*fn)(void *, int, char **, char **), void *context,
+                        char **error)
+{
+    bool fails = failing_sql != NULL && strstr(sql, failing_sql) != NULL;
+    failed_count += fails;
+    return fails ? SQLITE_IOERR : real_exec(database, sql, fn, context, error);
+}
+
+static void fail_statements_with(struct br_sqlite *store, const char *sql)
+{
+    real_exec = store->exec;
+    store->exec = exec_or_fail;
+    failing_sql = sql;
+    failed_count = 0;
+}
+
+static off_t size_of_files(void)
+{
+    static const char *const names[] = {"state.db", "state.db-wal", "state.db.tmp"};
+    off_t size = 0;
+    for (size_t i = 0; i < 3; i++) {
+        char path[128];
+        struct stat about;
+        (void)snprintf(path, sizeof path, "%s/%s", folder, names[i]);
+        size += stat(path, &about) == 0 ? about.st_size : 0;
+    }
+    return size;
+}
+
+/* A batch of 1 MB that leaves the records as they are. */
+static int write_without_effect(struct br_sqlite *store)
+{
+    static const uint8_t value[1000000];
+    struct bruit_store_op ops[] = {put("kv", "none", ""), put("kv", "none", NULL)};
+    ops[0].value = br_bytes(value, sizeof value);
+    return br_sqlite_write(store, ops, 2, why);
+}
+
+/* The last slice of a fold fails, and the driver repeats its write. Later the disk works again. */
+static void test_a_fold_that_keeps_failing_backs_off_and_grows_no_file(void **state)
+{
+    (void)state;
+    struct br_sqlite *store = fill_newcomer();
+    fail_statements_with(store, "DELETE FROM log");
+    store->distinct_size = 0; /* the fold is due */
+    while (write_without_effect(store) == 0)
+        assert_int_equal(failed_count, 0);
+    off_t size = size_of_files();
+    for (int i = 0; i < 7; i++)
+        assert_int_equal(write_without_effect(store), BRUIT_EIO);
+    assert_int_equal(failed_count, 4);
+    assert_true(size_of_files() <= size);
+    failing_sql = NULL;
+    for (int i = 0; write_without_effect(store) != 0; i++)
+        assert_true(i < 7);
+    assert_true(size_of_files() < size - (12 << 20));
+    expect_model(store);
+    br_sqlite_close(store);
+}
+
+/* Only state.db refuses writes, so every commit would succeed and lengthen the write-ahead log. */
+static void test_a_log_that_cannot_be_emptied_takes_no_more_commits(void **state)
+{
+    (void)state;
+    struct br_sqlite *store = open_store();
+    fail_statements_with(store, "wal_checkpoint");
+    for (unsigned i = 0; failed_count == 0; i++)
+        (void)write_modelled(store, 500, 37 + i, false);
+    off_t size = size_of_files();
+    assert_int_equal(write_without_effect(store), BRUIT_EIO);
+    assert_int_equal(size_of_files(), size);
+    failing_sql = NULL;
+    assert_int_equal(write_without_effect(store), 0);
+    br_sqlite_close(store);
+}
+
+/* Release 0.7 has appended the same keys again and again, while its folds failed. */
+static void test_an_overgrown_file_gives_its_room_back_after_a_start(void **state)
+{
+    (void)state;
+    memset(&model, 0, sizeof model);
+    struct br_sqlite *store = open_store();
+    assert_int_equal(write_modelled(store, 1000, 37, false), 0);
+    for (int i = 0; i < 104; i++) {
+        store->log_size = 0; /* no fold is due */
+        store->distinct_size = 1;
+        assert_int_equal(write_without_effect(store), 0);
+    }
+    store->log_size = 0;
+    br_sqlite_close(store);
+    assert_true(size_of_files() > 100000000);
+    store = open_store();
+    expect_model(store);
+    assert_int_equal(write_modelled(store, 500, 43, false), 1);
+    assert_true(size_of_files() < 4 << 20);
+    (void)write_modelled(store, 500, 47, false);
+    br_sqlite_close(store);
+    store = open_store();
+    assert_false(br_sqlite_lacked_wal(store));
+    expect_model(store);
+    br_sqlite_close(store);
+}
+
 static int expect_bytes(void *context, struct bruit_bytes space, struct bruit_bytes key, struct bruit_bytes value)
 {
     const struct bruit_store_op *op = context;
@@ -923,6 +1030,9 @@ int main(void)
         TEST(test_no_write_waits_for_the_whole_fold_of_a_long_log),
         TEST(test_a_newcomer_deletes_when_its_log_has_no_room),
         cmocka_unit_test_setup_teardown(test_other_defaults_of_sqlite_change_nothing, setup_in_memory, teardown),
+        TEST(test_a_fold_that_keeps_failing_backs_off_and_grows_no_file),
+        TEST(test_a_log_that_cannot_be_emptied_takes_no_more_commits),
+        TEST(test_an_overgrown_file_gives_its_room_back_after_a_start),
         TEST(test_keeps_any_bytes),
         TEST(test_a_reader_may_refuse),
         TEST(test_a_kill_loses_nothing_and_tears_nothing),

@@ -127,6 +127,38 @@ static void test_a_key_that_goes_during_a_recovery_leaves_the_disk_although_that
     assert_true(!stat_now().is_failed && count_records('k') == 80);
 }
 
+/* Lets the disk take the next test operation and refuse the keys, as a full one does. Returns the wait for the test. */
+static bruit_time fail_next_recovery(void)
+{
+    bruit_time start = w->now;
+    w->nodes[0].disk_error = 0;
+    while (br_kv_of(engine)->disk.state == BR_KV_DISK_FAILED && w->now < start + 100 * S)
+        world_run(w, 10 * MS);
+    w->nodes[0].disk_error = BRUIT_EFULL;
+    while (br_kv_of(engine)->disk.state != BR_KV_DISK_FAILED && w->now < start + 100 * S)
+        world_run(w, 10 * MS);
+    return (w->now - start + S / 2) / S;
+}
+
+static void test_recoveries_that_keep_failing_become_rarer(void **state)
+{
+    static const bruit_time seconds[] = {10, 10, 20, 40, 80, 80};
+    (void)state;
+    begin_with_a_disk(0);
+    kv_put_many(w, 0, 0, 60, 60000);
+    world_run(w, S);
+    kv_put_many(w, 0, 60, 120, 60000);
+    for (int outage = 0; outage < 2; outage++) { /* a recovery that succeeds ends the backing off */
+        world_run(w, 81 * S);
+        w->nodes[0].disk_error = BRUIT_EFULL;
+        kv_put(w, 0, "key", "value");
+        world_run(w, 100 * MS);
+        for (size_t i = 0; i < 6; i++)
+            assert_int_equal(fail_next_recovery(), seconds[i]);
+        w->nodes[0].disk_error = 0;
+    }
+}
+
 /* An actor stays listed until its bucket is on the disk. No comparison follows that would look again. */
 static void test_an_archived_actor_is_unlisted_when_a_busy_or_failed_disk_has_caught_up(void **state)
 {
@@ -246,6 +278,7 @@ int main(void)
         TEST(test_each_failed_allocation_of_a_load_is_reported_as_such),
         TEST(test_writes_that_the_driver_has_not_fetched_become_void_when_the_disk_fails),
         TEST(test_a_key_that_goes_during_a_recovery_leaves_the_disk_although_that_fails_again),
+        TEST(test_recoveries_that_keep_failing_become_rarer),
         TEST(test_an_archived_actor_is_unlisted_when_a_busy_or_failed_disk_has_caught_up),
         TEST(test_records_of_dots_leave_out_the_number_of_the_lives),
         TEST(test_the_next_context_deletes_the_earlier_lives_of_release_0_4),

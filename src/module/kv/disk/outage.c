@@ -16,6 +16,12 @@
 /* The interval of test operations. A host that retries failed operations queues each of them, so keep it long. */
 #define TRY_EVERY (10 * BRUIT_SECOND)
 
+/*
+ * A disk may take the test operation and refuse the whole store. The interval then doubles up to so many times, to
+ * 80 s. With more, an operator who has made room would wait too long.
+ */
+#define DOUBLINGS_MAX 3
+
 /* Bytes that recovery writes at a time. The rest of the queue is for new changes. */
 #define PORTION_SIZE (BRUIT_STORE_QUEUE_MAX / 4)
 
@@ -54,6 +60,21 @@ static void settle_ops(struct br_kv_disk *disk, uint64_t token)
 
 /* ------------------------------------------------------------------ failure */
 
+bruit_time br_kv_disk_test_interval(const struct br_kv_disk *disk)
+{
+    BR_ASSERT(disk->failed_recoveries <= DOUBLINGS_MAX + 1);
+    return TRY_EVERY << (disk->failed_recoveries > 0 ? disk->failed_recoveries - 1 : 0);
+}
+
+/* Call it when the disk reports an error. A recovery lasts until its last operation is durable. */
+static void count_failed_recovery(struct br_kv_disk *disk)
+{
+    if (disk->state == BR_KV_DISK_WORKING && disk->stored >= disk->recovery_end)
+        disk->failed_recoveries = 0;
+    else if (disk->state != BR_KV_DISK_FAILED && disk->failed_recoveries <= DOUBLINGS_MAX)
+        disk->failed_recoveries++;
+}
+
 /* A context that reached the disk without the keys before it would say that they were deleted. */
 static void enter_failed(struct br_kv_disk *disk)
 {
@@ -62,7 +83,8 @@ static void enter_failed(struct br_kv_disk *disk)
     disk->state = BR_KV_DISK_FAILED;
     disk->has_dropped_op = false;
     disk->awaited = 0;
-    disk->try_at = disk->needs_restart ? BRUIT_NEVER : br_time_add(bruit_host_now(disk->host), TRY_EVERY);
+    disk->try_at =
+        disk->needs_restart ? BRUIT_NEVER : br_time_add(bruit_host_now(disk->host), br_kv_disk_test_interval(disk));
 }
 
 static const char *why_it_failed(int error)
@@ -109,6 +131,7 @@ static void end_outage(struct br_kv_disk *disk)
     if (disk->deltas < BR_KV_DELTAS_MAX)
         disk->deltas = BR_KV_DELTAS_MAX; /* the disk may have any of them */
     br_kv_disk_save_context(disk);
+    disk->recovery_end = disk->token;
     if (disk->token == last)
         disk->has_dropped_op = true; /* no memory for the context */
     BR_TRACE(br_host_tracer(disk->host), kv_disk_back, .count = disk->store->live_keys);
@@ -178,6 +201,8 @@ static struct br_kv_disk_news news_of_outage(enum br_kv_disk_state before, enum 
 struct br_kv_disk_news br_kv_disk_stored(struct br_kv_disk *disk, uint64_t token, int status)
 {
     enum br_kv_disk_state before = disk->state;
+    if (status != 0)
+        count_failed_recovery(disk);
     if (br_kv_disk_is_failed(disk)) {
         on_outage_result(disk, token, status);
         return news_of_outage(before, disk->state);

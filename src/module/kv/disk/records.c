@@ -32,8 +32,11 @@
 /* Acknowledgements wait behind the backlog, so it is kept to a few transactions. */
 #define BACKLOG_MAX 1048576
 #define REMOVALS_MAX 65536
-/* A delete may have made room on a full disk, so the next test comes early. More deletes usually follow meanwhile. */
-#define TRY_AFTER_DELETE BRUIT_SECOND
+/*
+ * A delete may have made room on a full disk, so the next test comes so many times sooner: at first after 1 s. More
+ * deletes usually follow meanwhile.
+ */
+#define SOONER_AFTER_DELETE 10
 
 void br_kv_disk_init(struct br_kv_disk *disk, struct bruit_host *host, struct br_kv_store *store,
                      const struct br_kv_clock *clock)
@@ -419,8 +422,9 @@ static void after_change_in_outage(struct br_kv_disk *disk, struct bruit_bytes k
     if (slot != BR_KV_NONE)
         br_kv_store_set_recorded(disk->store, slot, false);
     br_kv_disk_mark_deleted(disk, key);
+    bruit_time pause = br_kv_disk_test_interval(disk) / SOONER_AFTER_DELETE;
     if (disk->try_at != BRUIT_NEVER)
-        disk->try_at = br_time_min(disk->try_at, br_time_add(bruit_host_now(disk->host), TRY_AFTER_DELETE));
+        disk->try_at = br_time_min(disk->try_at, br_time_add(bruit_host_now(disk->host), pause));
 }
 
 void br_kv_disk_before_change(struct br_kv_disk *disk, struct bruit_bytes key, struct br_kv_before *before)
