@@ -49,6 +49,7 @@ class WebHandler(http.server.BaseHTTPRequestHandler):
     """/health has the server's status, and /NNN that status. /to?URL and /NNN?URL redirect.
 
     /hang and /endless never end. The body of /short is shorter than announced, and that of /open stays open.
+    /echo quotes the request's path and query.
     """
 
     def respond(self):
@@ -66,7 +67,8 @@ class WebHandler(http.server.BaseHTTPRequestHandler):
             self.send_header("Content-Length", "100")
         self.end_headers()
         with contextlib.suppress(OSError):
-            self.wfile.write(b"" if self.command == "HEAD" else self.server.host.encode())
+            text = f'<a href="{self.path}">Why?</a>' if path == "echo" else self.server.host
+            self.wfile.write(b"" if self.command == "HEAD" else text.encode())
             if path == "open":
                 self.rfile.read(1)
             while path == "endless":

@@ -87,7 +87,7 @@ def test_http_54_statuses_redirects_and_requests(lab):
     same([web.requests[path][0] for path in ("/200", "/head", "/put", "/post")], ["GET", "HEAD", "PUT", "POST"])
     same([web.requests[path][::2] for path in ("/other", "/same")], [("GET", b""), ("PUT", b"x")])
     same([web.requests["/login"][1]["Authorization"], web.requests["/a%20b"][1]["X-Empty"]], ["Basic bWU6cEBzcw==", ""])
-    same([other.requests["/"][1][name] for name in ("Authorization", "X-A")], [None, "b"])
+    same([other.requests["/"][1][name] for name in ("Authorization", "X-A")], [None, None])
     _, headers, body = web.requests["/post"]
     same([body, *map(headers.get_all, ("X-A", "Host", "Content-Type", "User-Agent"))],
          [b"{}", ["b", "c"], ["web.test"], ["application/json"], ["Consul Health Check"]])

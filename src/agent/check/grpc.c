@@ -9,6 +9,7 @@
  */
 #include "agent/check/transfer.h"
 
+#include "agent/common/public_url.h"
 #include "text/why.h"
 
 #ifdef BR_HAS_CURL
@@ -92,7 +93,7 @@ static void judge_grpc(struct br_transfer *transfer, const char *error)
     enum serving_status status = read_health_response(br_blob_bytes(&transfer->body));
     bool is_answered = transfer->code == 200 && br_bytes_equal(code, br_bytes_text("0"));
     br_runner_finish(runner, is_answered && status == SERVING ? BR_RUNNER_PASSING : BR_RUNNER_CRITICAL,
-                     "gRPC check %s: ", runner->config.target);
+                     "gRPC check %s: ", BR_PUBLIC_URL(runner->config.target));
     if (is_answered)
         br_blob_text(&runner->output, words[status]);
     else if (br_bytes_equal(code, br_bytes_text("5")))

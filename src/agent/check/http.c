@@ -1,6 +1,7 @@
 /* HTTP checks: 2xx is passing, 429 is a warning, and all else is critical. A broken body changes nothing. */
 #include "agent/check/transfer.h"
 
+#include "agent/common/public_url.h"
 #include "agent/http/request.h"
 #include "text/why.h"
 
@@ -25,24 +26,7 @@ static int validate_http(const struct br_runner_config *config, char why[BR_WHY_
     return br_transfer_validate(config, config->target, why);
 }
 
-/* The whole cluster reads the output, so the URL appears without user and password. */
-static void write_public_url(struct br_blob *out, const char *url)
-{
-    const char *authority = url + strcspn(url, "/");
-    BR_ASSERT(*authority == '/');
-    authority += strspn(authority, "/");
-    const char *path = authority + strcspn(authority, "/?#"), *host = path;
-    while (host > authority && host[-1] != '@')
-        host--;
-    br_blob_add(out, br_bytes(url, (size_t)(authority - url)));
-    /* In "me:12/34@host", the password reads as a port and a path. */
-    const char *at = strrchr(path, '@');
-    if (at != NULL && memchr(authority, ':', (size_t)(path - authority)) != NULL)
-        br_blob_printf(out, "...%s", at);
-    else
-        br_blob_text(out, host);
-}
-
+/* The whole cluster reads the output, so it has no user, password or query. */
 static void judge_http(struct br_transfer *transfer, const char *error)
 {
     struct br_runner *runner = transfer->runner;
@@ -52,7 +36,7 @@ static void judge_http(struct br_transfer *transfer, const char *error)
     else if (transfer->code == 429)
         status = BR_RUNNER_WARNING;
     br_runner_finish(runner, status, "HTTP %s ", runner->config.method);
-    write_public_url(&runner->output, runner->config.target);
+    br_url_write_public(&runner->output, runner->config.target);
     if (transfer->code == 0) {
         br_blob_printf(&runner->output, ": %s", error != NULL ? error : "the response ends within its headers");
         return;
@@ -63,6 +47,7 @@ static void judge_http(struct br_transfer *transfer, const char *error)
         continue;
     br_blob_printf(&runner->output, ": %.*s Output: ", BR_PRINT_BYTES(br_reader_rest(&line)));
     br_blob_add(&runner->output, br_blob_bytes(&transfer->body));
+    br_url_drop_quoted_queries(&runner->output, runner->config.target);
 }
 
 static void prepare_http(struct br_transfer *transfer)
@@ -71,8 +56,9 @@ static void prepare_http(struct br_transfer *transfer)
     if (strcmp(config->method, "HEAD") == 0) {
         BR_TRANSFER_SET(transfer, NOBODY, 1L);
     } else if (!transfer->is_method_dropped) {
-        if (br_word_is_one_of(config->method, "POST|PUT|PATCH") || config->body[0] != 0)
-            BR_TRANSFER_SET(transfer, POSTFIELDS, config->body); /* no copy: the runner outlives its transfer */
+        const char *body = br_transfer_is_at_own_origin(transfer) ? config->body : "";
+        if (br_word_is_one_of(config->method, "POST|PUT|PATCH") || body[0] != 0)
+            BR_TRANSFER_SET(transfer, POSTFIELDS, body); /* no copy: the runner outlives its transfer */
         BR_TRANSFER_SET(transfer, CUSTOMREQUEST, config->method);
     }
     br_transfer_default_header(transfer, "Accept: text/plain, text/*, */*");

@@ -8,6 +8,7 @@
  */
 #include "agent/check/kind.h"
 
+#include "agent/common/public_url.h"
 #include "agent/common/text.h"
 #include "base/time.h"
 #include "text/why.h"
@@ -293,7 +294,8 @@ int br_runner_parse_endpoint(struct bruit_bytes text, char host[256], uint16_t *
     if (text.size >= sizeof copy || strpbrk(copy, "/@?# ") != NULL || br_endpoint_parse(copy, host, port, why) != 0 ||
         *port == 0)
         return br_why(why, BRUIT_EINVAL,
-                      "'%.100s' is not a host with a port: write it like localhost:8080 or [::1]:8080", copy);
+                      "'%s%.100s' is not a host with a port: write it like localhost:8080 or [::1]:8080",
+                      strchr(copy, '@') != NULL ? "...@" : "", BR_PUBLIC_URL(copy));
     if (host[0] == 0)
         memcpy(host, "localhost", sizeof "localhost");
     return 0;

@@ -30,6 +30,7 @@ struct br_runner_config {
     const char *const *headers; /* HTTP: lines such as "Name: value" */
     const char *body;           /* HTTP, optional */
     bool borrows_body;          /* the caller keeps `body` until br_runner_stop(), so a large one needs no copy */
+    bool must_deliver_body;     /* a redirect that would lose `body`, by leaving its origin, is a failure */
     bool disable_redirects;     /* HTTP */
 
     bool use_tls;                /* gRPC, TCP */

@@ -9,6 +9,7 @@
 #ifdef BR_HAS_CURL
 
 #include "agent/check/multi.h"
+#include "agent/common/public_url.h"
 #include "codec/addr.h"
 
 #include <stdlib.h>
@@ -126,6 +127,7 @@ static bool take_redirect(struct br_transfer *transfer, char why[BR_WHY_MAX])
     const char *location = br_blob_string(&copy);
     size_t scheme_size = strcspn(location, ":/?#");
     why[0] = 0;
+    transfer->is_method_dropped |= transfer->code <= 303;
     if (++transfer->redirect_count > REDIRECTS_MAX)
         (void)snprintf(why, BR_WHY_MAX, "stopped after %d redirects", REDIRECTS_MAX);
     else if (location[scheme_size] == ':' && !br_url_is_http(location))
@@ -135,7 +137,9 @@ static bool take_redirect(struct br_transfer *transfer, char why[BR_WHY_MAX])
         (void)snprintf(why, BR_WHY_MAX, "the Location of a redirect is not a valid URL");
     else if (br_url_same_origin(&previous, &transfer->origin))
         br_url_copy_login(url, transfer->url);
-    transfer->is_method_dropped |= transfer->code <= 303;
+    else if (transfer->runner->config.must_deliver_body && !transfer->is_method_dropped)
+        (void)snprintf(why, BR_WHY_MAX, "the body follows no redirect to another origin: write the URL '%s' itself",
+                       BR_PUBLIC_URL(location));
     br_blob_release(&copy);
     br_curl.url_cleanup(transfer->url);
     transfer->url = url;
@@ -191,15 +195,17 @@ void br_transfer_set_body(struct br_transfer *transfer, struct bruit_bytes body)
     br_transfer_default_header(transfer, "Expect:");
 }
 
-/* Credentials are for the check's own origin, and Host is for its host. */
+bool br_transfer_is_at_own_origin(const struct br_transfer *transfer)
+{
+    return br_url_same_origin(&transfer->first_origin, &transfer->origin);
+}
+
+/* Any header may hold a secret, such as X-Api-Key, so none follows a redirect to another origin. */
 static void add_own_header(struct br_transfer *transfer, const char *line)
 {
     size_t size = strcspn(line, ":");
     bool is_empty = line[size + 1 + strspn(line + size + 1, " \t")] == 0;
-    if ((has_name(line, "Authorization") || has_name(line, "Cookie")) &&
-        !br_url_same_origin(&transfer->first_origin, &transfer->origin))
-        return;
-    if (has_name(line, "Host") && (is_empty || strcasecmp(transfer->first_origin.host, transfer->origin.host) != 0))
+    if (!br_transfer_is_at_own_origin(transfer) || (has_name(line, "Host") && is_empty))
         return;
     if (has_name(line, "Content-Length") && transfer->is_method_dropped)
         return;
@@ -395,16 +401,14 @@ int br_transfer_validate(const struct br_runner_config *config, const char *url,
     const char *name = config->tls_server_name;
     struct br_url_origin origin;
     CURLU *parts = br_curl.url();
-    const char *at = strrchr(url, '@'); /* a password may precede it, and the sentence may become a check's output */
+    const char *shown = BR_PUBLIC_URL(url); /* the sentence may become a check's output */
     error = BRUIT_EINVAL;
     if (!br_url_is_http(url))
         (void)snprintf(why, BR_WHY_MAX,
-                       "'%s%.200s' is not a URL with http:// or https://: write it like http://localhost:8080/health",
-                       at == NULL ? "" : "...", at == NULL ? url : at);
+                       "'%s' is not a URL with http:// or https://: write it like http://localhost:8080/health", shown);
     else if (parts == NULL || !br_url_set(parts, url, &origin))
         (void)snprintf(why, BR_WHY_MAX,
-                       "'%s%.200s' is not a URL: check its host and port, and percent-encode special characters",
-                       at == NULL ? "" : "...", at == NULL ? url : at);
+                       "'%s' is not a URL: check its host and port, and percent-encode special characters", shown);
     else if (name[0] != 0 && (strlen(name) > 253 || strpbrk(name, ":/@?# ") != NULL ||
                               br_curl.url_set(parts, CURLUPART_HOST, name, 0) != CURLUE_OK))
         (void)snprintf(why, BR_WHY_MAX, "tls_server_name '%.200s' is not a host name", name);

@@ -51,6 +51,9 @@ int br_transfer_validate(const struct br_runner_config *config, const char *url,
 /* Starts the runner's attempt, with its configured headers and TLS settings. Returns false without memory. */
 bool br_transfer_begin(struct br_runner *runner, const char *url, const struct br_transfer_kind *kind);
 
+/* Whether the current request goes to the scheme, host and port of the check's URL. Only those get its secrets. */
+bool br_transfer_is_at_own_origin(const struct br_transfer *transfer);
+
 /* Adds "Name: value", unless the request has this header. Without a value, it suppresses libcurl's own header. */
 void br_transfer_default_header(struct br_transfer *transfer, const char *line);
 

@@ -146,7 +146,7 @@ static void start_watch_request(struct watching *watching, struct handler_run *r
     (void)snprintf(index_header, sizeof index_header, "X-Consul-Index: %" PRIu64, run->watch->mark.index);
     const char **headers = describe_request(run->definition, index_header, &config);
     config.body = br_blob_string(&run->input.text);
-    config.borrows_body = true;
+    config.borrows_body = config.must_deliver_body = true;
     if (watching->runners == NULL)
         watching->runners = br_runners_new(&run->agent->loop, "", uv_hrtime());
     if (headers != NULL && watching->runners != NULL &&

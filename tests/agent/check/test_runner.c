@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "agent/check/runner.h"
+#include "agent/common/public_url.h"
 #include "codec/addr.h"
 #include "driver/uv/listener.h"
 #include "driver/uv/sock.h"
@@ -204,6 +205,32 @@ static void test_failed_requests_name_the_reason_but_no_password(void **state)
     EXPECT(CRITICAL, "resolve", HTTP, .target = with_port("http://unknown.test"));
 }
 
+static void test_only_the_public_part_of_a_url_is_shown(void **state)
+{
+    static const char *const cases[][2] = {
+        {"http://h:80/a?key=secret#secret", "http://h:80/a"},
+        {"https://me:s@cret@[::1]?secret", "https://[::1]"},
+        {"http://[::1]/a@b?secret@", "http://[::1]/a@b"},
+        {"http://h:80/?mail=me@h&key=secret", "http://h:80/"},
+        {"http://me:12/34@h/a?secret", "http://...@h/a"},
+        {"http://me:12?34@h", "http://..."},
+        {"http://me:se#c=ret@h", "http://..."},
+        {"http:/me:secret@h", "...@h"},
+        {"me:secret@h:80/?to=http://secret", "h:80/"},
+        {"", ""},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
+        assert_string_equal(BR_PUBLIC_URL(cases[i][0]), cases[i][1]);
+    for (int kind = 0; kind < BR_RUNNER_KIND_COUNT; kind++) {
+        for (const char *const *url = ARGS("h/?secret", "http://h:x?secret", "me:secret@h:80"); *url != NULL; url++) {
+            assert_int_equal(br_runner_validate(&(struct br_runner_config){.kind = kind, .target = *url}, why),
+                             BRUIT_EINVAL);
+            assert_null(strstr(why, "secret"));
+        }
+    }
+}
+
 static void test_script_gets_its_arguments_unchanged(void **state)
 {
     (void)state;
@@ -332,6 +359,7 @@ int main(void)
         TEST(test_http_tries_the_next_address_beside_a_silent_one),
         TEST(test_urls_that_go_accepts_are_valid),
         TEST(test_failed_requests_name_the_reason_but_no_password),
+        TEST(test_only_the_public_part_of_a_url_is_shown),
         TEST(test_script_gets_its_arguments_unchanged),
         TEST(test_stop_kills_a_script_with_its_children),
         TEST(test_first_run_comes_soon_and_later_ones_keep_the_interval),
