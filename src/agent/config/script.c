@@ -6,6 +6,9 @@
 
 #include <stdlib.h>
 
+/* A longer name would crowd the cause out of a line of the log. */
+#define NAME_SIZE_MAX 300
+
 static const char *const kinds[] = {
     "*", "member-join", "member-leave", "member-failed", "member-update", "member-reap", "user", "query",
 };
@@ -44,6 +47,15 @@ static int refuse_script(const struct br_script *script, char why[BR_WHY_MAX])
         (const char *)script->name.data, script->command);
 }
 
+/* In "notify --token=SECRET", the text on both sides of the '=' belongs to the arguments. */
+static int refuse_script_for_log(const char *text, char why[BR_WHY_MAX])
+{
+    return br_why(why, BRUIT_EINVAL,
+                  "Invalid event script: the handler that begins with '%.*s' has no valid filter before its first "
+                  "'=': write one such as member-join=COMMAND or user:NAME=COMMAND, or *=COMMAND for all events",
+                  BR_PRINT_BYTES(br_script_name(text)));
+}
+
 static int add_script(struct br_scripts *scripts, const struct br_script *script, char why[BR_WHY_MAX])
 {
     BR_ASSERT(script->command != NULL);
@@ -77,13 +89,22 @@ int br_scripts_add(struct br_scripts *scripts, const char *text, char why[BR_WHY
             break;
         at = comma;
     }
-    return error;
+    return error == BRUIT_EINVAL && scripts->is_for_log ? refuse_script_for_log(text, why) : error;
 }
 
 void br_scripts_release(struct br_scripts *scripts)
 {
     free(scripts->items);
     *scripts = (struct br_scripts){.items = NULL};
+}
+
+struct bruit_bytes br_script_name(const char *command)
+{
+    command += strspn(command, " \t\r\n");
+    size_t size = 0;
+    while (size < NAME_SIZE_MAX && (uint8_t)command[size] > ' ' && command[size] != '=')
+        size++;
+    return br_bytes(command, size);
 }
 
 bool br_script_wants(const struct br_script *script, struct bruit_bytes event, struct bruit_bytes name)

@@ -19,6 +19,7 @@ struct br_script {
 struct br_scripts {
     struct br_script *items;
     size_t count;
+    bool is_for_log; /* the caller logs errors, so they quote no arguments, as Serf's sentence would */
 };
 
 /* More filters than anybody has; the list is walked for each event. */
@@ -30,6 +31,12 @@ struct br_scripts {
  */
 int br_scripts_add(struct br_scripts *scripts, const char *text, char why[BR_WHY_MAX]);
 void br_scripts_release(struct br_scripts *scripts);
+
+/*
+ * What logs and metrics show of a shell command: its first word, up to a '='. Its arguments and the values of its
+ * variables may be secrets. The result points into `command`.
+ */
+struct bruit_bytes br_script_name(const char *command);
 
 /* Does an event of this kind and name ("" for member events) call for it? */
 bool br_script_wants(const struct br_script *script, struct bruit_bytes event, struct bruit_bytes name);

@@ -200,8 +200,8 @@ static void enqueue_event(struct br_handler_queue *queue, struct shared_event *e
     if (job == NULL) {
         uint64_t dropped = ++handlers->stats.dropped;
         if ((dropped & (dropped - 1)) == 0)
-            LOG(handlers, ERROR, "too many events wait for script '%.200s': %" PRIu64 " events were dropped so far",
-                queue->script.command, dropped);
+            LOG(handlers, ERROR, "too many events wait for script '%.*s': %" PRIu64 " events were dropped so far",
+                BR_PRINT_BYTES(br_script_name(queue->script.command)), dropped);
         return;
     }
     job->event = event;
@@ -210,7 +210,8 @@ static void enqueue_event(struct br_handler_queue *queue, struct shared_event *e
     handlers->stats.waiting++;
     if (++queue->job_count >= 16 && queue->job_count >= 2 * queue->warned_count) {
         queue->warned_count = queue->job_count;
-        LOG(handlers, WARN, "%zu events wait for script '%.200s'", queue->job_count, queue->script.command);
+        LOG(handlers, WARN, "%zu events wait for script '%.*s'", queue->job_count,
+            BR_PRINT_BYTES(br_script_name(queue->script.command)));
     }
 }
 
@@ -272,18 +273,19 @@ static void report_failure(struct br_handlers *handlers, const struct br_process
         (void)snprintf(reason, sizeof reason, "exit status %d%s", process->exit_status, advice);
     handlers->stats.killed += process->error == UV_ETIMEDOUT;
     handlers->stats.failed += process->error != UV_ETIMEDOUT;
-    LOG(handlers, ERROR, "Error invoking script '%.300s': %s%s%s", process->command, reason,
-        line[0] != 0 ? "; last output: " : "", line);
+    LOG(handlers, ERROR, "Error invoking script '%.*s': %s%s%s", BR_PRINT_BYTES(br_script_name(process->command)),
+        reason, line[0] != 0 ? "; last output: " : "", line);
 }
 
 /* Logs the result of a run. The output of a successful run for a query is the response. */
 static void report_result(struct br_handlers *handlers, struct br_process *process, const struct shared_event *event)
 {
+    struct bruit_bytes name = br_script_name(process->command);
     if (handlers->measure != NULL)
-        handlers->measure(handlers->context, br_bytes_string(process->command), uv_hrtime() - process->started);
+        handlers->measure(handlers->context, name, uv_hrtime() - process->started);
     if (process->output_total > BR_HANDLER_OUTPUT_MAX)
-        LOG(handlers, WARN, "Script '%.300s' generated %" PRIu64 " bytes of output, truncated to %d", process->command,
-            process->output_total, BR_HANDLER_OUTPUT_MAX);
+        LOG(handlers, WARN, "Script '%.*s' generated %" PRIu64 " bytes of output, truncated to %d",
+            BR_PRINT_BYTES(name), process->output_total, BR_HANDLER_OUTPUT_MAX);
     LOG(handlers, DEBUG, "Event '%s' script output: %s", event->type, br_blob_string(&process->output));
     if (process->error != 0 || process->signal != 0 || process->exit_status != 0)
         report_failure(handlers, process);

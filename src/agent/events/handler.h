@@ -35,8 +35,8 @@ struct br_handlers {
     bruit_time timeout;  /* of one run; 0: none */
     /* Receives the output of a script that ran for a query, succeeded and printed something. */
     void (*respond)(void *context, uint64_t query, struct bruit_bytes name, struct bruit_bytes output);
-    /* Receives the duration of each run; may be NULL. */
-    void (*measure)(void *context, struct bruit_bytes command, uint64_t ns);
+    /* Receives the duration of each run, with br_script_name(); may be NULL. */
+    void (*measure)(void *context, struct bruit_bytes name, uint64_t ns);
     void *context;
 
     struct br_handlers_stats stats;

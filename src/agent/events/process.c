@@ -9,6 +9,7 @@
  */
 #include "agent/events/process.h"
 
+#include "agent/config/script.h"
 #include "base/check.h"
 
 #include <dirent.h>
@@ -140,8 +141,8 @@ static void on_slow_script(uv_timer_t *timer)
     struct br_process *process = timer->data;
     uint64_t timeout_ms = process->timeout / BRUIT_MILLISECOND;
     if (process->log != NULL)
-        br_log(process->log, BRUIT_TRACE_WARN, "agent", "Script '%.300s' slow, execution exceeding 1s",
-               process->command);
+        br_log(process->log, BRUIT_TRACE_WARN, "agent", "Script '%.*s' slow, execution exceeding 1s",
+               BR_PRINT_BYTES(br_script_name(process->command)));
     if (timeout_ms > 0)
         (void)uv_timer_start(timer, on_time_limit, timeout_ms > SLOW_MS ? timeout_ms - SLOW_MS : 0, 0);
 }

@@ -16,9 +16,9 @@ static void respond_with_output(void *context, uint64_t query, struct bruit_byte
 }
 
 /* Records how long a script ran, under Serf's metric. */
-static void measure_script(void *agent, struct bruit_bytes command, uint64_t ns)
+static void measure_script(void *agent, struct bruit_bytes name, uint64_t ns)
 {
-    br_measure(agent, BR_COUNTED_HANDLER, command, ns);
+    br_measure(agent, BR_COUNTED_HANDLER, name, ns);
 }
 
 /* The handlers take part in an orderly stop as a module, so that it waits for their answers to queries. */

@@ -130,10 +130,7 @@ void br_measure(struct br_agent *agent, enum br_counted row, struct bruit_bytes 
     if (counted_keys[row] != NULL)
         br_metrics_add(&metrics->registry, time(NULL), BR_METRIC_SAMPLE, counted_keys[row], name,
                        (double)duration / 1e6, 1);
-    size_t word = 0; /* the arguments and variables of a handler's command may be secrets */
-    while (word < name.size && name.data[word] > ' ' && name.data[word] != '=')
-        word++;
-    br_totals_add(br_agent_totals(agent), row, br_bytes(name.data, word), duration);
+    br_totals_add(br_agent_totals(agent), row, name, duration);
 }
 
 /* Records one SHARED row for the previous interval. A counter that has not grown is left out. */

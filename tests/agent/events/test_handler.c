@@ -265,7 +265,7 @@ static void test_output_of_a_query_is_its_response(void **state)
     query("fails", "");
     settle();
     assert_int_equal(responses, 0);
-    assert_true(has_logged("[ERR] agent: Error invoking script 'echo no; exit 3': exit status 3"));
+    assert_true(has_logged("[ERR] agent: Error invoking script 'echo': exit status 3"));
     assert_true(has_logged("[DEBUG] agent: Event 'query' script output: no"));
     query("up", "q");
     settle();
@@ -327,13 +327,13 @@ static void test_a_script_that_hangs_blocks_nobody_and_is_killed(void **state)
         user("a", "");
     run_until(only_the_slow_one_runs);
     pass_ms(1000);
-    assert_true(has_logged("[WARN] agent: Script '" HANG "' slow, execution exceeding 1s"));
+    assert_true(has_logged("[WARN] agent: Script 'while' slow, execution exceeding 1s"));
     assert_int_equal(handlers.stats.killed, 0);
     assert_int_equal(strlen(output()), 17 * 2);
-    assert_true(has_logged("[WARN] agent: 16 events wait for script '" HANG "'"));
+    assert_true(has_logged("[WARN] agent: 16 events wait for script 'while'"));
     pass_ms(4000);
     run_until(the_next_one_runs);
-    assert_true(has_logged("[ERR] agent: Error invoking script '" HANG "': it did not end within 5s"));
+    assert_true(has_logged("[ERR] agent: Error invoking script 'while': it did not end within 5s"));
     assert_int_equal(handlers.stats.killed, 1);
 }
 
@@ -416,7 +416,7 @@ static void test_queue_is_bounded(void **state)
         user("e", "");
     assert_int_equal(handlers.stats.waiting, BR_HANDLER_WAITING_MAX);
     assert_int_equal(handlers.stats.dropped, 9);
-    assert_true(has_logged("too many events wait for script '" HANG "': 8 events were dropped so far"));
+    assert_true(has_logged("too many events wait for script 'while': 8 events were dropped so far"));
 }
 
 /* One handler's events keep their order, whatever they take. */
