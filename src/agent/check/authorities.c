@@ -22,6 +22,7 @@
 
 #define BUNDLE_SIZE_MAX ((size_t)16 << 20)
 #define CERTIFICATE_SIZE_MAX 16384
+#define FOLDER_DEPTH_MAX 8 /* nothing special about 8 */
 
 static const char *const system_files[] = {
     "/etc/ssl/certs/ca-certificates.crt",
@@ -70,9 +71,11 @@ static void add_file(struct br_blob *bundle, const char *path)
     br_json_file_release(&file);
 }
 
-static void add_folder(struct br_blob *bundle, struct bruit_bytes folder)
+/* NOLINTNEXTLINE(misc-no-recursion): `depth` bounds it. */
+static void add_folder(struct br_blob *bundle, struct bruit_bytes folder, unsigned depth)
 {
     char path[PATH_MAX];
+    struct stat status;
     (void)snprintf(path, sizeof path, "%.*s", BR_PRINT_BYTES(folder));
     DIR *listing = opendir(path);
     if (listing == NULL)
@@ -80,6 +83,9 @@ static void add_folder(struct br_blob *bundle, struct bruit_bytes folder)
     for (const struct dirent *entry; (entry = readdir(listing)) != NULL;) {
         (void)snprintf(path, sizeof path, "%.*s/%s", BR_PRINT_BYTES(folder), entry->d_name);
         add_file(bundle, path); /* a folder may hold other things too */
+        if (depth > 0 && !br_word_is_one_of(entry->d_name, ".|..") && lstat(path, &status) == 0 &&
+            S_ISDIR(status.st_mode))
+            add_folder(bundle, br_bytes_string(path), depth - 1);
     }
     (void)closedir(listing);
 }
@@ -100,17 +106,17 @@ static void gather_certificates(struct br_blob *bundle)
         add_file(bundle, file); /* if it is missing, the check reports an unknown authority */
     for (const char *at = folders != NULL ? folders : SYSTEM_FOLDERS; *at != 0; at += strspn(at, ":")) {
         size_t size = strcspn(at, ":");
-        add_folder(bundle, br_bytes(at, size));
+        add_folder(bundle, br_bytes(at, size), 0);
         at += size;
     }
 }
 
-/* Leaves the path empty if there is no certificate, or no way to name a file in memory. */
-static void read_authorities(struct br_authorities *authorities)
+/* Takes over `bundle`. Leaves the path empty if there is no certificate, or no way to name a file in memory. */
+static void keep_bundle(struct br_authorities *authorities, struct br_blob bundle)
 {
-    struct br_blob bundle = BR_BLOB_EMPTY;
     int fd = -1;
-    gather_certificates(&bundle);
+    BR_ASSERT(!authorities->is_read);
+    authorities->is_read = true;
 #ifdef __linux__
     fd = bundle.size > 0 && !bundle.failed ? memfd_create("authorities", MFD_CLOEXEC) : -1;
 #endif
@@ -124,12 +130,25 @@ static void read_authorities(struct br_authorities *authorities)
     br_blob_release(&bundle);
 }
 
+bool br_authorities_read_folder(struct br_authorities *authorities, const char *file, const char *folder)
+{
+    if (!authorities->is_read) {
+        struct br_blob bundle = BR_BLOB_EMPTY;
+        if (file != NULL)
+            add_file(&bundle, file);
+        add_folder(&bundle, br_bytes_string(folder), FOLDER_DEPTH_MAX);
+        keep_bundle(authorities, bundle);
+    }
+    return authorities->path[0] != 0;
+}
+
 /* Errors do not count: not each libcurl and TLS library has these options. */
 void br_authorities_apply(struct br_authorities *authorities, CURL *easy, uint64_t now_ms)
 {
     if (!authorities->is_read) {
-        read_authorities(authorities);
-        authorities->is_read = true;
+        struct br_blob bundle = BR_BLOB_EMPTY;
+        gather_certificates(&bundle);
+        keep_bundle(authorities, bundle);
         authorities->read_at_ms = now_ms;
     }
     /* libcurl keeps what it has parsed. This outdates all that is older than our reading. */

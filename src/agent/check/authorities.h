@@ -8,8 +8,6 @@
 
 #include "agent/check/curl.h"
 
-#ifdef BR_HAS_CURL
-
 /* All zero: not read yet. */
 struct br_authorities {
     bool is_read;
@@ -18,8 +16,16 @@ struct br_authorities {
     char path[32]; /* empty: there is no such file */
 };
 
+#ifdef BR_HAS_CURL
+
 /* The system's file, or NULL if it has none. */
 const char *br_authorities_system_file(void);
+
+/*
+ * Reads only the authorities of `file`, which may be NULL, and of every file in or below `folder`. Returns false if
+ * that gives no `path`. Call it in the place of br_authorities_apply().
+ */
+bool br_authorities_read_folder(struct br_authorities *authorities, const char *file, const char *folder);
 
 /* Makes a transfer trust the authorities. The first call reads them. */
 void br_authorities_apply(struct br_authorities *authorities, CURL *easy, uint64_t now_ms);

@@ -6,6 +6,7 @@
 #include "agent/dropin/watch_config.h"
 #include "agent/http/guard.h"
 #include "cli/clock.h"
+#include "cli/consul/proxy.h"
 #include "cli/login.h"
 #include "codec/addr.h"
 
@@ -122,14 +123,18 @@ static size_t take_reply_header(char *line, size_t size, size_t count, void *con
     return size * count;
 }
 
-static void set_certificates(const struct br_invocation *call)
+/* libcurl finds a certificate in a folder only under its hash. Go reads every file, so we gather them into one. */
+static void set_certificates(struct br_invocation *call)
 {
     const char *ca_file = flag_or_variable(call->ca_file, "CONSUL_CACERT");
     const char *ca_path = flag_or_variable(call->ca_path, "CONSUL_CAPATH");
     long verifies = !br_word_is_one_of(br_getenv_or("CONSUL_HTTP_SSL_VERIFY", ""), "0|f|F|false|FALSE|False");
-    if (ca_file != NULL || ca_path != NULL) {
-        SET_OPTION(CAINFO, ca_file);
-        SET_OPTION(CAPATH, ca_path);
+    if (ca_file == NULL && ca_path == NULL) {
+        br_authorities_apply(&call->authorities, call->curl, 0);
+    } else {
+        bool is_gathered = ca_path != NULL && br_authorities_read_folder(&call->authorities, ca_file, ca_path);
+        SET_OPTION(CAINFO, is_gathered ? call->authorities.path : ca_file);
+        SET_OPTION(CAPATH, is_gathered ? NULL : ca_path);
     }
     SET_OPTION(SSLCERT, flag_or_variable(call->client_cert, "CONSUL_CLIENT_CERT"));
     SET_OPTION(SSLKEY, flag_or_variable(call->client_key, "CONSUL_CLIENT_KEY"));
@@ -137,8 +142,27 @@ static void set_certificates(const struct br_invocation *call)
     SET_OPTION(SSL_VERIFYHOST, 2 * verifies);
 }
 
-/* Writes the URL. With a name for TLS, the URL has that name, and `route` leads it to the agent's address. */
-static void write_url(const struct br_invocation *call, struct br_blob *url, struct br_blob *route)
+/* Keeps libcurl from reading the variables itself. Returns false with a sentence in call->why. */
+static bool set_proxy(struct br_invocation *call, const char *host, bool is_tls)
+{
+    struct br_proxy proxy;
+    bool is_allowed = br_proxy_choose(&proxy, host, is_tls);
+    SET_OPTION(PROXY, br_blob_string(&proxy.url));
+    SET_OPTION(PROXYPORT, proxy.default_port);
+    SET_OPTION(NOPROXY, "");
+    call->target.failed |= proxy.url.failed;
+    br_blob_release(&proxy.url);
+    if (!is_allowed)
+        (void)br_why(call->why, BRUIT_EINVAL,
+                     "a CGI script cannot trust HTTP_PROXY: unset it, or put the agent's host into NO_PROXY");
+    return is_allowed;
+}
+
+/*
+ * Writes the URL, and sets the way to the agent. With a name for TLS, the URL has that name, and `route` leads it to
+ * the agent's address. Returns false, with a sentence in call->why, before it has written anything.
+ */
+static bool write_url(struct br_invocation *call, struct br_blob *url, struct br_blob *route)
 {
     const char *address = flag_or_variable(call->http_addr, "CONSUL_HTTP_ADDR");
     const char *name = flag_or_variable(call->tls_server_name, "CONSUL_TLS_SERVER_NAME");
@@ -149,8 +173,10 @@ static void write_url(const struct br_invocation *call, struct br_blob *url, str
     const char *host = is_unix ? "localhost" : strstr(address, "://") != NULL ? strstr(address, "://") + 3 : address;
     int size = (int)strlen(host) - (host[0] != 0 && host[strlen(host) - 1] == '/');
     SET_OPTION(UNIX_SOCKET_PATH, is_unix ? address + 7 : NULL);
-    if (strncmp(host, "127.", 4) == 0 || strncmp(host, "localhost", 9) == 0 || strncmp(host, "[::1]", 5) == 0)
-        SET_OPTION(PROXY, ""); /* as in Go */
+    if (!set_proxy(call, host, is_tls))
+        return false;
+    if (is_tls)
+        set_certificates(call);
     br_blob_printf(url, "%s://", is_tls ? "https" : "http");
     if (is_tls && name != NULL) {
         br_blob_printf(route, "::%.*s", size, host);
@@ -159,6 +185,7 @@ static void write_url(const struct br_invocation *call, struct br_blob *url, str
         br_blob_printf(url, "%s%.*s", host[0] == ':' ? "127.0.0.1" : "", size, host);
     }
     br_blob_add(url, br_blob_bytes(&call->target));
+    return true;
 }
 
 /* libcurl has no code for an alert of the server, so only its sentence shows one. */
@@ -180,14 +207,14 @@ static long perform_request(struct br_invocation *call, const char *method, cons
     char problem[CURL_ERROR_SIZE] = "";
     struct br_blob url = BR_BLOB_EMPTY, route = BR_BLOB_EMPTY, token = BR_BLOB_EMPTY;
     long status = 0;
-    write_url(call, &url, &route);
+    if (!write_url(call, &url, &route))
+        return 0;
     secret += strncmp(secret, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* the byte order mark of a file */
     secret += strspn(secret, " \t\r\n");
     br_blob_printf(&token, "X-Consul-Token: %.*s", (int)strcspn(secret, "\r\n"), secret);
     struct curl_slist expect = {"Expect:", NULL}, type = {"Content-Type: application/octet-stream", &expect};
     struct curl_slist headers = {(char *)br_blob_string(&token), &type};
     struct curl_slist routes = {(char *)br_blob_string(&route), NULL};
-    set_certificates(call);
     SET_OPTION(URL, br_blob_string(&url));
     SET_OPTION(PATH_AS_IS, 1L);
     SET_OPTION(CONNECT_TO, route.size > 0 ? &routes : NULL);
@@ -377,6 +404,7 @@ void br_invocation_close(struct br_invocation *call)
 #ifdef BR_HAS_CURL
     if (call->curl != NULL)
         br_curl.easy_cleanup(call->curl);
+    br_authorities_forget(&call->authorities);
 #endif
     json_decref(call->reply);
     br_blob_release(&call->target);

@@ -88,7 +88,7 @@ static const struct br_flag consul_flags[] = {
     TEXT("token", token, "token", "Default: $CONSUL_HTTP_TOKEN."),
     TEXT("token-file", token_file, "path", "A file with the token. Default: $CONSUL_HTTP_TOKEN_FILE."),
     TEXT("ca-file", ca_file, "path", "The CAs of the agent's certificate. Default: $CONSUL_CACERT."),
-    TEXT("ca-path", ca_path, "path", "A directory of them, with hashed names. Default: $CONSUL_CAPATH."),
+    TEXT("ca-path", ca_path, "path", "A directory of them, with any names. Default: $CONSUL_CAPATH."),
     TEXT("client-cert", client_cert, "path", "The certificate to show. Default: $CONSUL_CLIENT_CERT."),
     TEXT("client-key", client_key, "path", "Its private key. Default: $CONSUL_CLIENT_KEY."),
     TEXT("tls-server-name", tls_server_name, "name",

@@ -7,6 +7,7 @@
 #ifndef BR_CLI_CONSUL_INVOCATION_H
 #define BR_CLI_CONSUL_INVOCATION_H
 
+#include "agent/check/authorities.h"
 #include "agent/config/options.h"
 #include "agent/definition/schema.h"
 #include "text/flags.h"
@@ -46,6 +47,8 @@ struct br_invocation {
     struct br_blob text;   /* its body */
     json_t *reply;         /* the body, if that was JSON; numbers above 2^63 are texts */
     char why[BR_WHY_MAX];
+
+    struct br_authorities authorities; /* read at the first request over TLS */
 };
 
 /* ------------------------------------------------------------------ client.c */
