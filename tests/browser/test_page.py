@@ -4,6 +4,7 @@ import re
 import signal
 import sys
 from pathlib import Path
+from typing import Any
 from urllib.parse import quote
 
 from browser import chromium, expect, resolving, tab
@@ -302,9 +303,6 @@ def test_the_page_offers_what_the_token_allows(lab, browser):
         assert len(node.log_since(0, "Refused")) == 1 == len(node.log_since(0, "unknown token"))    # the first attempt
         assert page.evaluate(attempt, "shared/b") == 403
 
-        Path(tokens).write_text(TOKENS.replace("team", "next"))     # the text outlasts a change of the token
-        node.process.send_signal(signal.SIGHUP)
-        sign_in("next")
         submit(page)
         assert node.get("kv/app/web/a?raw&token=look").text == "new"
 
@@ -315,6 +313,51 @@ def test_the_page_offers_what_the_token_allows(lab, browser):
         offers("folder", "app/", "web/", [])
         offers("members", "alpha", "web2", [])
         assert page.evaluate(attempt, "app/web/b") == 403
+
+
+def test_the_page_forgets_what_an_earlier_token_has_read(lab: Any, browser: Any) -> None:
+    tokens = write_file(lab, "tokens", "write admin\n" + TOKENS)
+    node = Node(lab, flags=["-http-token-file=" + tokens])
+    put_key(node, "tulip-key", "tulip-value")
+    with tab(browser, allowed="Failed to load resource") as page:
+        def sign_in(token: str) -> None:
+            page.get_by_label("Token").fill(token)
+            page.keyboard.press("Enter")
+
+        def read_secrets() -> None:
+            expect(page.get_by_role("status")).to_have_text("live")
+            node.put("bruit/event/deploy?token=admin", "tulip-payload")
+            page.evaluate("location.hash = '#/search/-payload'")
+            expect(page.locator("main")).to_contain_text("tulip-payload")
+            visit(page, "keys", "tulip-key")
+            edit(page, "tulip-value and more")
+
+        def change_tokens(text: str) -> None:
+            Path(tokens).write_text(text)
+            node.process.send_signal(signal.SIGHUP)
+            expect(page.locator("dialog")).to_be_hidden()
+
+        def has_forgotten(state: str) -> None:
+            expect(page.get_by_role("status")).to_have_text(state)
+            assert "tulip" not in page.url + page.content() + page.locator("textarea").input_value()
+            page.evaluate("location.hash = '#/search/-payload'")
+            expect(page.get_by_role("searchbox")).to_have_value("-payload")
+            assert "tulip" not in page.content()
+
+        page.goto(node.url)
+        sign_in("admin")
+        read_secrets()
+        change_tokens(TOKENS)
+        has_forgotten("locked")
+        expect(page.get_by_role("button", name="Sign out")).to_be_visible()
+        sign_in("team")
+        has_forgotten("live")
+
+        change_tokens("write admin\n")
+        sign_in("admin")
+        read_secrets()
+        change_tokens("write admin key:pay/\n")
+        has_forgotten("live")
 
 
 def test_a_thousand_members_need_few_elements(lab, browser):

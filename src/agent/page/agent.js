@@ -12,12 +12,18 @@ export const agent = {
   state: "connecting",
   problem: "",
   onChange() {},
+  /** The page holds what an earlier token has read. Nothing may follow this call. */
+  onTokenLost() {},
 };
 
 /** @typedef {{data?: any, error?: string, status?: number, receivedAt?: number}} Answer */
 /** @type {Map<string, Answer & {isStale: boolean, isBusy?: boolean, isUsed?: boolean}>} */
 const cache = new Map();
 let connection = new AbortController();
+let rightsInUse = ""; /* with which the page has read what it holds; empty before the first read */
+
+/** What the token may read. A write token that becomes a read token has lost none of it. */
+const readRights = () => JSON.stringify(token.ReadsAll || token.Scopes.map(({ Kind, Name }) => [Kind, Name]));
 
 /** The token travels in a header, so that no URL, history or log has it.
  * @param {string} path @param {RequestInit} [options] */
@@ -110,8 +116,10 @@ async function readEvents(stream, onEvent) {
 async function stayCurrent(onOpen, onEvent) {
   for (; ; await pause(POLL_MS)) {
     Object.assign(token, await fetchJson("bruit/token"));
+    if (rightsInUse && rightsInUse !== readRights()) throw new Error("The token has other scopes.", { cause: 403 });
     const stream = token.ReadsAll && await request("bruit/stream");
     await onOpen();
+    rightsInUse = readRights();
     Object.assign(agent, { state: "live", problem: "" });
     outdate("");
     if (stream) return readEvents(stream, onEvent);
@@ -124,7 +132,9 @@ export async function follow(onOpen, onEvent) {
     connection = new AbortController();
     const error = await stayCurrent(onOpen, onEvent).catch((reason) => reason);
     connection.abort();
-    agent.state = [401, 403].includes(error?.cause) ? "locked" : "offline";
+    const isRefused = [401, 403].includes(error?.cause);
+    if (isRefused && rightsInUse) return agent.onTokenLost();
+    agent.state = isRefused ? "locked" : "offline";
     agent.problem = error?.cause ? error.message : "The agent does not answer. This is its last state. Retrying…";
     agent.onChange();
     if (agent.state === "locked") return;

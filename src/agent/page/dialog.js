@@ -36,9 +36,14 @@ export function openDialog(next) {
   drawDialog();
 }
 
-/** The form steps aside while the agent asks for another token, and returns with its text. */
+/** Drops the form with its text, so that the browser does not offer to stay on the page. */
+export function discardDialog() {
+  task = undefined;
+  line.value = text.value = "";
+}
+
 export function drawDialog() {
-  if (!task || agent.state === "locked") {
+  if (!task) {
     show(element("#about"));
     return dialog.close();
   }

@@ -1,7 +1,7 @@
 /* Starts the page, and draws it again after each change of the cluster or of the address. */
 import { agent, sweepCache } from "./agent.js";
 import { cluster, followCluster } from "./cluster.js";
-import { drawDialog } from "./dialog.js";
+import { discardDialog, drawDialog } from "./dialog.js";
 import { element, h, show } from "./dom.js";
 import { verdict } from "./overview.js";
 import { address, badge, button } from "./parts.js";
@@ -22,9 +22,16 @@ function route() {
   return { section, name: new URLSearchParams(`name=${name.join("/")}`).get("name") ?? "" };
 }
 
+/** Only a new document surely has nothing that a token has read. The address goes too: it may name a key. */
+function forgetEverything() {
+  discardDialog();
+  history.replaceState(null, "", location.pathname);
+  location.reload();
+}
+
 function signOut() {
   sessionStorage.removeItem("token");
-  location.reload();
+  forgetEverything();
 }
 
 function drawFrame() {
@@ -32,7 +39,7 @@ function drawFrame() {
   show(element("nav"), Object.entries(SECTIONS).map(([section, title]) =>
     h("a", { href: address(section), "aria-current": section === current ? "page" : undefined }, title)));
   show(element("#connection"), badge(agent.state === "live" ? "alive" : "warning", agent.state));
-  show(element("#account"), !isLocked && !!sessionStorage.getItem("token") && button("Sign out", signOut));
+  show(element("#account"), !!sessionStorage.getItem("token") && button("Sign out", signOut));
   show(element("#problem"), (!isLocked || !!sessionStorage.getItem("token")) && agent.problem);
   show(element("footer"), cluster.Self && `bruit ${cluster.Version} on ${cluster.Self} in ${cluster.Datacenter}`);
   main.classList.toggle("stale", agent.state !== "live");
@@ -62,6 +69,11 @@ agent.onChange = () => {
   if (!isScheduled) setTimeout(drawPage, drawnAt + FRAME_MS - performance.now());
   isScheduled = true;
 };
+
+agent.onTokenLost = forgetEverything;
+
+/* Back may restore a frozen document, which has missed a change of the token. */
+addEventListener("pageshow", (event) => event.persisted && location.reload());
 
 function showAddress() {
   search.value = route().section === "search" ? route().name : "";
