@@ -1,64 +1,48 @@
 """Files that a release wrote at different times lie in one data directory when today's agent starts."""
+import os
 import random
 import shutil
-import signal
 import subprocess
 
-from agents import Agent, address, wait_until
-from support import Case, since
+from agents import address, wait_until
+from stored import DAY, Stored
+from support import having, output_of
 
-ROUNDS = 5
+ROUNDS = 10
 MIXTURES = 12
+VALUES = {f"order/{number}/{count}": "paid" for number in range(ROUNDS) for count in range(5)} | {"heartbeat": "299"}
 
 
-class Mixtures(Case):
-    """The released agent `old` is stopped or killed after each round of writes, and its files are copied then."""
+class Mixtures(Stored):
+    """The agent `old` was stopped or killed after each round of writes, and its files were copied to ROUND-SIGNAL.
 
-    releases = since("0.3")
+    A round had five orders, and three hundred writes of one key, which make an agent save its context.
+    The folder `peer` is that of the other member, after the last round.
+    """
 
-    def setUp(self) -> None:
-        super().setUp()
-        self.draw, self.data = random.Random(1), self.scratch / "data"
-        self.peer = Agent(self, self.build / "bruit", "peer", 17001)
-        self.values: dict[str, str] = {}
-
-    def flags(self) -> list[str]:
-        return ["-data-dir=data", f"-join={address(17001)}"]
-
-    def write(self, agent: Agent, key: str, value: str) -> None:
-        self.assertEqual(agent.rpc().call("kv-put", {"Key": key, "Value": value, "Ack": 2}, True)["Error"], "")
-        self.values[key] = value
-
-    def play_round(self, number: int, end: signal.Signals) -> None:
-        """Three hundred writes of one key make the agent save its context."""
-        old = Agent(self, self.released_program(), "old", 17002, *self.flags())
-        old.wait("-synced", "-members=2")
-        for count in range(5):
-            self.write(old, f"order/{number}/{count}", "paid")
-        for count in range(300):
-            self.write(old, "heartbeat", str(count))
-        old.stop(end)
-        shutil.copytree(self.data, self.scratch / f"{number}-{end.name}")
+    releases = having("stored/mixtures.tar.xz")
 
     def test_no_mixture_deletes_a_key_of_another_member(self) -> None:
-        for number in range(2 * ROUNDS):
-            self.play_round(number, signal.SIGKILL if number % 2 else signal.SIGTERM)
-        opened = 0
+        output_of("tar", "-x", "--no-same-owner", "-f", self.scratch / "mixtures.tar.xz", "-C", self.scratch)
+        self.peer = self.start("peer", 17001, "-data-dir=peer")
+        self.peer.wait_for_values(VALUES)
+        draw, data, opened = random.Random(1), self.scratch / "data", 0
         for _ in range(MIXTURES):
-            shutil.rmtree(self.data)
-            shutil.copytree(self.draw.choice(sorted(self.scratch.glob("*-SIGKILL"))), self.data)
-            shutil.copy(self.draw.choice(sorted(self.scratch.glob("*-SIG*"))) / "state.db", self.data)
+            shutil.copytree(draw.choice(sorted(self.scratch.glob("*-SIGKILL"))), data)
+            shutil.copy(draw.choice(sorted(self.scratch.glob("*-SIG*"))) / "state.db", data)
             opened += self.try_start()
+            shutil.rmtree(data)
         self.assertGreater(opened, 0)
 
     def try_start(self) -> bool:
         """Returns whether the agent has accepted the files. It then gets the keys of its peer, which keeps them."""
-        command = self.peer.command_line()[:2] + ["-node=old", f"-bind={address(17002)}", f"-rpc-addr={address(17102)}"]
-        with subprocess.Popen(command + self.flags(), cwd=self.scratch, stdout=subprocess.PIPE,
+        command = [self.peer.program, "agent", "-node=old", f"-bind={address(17002)}", f"-rpc-addr={address(17102)}",
+                   "-data-dir=data", f"-join={address(17001)}"]
+        with subprocess.Popen(command, cwd=self.scratch, env={**os.environ, **self.clock(DAY)}, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, text=True) as process:
             try:
                 wait_until(lambda: process.poll() is not None or self.has_root_of_peer())
-                self.assertEqual({key: entry["value"] for key, entry in self.peer.entries().items()}, self.values)
+                self.assertEqual({key: entry["value"] for key, entry in self.peer.entries().items()}, VALUES)
                 has_opened = process.poll() is None
             finally:
                 process.kill()
