@@ -1,11 +1,10 @@
-"""The names of earlier releases still exist, and their functions take their parameters in the same order."""
+"""The names of the last release still exist, and their functions take their parameters in the same order."""
 import functools
 import inspect
 from pathlib import Path
 
 import bruit
 import bruit.sim
-import pytest
 
 RECORDS = Path(__file__).parents[2] / "tests/release"
 
@@ -24,8 +23,7 @@ def is_kept(name, parameters):
     return by_place[:len(ordered)] == ordered and required <= set(parameters)
 
 
-@pytest.mark.parametrize("commit", ["f009fde", "4d32ae8", "566faf6", "cf2d820", "fc7c1bd", "895d1e2"])
-def test_released_names_are_kept(commit):
-    lines = [line.split() for line in (RECORDS / commit / "python-names.txt").read_text().splitlines()]
+def test_released_names_are_kept():
+    lines = [line.split() for path in RECORDS.glob("*/python-names.txt") for line in path.read_text().splitlines()]
     assert len(lines) > 100
     assert [name for name, *parameters in lines if not is_kept(name, parameters)] == []

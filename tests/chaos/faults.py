@@ -93,7 +93,7 @@ def stop_on_slow_link(cluster: Cluster, victims: list[Member], how: signal.Signa
         yield
         is_quiet = member.end(how)
         is_alone = any(other.is_touched for other in cluster.members if other is not member)
-        member.run.owes_its_messages = is_quiet and not is_alone and member.kind == "new"
+        member.run.owes_its_messages = is_quiet and not is_alone and member.kind != "serf"
     member.is_flooded = False
     member.start()
 

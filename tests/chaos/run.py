@@ -23,7 +23,7 @@ from rig.lines import NETWORKS  # noqa: E402
 from rig.rpc import RpcError  # noqa: E402
 from rig.waiting import Failure, Skip, now, until  # noqa: E402
 from services import Services  # noqa: E402
-from support import RELEASES, ROOT, program_of  # noqa: E402
+from support import last_program  # noqa: E402
 
 SHORT = ["key:1 delay:2 ahead:3 2", "crash:3 slow:1 behind:2 2", "resolver:1 disk:2 loss:4 2", "cut:1 5",
          "restart:4 leave:2 1", "pause:5 2", "reject:2 3", "slow:3 delay:4 3"]
@@ -206,7 +206,7 @@ def parse_options() -> argparse.Namespace:
 def programs_of(options: argparse.Namespace) -> list[tuple[str, str]]:
     programs = [("new", str(options.bruit.resolve()))] * options.agents
     if options.old:
-        programs.append(("old", str(program_of(RELEASES[-1], ROOT / "build/released"))))
+        programs.append(("old", str(last_program())))
     if options.serf:
         if not (serf := shutil.which("serf")):
             raise Skip("serf is not installed (apt-get install serf)")

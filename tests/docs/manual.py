@@ -20,7 +20,6 @@ def sections_of(page: str, *headings: str) -> set[tuple[str, str]]:
 # What each trial of tests/surroundings must follow. It fails unless it has read all of these.
 TRIAL_SECTIONS = {
     "systemd": sections_of("upgrade.md", "Upgrade", "Roll back") |
-               sections_of("spec/mixed-releases.md", "Roll back from 0.3 to 0.2") |
                sections_of("processes.md", "Under systemd", "PID files") |
                sections_of("security.md", "After a host is stolen or broken into"),
     "production": sections_of("production.md", "Start the cluster", "Give a team a token", "Back up", "Alerts",

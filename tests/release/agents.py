@@ -8,9 +8,10 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
-from support import Case, output_of, since
+from support import Case, output_of
 
 import rig.agent
+from rig.linux import inside
 from rig.waiting import until
 
 PATIENCE = 120  # seconds; ends only a test that hangs
@@ -32,10 +33,9 @@ class Commands(Case):
 
 
 class Routes(Case):
-    releases = since("0.2")
-
     def test_released_routes_answer(self):
-        a = Agent(self, self.build / "bruit", "a", 17001, "-http-addr", address(17201), "-encrypt=" + "A" * 22 + "==")
+        a = Agent(self, self.build / "bruit", "a", 17001, "-http-addr", address(17201),
+                  "-encrypt=" + "AgIC" * 5 + "Ag==")
         Agent(self, self.build / "bruit", "b", 17002, "-encrypt=" + "AQEB" * 5 + "AQ==")  # the routes install this key
         for line in (self.record / "routes.txt").read_text().replace("{b}", address(17002)).splitlines():
             # Only the head is read, because the body of a stream has no end.
@@ -45,8 +45,6 @@ class Routes(Case):
 
 class DirectRoutes(Case):
     """These routes need two clients at once, so routes.txt cannot have them."""
-
-    releases = since("0.3")[:1]  # later releases have the same
 
     def test_request_gets_its_response(self):
         a = Agent(self, self.build / "bruit", "a", 17001, "-http-addr", address(17201))
@@ -93,12 +91,14 @@ class Agent(rig.agent.Agent):
         consul = [program, "consul", "agent", "-node", name, "-bind", HOST, "-client", HOST,
                   f"-serf-lan-port={port}", f"-http-port={port + 200}", "-dns-port=-1",
                   f'-hcl=rpc_addr = "{self.rpc_text}"', *flags]
-        self.spawn(consul if as_consul else None, cwd=case.scratch, env={**os.environ, **environment})
+        self.spawn(consul if as_consul else None, cwd=case.scratch,
+                   env={**os.environ, "BRUIT_IN_MEMORY": "1", **environment})
         case.addCleanup(self.kill)
         self.wait("-node", name)
 
     def command(self, *words):
-        return output_of(self.client, *words, SERF_RPC_ADDR=self.rpc_text)
+        with inside(self.namespace):
+            return output_of(self.client, *words, SERF_RPC_ADDR=self.rpc_text)
 
     def json(self, *words):
         return json.loads(self.command(*words, "-format=json"))

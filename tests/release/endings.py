@@ -20,7 +20,7 @@ from statistics import median, mode
 from typing import NamedTuple
 
 import ordinary
-from support import HERE, RELEASES, ROOT, Case, Release, since
+from support import HERE, LAST, ROOT, UPGRADE_STEPS, Case
 
 from rig.agent import Agent
 from rig.waiting import Failure, until
@@ -116,7 +116,7 @@ def run_once(cell: Cell, program: ordinary.Program, agent: Path, network: str, h
         log = Path(folder, "stderr")
         environment = {"GOTRACEBACK": "single", **({"ENDING_DISK": folder + "/data"} if cell.store == "disk" else {})}
         with BUSY:
-            peer.spawn(stderr=subprocess.DEVNULL)
+            peer.spawn(stderr=subprocess.DEVNULL, env=os.environ | UPGRADE_STEPS)
             stack.callback(peer.kill)
             peer.wait_ready(SECONDS)
             member = ordinary.Member(replace(program, environment=program.environment | environment), "program",
@@ -152,11 +152,11 @@ def differences(outcome: Outcome, expected: Outcome) -> list[str]:
 # ---- the table
 
 
-def prepare(kind: type[ordinary.Ordinary], release: Release, scratch: Path) -> tuple[dict[str, ordinary.Program], Path]:
+def prepare(kind: type[ordinary.Ordinary], scratch: Path) -> tuple[dict[str, ordinary.Program], Path]:
     """The programs by language, and the agent, as ordinary.Today or ordinary.OwnRelease builds them."""
-    builder = kind("runTest", release)
+    builder = kind("runTest", LAST)
     builder.stem, builder.scratch = "ending", Path(tempfile.mkdtemp(dir=scratch))
-    return {language: builder.prepare(language, release) for language in LANGUAGES}, builder.agent_of(release)
+    return {language: builder.prepare(language) for language in LANGUAGES}, builder.agent()
 
 
 def measure(cells: list[Cell], programs: dict[str, ordinary.Program], agent: Path) -> dict[Cell, Run]:
@@ -182,23 +182,19 @@ def describe(cell: Cell, version: str, runs: list[Run]) -> str:
 
 
 def regressions(cell: Cell, expected: Outcome, runs: dict[str, list[Run]]) -> Iterator[str]:
-    """Races decide many counts. So a cell loses more if today's best run is worse than a release's worst.
+    """Races decide many counts. So a cell loses more if today's best run is worse than the release's worst.
 
     Without a flush, writes and events leave by a timer in every release. Their counts then tell only how long the
     publishing after them took, and would punish a faster one.
     """
-    today = runs["today"]
-    # Since 0.6, C collects a burst for a millisecond. Only a signal handler could send it when the process is killed.
-    is_killed_in_burst = cell.language == "c" and expected.exit.startswith("SIG")
-    for version in ["0.6"] if is_killed_in_burst else runs:
-        for kind in SENT if expected.writes != "?" else ["messages"]:
-            if (best := counts(today, kind)[-1]) < (worst := counts(runs[version], kind)[0]):
-                yield f"at most {best} {kind} arrive, and with {version} at least {worst}"
-    model = "0.5" if (cell.ending, cell.language) == ("exception", "python") else "0.6"  # 0.6 hid that crash
+    today, released = runs["today"], runs[LAST.version]
+    for kind in SENT if expected.writes != "?" else ["messages"]:
+        if (best := counts(today, kind)[-1]) < (worst := counts(released, kind)[0]):
+            yield f"at most {best} {kind} arrive, and with {LAST.version} at least {worst}"
     for column in ("told", "when", "service", "exit"):
-        new, old = (mode(getattr(run.outcome, column) for run in runs[version]) for version in ("today", model))
+        new, old = (mode(getattr(run.outcome, column) for run in each) for each in (today, released))
         if new != old:
-            yield f"`{column}` is '{new}', and with {model} '{old}'"
+            yield f"`{column}` is '{new}', and with {LAST.version} '{old}'"
 
 
 def guide_table() -> str:
@@ -217,10 +213,8 @@ def guide_table() -> str:
 
 
 class Today(Case):
-    releases = RELEASES[-1:]
-
     def test_each_cell_is_as_expected(self) -> None:
-        expected, (programs, agent) = expectations(), prepare(ordinary.Today, self.release, self.scratch)
+        expected, (programs, agent) = expectations(), prepare(ordinary.Today, self.scratch)
         runs = measure(list(expected), programs, agent)
         print("", *(describe(cell, "today", [run]) for cell, run in runs.items()), sep="\n", file=sys.stderr)
         if wrong := [cell for cell in runs if differences(runs[cell].outcome, expected[cell])]:
@@ -233,15 +227,12 @@ class Today(Case):
             self.fail("docs/library/endings.md needs this table, which follows from endings.txt:\n" + guide_table())
 
 
-class Releases(Case):
-    releases = RELEASES[-1:]  # one run has all columns
-
-    def test_no_cell_is_worse_than_in_a_release(self) -> None:
-        columns = {release.version: prepare(ordinary.OwnRelease, release, self.scratch) for release in since("0.5")}
-        columns["today"] = prepare(ordinary.Today, self.release, self.scratch)
+class LastRelease(Case):
+    def test_no_cell_is_worse_than_in_the_release(self) -> None:
+        columns = {LAST.version: prepare(ordinary.OwnRelease, self.scratch),
+                   "today": prepare(ordinary.Today, self.scratch)}
         expected = expectations()
-        table: dict[Cell, dict[str, list[Run]]] = {cell: {version: [] for version in columns}
-                                                   for cell in expected if "flush" not in cell.ending}
+        table: dict[Cell, dict[str, list[Run]]] = {cell: {version: [] for version in columns} for cell in expected}
         for _ in range(ROUNDS):
             for version, (programs, agent) in columns.items():
                 for cell, run in measure(list(table), programs, agent).items():

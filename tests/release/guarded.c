@@ -1,6 +1,6 @@
 /*
- * A program for release 0.1 that calls every function with a growing struct. Each struct ends at an inaccessible page,
- * so the program crashes if the library reads or writes one byte too many.
+ * A program for the last release that calls every function with a growing struct. Each struct ends at an inaccessible
+ * page, so the program crashes if the library reads or writes one byte too many.
  */
 #include <bruit/bruit.h>
 #include <bruit/sim.h>
@@ -41,8 +41,8 @@ static struct bruit_engine *new_engine(enum bruit_detector detector)
 {
     static const struct bruit_module own = {.struct_size = sizeof own, .name = "own", .init = init_own_module};
     const struct bruit_module *modules[] = {
-        &bruit_status_module, &bruit_event_module, &bruit_query_module,     &bruit_coord_module,
-        &bruit_owner_module,  &bruit_kv_module,    &bruit_aggregate_module, &own};
+        &bruit_status_module, &bruit_event_module,     &bruit_query_module, &bruit_coord_module,  &bruit_owner_module,
+        &bruit_kv_module,     &bruit_aggregate_module, &bruit_topic_module, &bruit_direct_module, &own};
     struct bruit_engine *engine;
     GUARDED(config, config);
     GUARDED(env, env);
@@ -176,6 +176,41 @@ static void read_events(struct bruit_engine *engine)
     CHECK(count == 7);
 }
 
+static void use_topics(struct bruit_engine *engine)
+{
+    uint64_t cursor = 0;
+    struct bruit_topic_reader reader;
+    GUARDED(topic_options, options);
+    GUARDED(topic_message, message);
+    GUARDED(topic_info, info);
+    GUARDED(topic_feed, feed);
+    GUARDED(topic_stats, stats);
+    bruit_topic_options_default(options);
+    CHECK(bruit_topic_configure(engine, options) == 0);
+    CHECK(bruit_topic_subscribe(engine, &reader, KEY, 0, 1) == 0);
+    CHECK(bruit_topic_publish(engine, KEY, KEY, 1) == 0);
+    CHECK(bruit_topic_next(engine, &cursor, KEY, message) && message->payload.size == 3);
+    CHECK(bruit_topic_read(engine, &reader, message, 1) && message->payload.size == 3);
+    CHECK(!bruit_topic_next_unchecked(engine, message));
+    CHECK(bruit_topic_get(engine, 0, info) && bruit_topic_feed_get(engine, 0, feed));
+    CHECK(bruit_topic_stats_get(engine, stats) == 0);
+}
+
+static void use_links(struct bruit_engine *engine)
+{
+    GUARDED(link, link);
+    GUARDED(direct_message, message);
+    GUARDED(reach, reach);
+    GUARDED(tls_options, options);
+    GUARDED(tls_status, status);
+    CHECK(!bruit_link_get(engine, 0, link) && !bruit_direct_next(engine, message, 1));
+    bruit_reach_get(engine, reach);
+    CHECK(reach->total == 1);
+    CHECK(bruit_tls_check(options, KEY) == NULL && bruit_tls_configure(engine, options, 1) == 0);
+    bruit_tls_status_get(engine, status);
+    CHECK(status->mode == BRUIT_TLS_OFF);
+}
+
 static void use_heartbeats(void)
 {
     struct bruit_engine *engine = new_engine(BRUIT_DETECTOR_HEARTBEAT);
@@ -266,7 +301,6 @@ static void use_driver(void)
     CHECK(uv_run(uv_default_loop(), UV_RUN_DEFAULT) == 0);
 }
 
-#ifdef BRUIT_SERVICE_H /* since 0.2 */
 static void use_services(void)
 {
     struct bruit_engine *engine;
@@ -289,7 +323,6 @@ static void use_services(void)
     CHECK(bruit_service_put(engine, service, 1) == 0);
     bruit_engine_free(engine);
 }
-#endif
 
 int main(void)
 {
@@ -300,14 +333,14 @@ int main(void)
     use_aggregates(engine);
     query_ourselves(engine);
     read_events(engine);
+    use_topics(engine);
+    use_links(engine);
     bruit_engine_free(engine);
     use_heartbeats();
     decode_messages();
     use_simulator();
     use_driver();
-#ifdef BRUIT_SERVICE_H
     use_services();
-#endif
     puts("all structs are intact");
     return 0;
 }

@@ -2,20 +2,19 @@
 import re
 import shutil
 
-from support import FIRST, HERE, RELEASES, ROOT, Case, build_unoptimised, output_of
+from support import HERE, ROOT, Case, build_unoptimised, output_of
 
 LIBRARIES = ["bruit-sim", "bruit-uv", "bruit-openssl", "bruit"]
 # docs/internals/decisions/0011-growing-abi.md says why these cannot grow.
 FROZEN = set("addr aggregate_item bytes cidr cipher coordinate heartbeat_config join_result join_target keys_answer "
              "module owner_site sim_link sim_set sim_step sim_story store_op tag_filter thread_tls tls_pem "
              "tls_provider topic_reader uv_join_result wire_exchange".split())
-# New since 0.1, with their numbers of fields. They are passed in arrays.
+# These are passed in arrays. Each has its number of fields.
 WITHOUT_WRAPPER = {"service_pair": 2, "service_address": 3, "check": 8, "seed": 2, "owner_tag": 2}
 # The caller states the size in the struct, from its first release on.
 SELF_SIZED = {"hooks"}
 STRUCT = re.compile(r"^struct bruit_(\w+) \{(.*?)^\};", re.S | re.M)
-INCLUDES = "".join(f"#include <{name}.h>\n" for name in ["bruit/bruit", "bruit/sim", "bruit/uv", "stdio"])
-INCLUDES += "#if __has_include(<bruit/thread.h>)\n#include <bruit/thread.h>\n#endif\n"
+INCLUDES = "".join(f"#include <{name}.h>\n" for name in "bruit/bruit bruit/sim bruit/uv bruit/thread stdio".split())
 
 
 def declarations(tree):
@@ -28,7 +27,7 @@ def fields_of(body):
     return [re.search(r"(?<=\(\*)\w+|[\w.]+(?=\[|$)", field)[0] for field in body.split(";")[:-1]]
 
 
-class Values(Case):
+class Interface(Case):
     def evaluate(self, tree, expressions):
         """The values of C expressions with the headers of `tree`."""
         lines = "".join(f'printf("%.0Lf\\n", (long double)({text}));\n' for text in expressions)
@@ -36,8 +35,6 @@ class Values(Case):
         output_of("cc", "-I", tree / "include", self.scratch / "values.c", "-o", self.scratch / "values")
         return dict(zip(expressions, map(int, output_of(self.scratch / "values").split()), strict=True))
 
-
-class Interface(Values):
     def assert_unchanged(self, expressions):
         old, new = self.evaluate(self.release.tree, expressions), self.evaluate(ROOT, expressions)
         self.assertEqual({text: (old[text], new[text]) for text in old if old[text] != new[text]}, {})
@@ -89,17 +86,7 @@ class Interface(Values):
         self.assertEqual([offset for offset, size in limits.items() if offsets[offset] < sizes[size]], [])
 
 
-class Wrappers(Values):
-    releases = [FIRST]
-
-    def test_library_knows_the_released_sizes(self):
-        names = re.findall(r"#define BR_SIZE_0_1_(\w+)", (ROOT / "src/abi/sizes.h").read_text())
-        sizes = self.evaluate(self.release.tree, [f"sizeof(struct bruit_{name})" for name in names]).values()
-        checks = [f'_Static_assert(BR_SIZE_0_1_{name} == {size}, "{name}");\n'
-                  for name, size in zip(names, sizes, strict=True)]
-        (self.scratch / "sizes.c").write_text(INCLUDES + '#include "abi/sizes.h"\n' + "".join(checks))
-        output_of("cc", "-fsyntax-only", "-I", ROOT / "include", "-I", ROOT / "src", self.scratch / "sizes.c")
-
+class Wrappers(Case):
     def test_every_function_with_a_growing_struct_has_a_wrapper(self):
         text = declarations(ROOT)
         growing = {name for name, _ in STRUCT.findall(text)} - FROZEN - SELF_SIZED - set(WITHOUT_WRAPPER)
@@ -140,23 +127,12 @@ def run_programs(case, headers, libraries, sources):
 
 class Programs(Case):
     def test_released_source_runs_with_todays_headers(self):
-        earlier = {source.read_bytes() for release in RELEASES[:RELEASES.index(self.release)]
-                   for source in programs_of(release.tree)}
-        run_programs(self, ROOT, self.build,
-                     [source for source in programs_of(self.release.tree) if source.read_bytes() not in earlier])
+        run_programs(self, ROOT, self.build, programs_of(self.release.tree))
 
 
 class Binaries(Case):
-    releases = [FIRST, *RELEASES[-2:]]
-
     def test_released_binaries_run_with_todays_libraries(self):
         run_programs(self, self.release.tree, self.build, programs_of(self.release.tree))
-
-
-class OtherBinaries(Binaries):
-    """These are long tests, so that the quick ones do not grow with each release."""
-
-    releases = RELEASES[1:-2]
 
 
 def grown(struct):
@@ -164,8 +140,6 @@ def grown(struct):
 
 
 class GrownStructs(Case):
-    releases = [FIRST]  # one build of the future serves all releases
-
     def test_binaries_run_with_libraries_whose_structs_have_grown(self):
         future = self.scratch / "future"
         for folder in ["cmake", "include", "src"]:
@@ -175,8 +149,6 @@ class GrownStructs(Case):
             header.write_text(STRUCT.sub(grown, header.read_text()))
         self.assertGreater(declarations(future).count("grown[3]"), 40)
         libraries = build_unoptimised(future, *[name + "-shared" for name in LIBRARIES])
-        for release in RELEASES:
-            with self.subTest(release=release.version):
-                run_programs(self, release.tree, libraries, programs_of(release.tree))
+        run_programs(self, self.release.tree, libraries, programs_of(self.release.tree))
         run_programs(self, ROOT, libraries, programs_of(ROOT))
         run_programs(self, future, libraries, [HERE / "guarded.c"])

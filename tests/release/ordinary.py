@@ -1,4 +1,4 @@
-"""Programs of earlier releases live through ordinary days, and each day ends as with their own release, or better.
+"""Programs of the last release live through ordinary days, and each day ends as well as with that release.
 
 The programs are in programs/, one for each language. Each prints `starting`, becomes a member, and prints `started`. It
 answers each line of its input with one line: `members` with their number, `put KEY ACK` with `done`, and `get KEY` with
@@ -18,20 +18,26 @@ from dataclasses import dataclass
 from pathlib import Path
 from unittest import SkipTest
 
-from support import HERE, RELEASES, ROOT, Case, Release, build_unoptimised, output_of, python_of_today, since, source_of
+from support import (
+    HERE,
+    ROOT,
+    UPGRADE_STEPS,
+    Case,
+    build_unoptimised,
+    last_program,
+    last_source,
+    output_of,
+    python_of_today,
+)
 
 from rig.waiting import PATIENCE, Failure, now, until
 
 PROGRAMS = HERE / "programs"
 LANGUAGES = ("python", "go", "c", "shell")
-# Release 0.3 started and answered within a second. These limits are below the waits of 10 s and 30 s that a seed which
-# is down has caused since.
+# These limits are below the waits of 10 s and 30 s that a seed which is down can cause.
 START_SECONDS = 8
 ANSWER_SECONDS = 20
 SECONDS = 60  # ends only a test that hangs
-# The days that went wrong with a program's own release. Today none may.
-KNOWN_FAULTS = {"0.3": set(), "0.4": {"a seed is down", "the last member ends", "a developer works alone"},
-                "0.5": set(), "0.6": set(), "0.7": set()}
 NETWORKS = itertools.count(100)
 
 
@@ -128,7 +134,7 @@ class Cluster:
 
 
 def serve_in_production(cluster: Cluster) -> Iterator[str]:
-    yield "a seed is down" if 9 in cluster.seeds else "the first start"
+    yield "a seed is down"
     cluster.start(1, 2)
     cluster.agree()
     for member in cluster.members.values():
@@ -163,11 +169,6 @@ def serve_in_production(cluster: Cluster) -> Iterator[str]:
         cluster.members.pop(host).leave()
 
 
-def serve_with_all_seeds(cluster: Cluster) -> Iterator[str]:
-    cluster.seeds.remove(9)
-    return serve_in_production(cluster)
-
-
 def develop_alone(cluster: Cluster) -> Iterator[str]:
     yield "a developer works alone"
     cluster.start(1)
@@ -200,99 +201,82 @@ class Ordinary(Case):
 
     stem = "member"  # of the files in programs/
 
-    def prepare(self, language: str, release: Release) -> Program:
-        """The program that was written for `release`. It runs with what the four methods `..._of` return."""
-        command, environment = getattr(self, "prepare_" + language)(release)
-        return Program(f"{language} of {release.version}", [*map(str, command), release.version], environment)
+    def prepare(self, language: str) -> Program:
+        """It runs with what the methods python(), tree(), libraries() and agent() return."""
+        command, environment = getattr(self, "prepare_" + language)()
+        return Program(language, [*map(str, command)], UPGRADE_STEPS | environment)
 
-    def prepare_python(self, release: Release) -> tuple[list[object], dict[str, str]]:
-        return [self.python_of(release), PROGRAMS / f"{self.stem}.py"], {}
+    def prepare_python(self) -> tuple[list[object], dict[str, str]]:
+        return [self.python(), PROGRAMS / f"{self.stem}.py"], {}
 
-    def prepare_go(self, release: Release) -> tuple[list[object], dict[str, str]]:
+    def prepare_go(self) -> tuple[list[object], dict[str, str]]:
         if not shutil.which("go"):
             raise SkipTest("needs Go")
         module = self.scratch / "go"
         module.mkdir()
         shutil.copy(PROGRAMS / f"{self.stem}.go", module)
         (module / "go.mod").write_text("module member\ngo 1.21\nrequire bruit v0.0.0\n"
-                                       f'replace bruit => "{self.tree_of(release)}"\n')
+                                       f'replace bruit => "{self.tree()}"\n')
         # With the flags of tools/test-go, Go's cache has the engine.
         output_of("go", "build", "-C", module, f"{self.stem}.go", CGO_CFLAGS=os.environ.get("CGO_CFLAGS", "-O0"))
         return [module / self.stem], {}
 
-    def prepare_c(self, release: Release) -> tuple[list[object], dict[str, str]]:
-        program, libraries = self.scratch / f"{self.stem}-{release.version}", self.libraries_of(release)
-        output_of("cc", "-Wall", "-Werror", "-I", release.tree / "include", PROGRAMS / f"{self.stem}.c",
+    def prepare_c(self) -> tuple[list[object], dict[str, str]]:
+        program, libraries = self.scratch / self.stem, self.libraries()
+        output_of("cc", "-Wall", "-Werror", "-I", self.release.tree / "include", PROGRAMS / f"{self.stem}.c",
                   "-o", program, "-L", libraries, "-lbruit-uv", "-lbruit-openssl", "-lbruit", "-luv")
         return [program], {"LD_LIBRARY_PATH": str(libraries)}
 
-    def prepare_shell(self, release: Release) -> tuple[list[object], dict[str, str]]:
-        return ["sh", PROGRAMS / "member.sh"], {"BRUIT": str(self.agent_of(release))}
+    def prepare_shell(self) -> tuple[list[object], dict[str, str]]:
+        return ["sh", PROGRAMS / "member.sh"], {"BRUIT": str(self.agent())}
 
-    def run_all(self, wanted: list[tuple[str, Release]], *lives: Life) -> list[tuple[str, str]]:
-        programs = []
-        for language, release in wanted:
-            with self.subTest(language=language, release=release.version):  # one that is missing skips only itself
-                programs.append(self.prepare(language, release))
-        with ThreadPoolExecutor(len(wanted) * len(lives)) as pool:
+    def test_no_day_goes_wrong(self) -> None:
+        programs, lives = [], (serve_in_production, develop_alone)
+        for language in LANGUAGES:
+            with self.subTest(language=language):  # one that is missing skips only itself
+                programs.append(self.prepare(language))
+        with ThreadPoolExecutor(len(LANGUAGES) * len(lives)) as pool:
             futures = [pool.submit(live, life, program, self.scratch) for program in programs for life in lives]
         results = [future.result() for future in futures]
         print("", *(report.partition("\n")[0] for _, report in results), sep="\n", file=sys.stderr)
-        return results
-
-
-class Today(Ordinary):
-    releases = RELEASES[-1:]  # one run has the programs of all
-
-    def python_of(self, _: Release) -> Path:
-        return python_of_today()
-
-    def tree_of(self, _: Release) -> Path:
-        return ROOT
-
-    def libraries_of(self, _: Release) -> Path:
-        return self.build
-
-    def agent_of(self, _: Release) -> Path:
-        return self.build / "bruit"
-
-    def test_no_day_goes_wrong(self) -> None:
-        # A program that several releases share runs once: Python's since 0.4, and those of Go and the shell since 0.3.
-        wanted = [("c", release) for release in since("0.3")] + [("python", since("0.3")[0])]
-        wanted += [(language, RELEASES[-1]) for language in ("python", "go", "shell")]
-        if wrong := [report for day, report in self.run_all(wanted, serve_in_production, develop_alone) if day]:
+        if wrong := [report for day, report in results if day]:
             self.fail("\n\n".join(wrong))
 
 
+class Today(Ordinary):
+    def python(self) -> Path:
+        return python_of_today()
+
+    def tree(self) -> Path:
+        return ROOT
+
+    def libraries(self) -> Path:
+        return self.build
+
+    def agent(self) -> Path:
+        return self.build / "bruit"
+
+
 class OwnRelease(Ordinary):
-    """Shows that the programs and the days ask for nothing that the release did not give, besides its known faults."""
+    """Shows that the programs and the days ask for nothing that the release did not give."""
 
-    releases = since("0.3")
-
-    def python_of(self, release: Release) -> Path:
-        environment = self.tree_of(release) / "venv"
+    def python(self) -> Path:
+        environment = self.tree() / "venv"
         if not (environment / "installed").exists():
             output_of(sys.executable, "-m", "venv", environment)
-            output_of(environment / "bin/pip", "install", self.tree_of(release), SKBUILD_CMAKE_BUILD_TYPE="None",
+            output_of(environment / "bin/pip", "install", self.tree(), SKBUILD_CMAKE_BUILD_TYPE="None",
                       SKBUILD_CMAKE_DEFINE="BRUIT_AGENT=OFF")
             (environment / "installed").touch()
         return environment / "bin/python"
 
-    def tree_of(self, release: Release) -> Path:
-        return source_of(release, ROOT / "build/released")
+    def tree(self) -> Path:
+        return last_source()
 
-    def libraries_of(self, release: Release) -> Path:
-        folder = self.released_program().parent
+    def libraries(self) -> Path:
+        folder = self.agent().parent
         if (folder / "libbruit-uv.so").exists():
             return folder
-        return build_unoptimised(self.tree_of(release), "bruit-uv-shared", "bruit-openssl-shared", "bruit-shared")
+        return build_unoptimised(self.tree(), "bruit-uv-shared", "bruit-openssl-shared", "bruit-shared")
 
-    def agent_of(self, _: Release) -> Path:
-        return self.released_program()
-
-    def test_only_the_known_days_go_wrong(self) -> None:
-        """A life ends with its first bad day, so the one with all seeds shows the later days of 0.4."""
-        results = self.run_all([(language, self.release) for language in LANGUAGES], serve_in_production,
-                               serve_with_all_seeds, develop_alone)
-        if wrong := [report for day, report in results if day and day not in KNOWN_FAULTS[self.release.version]]:
-            self.fail("\n\n".join(wrong))
+    def agent(self) -> Path:
+        return last_program()

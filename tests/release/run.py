@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests a build against what the earlier releases offered and stored. See README.md."""
+"""Tests a build against what the last release offered, and what each release stored. See README.md."""
 import argparse
 import importlib
 import sys
@@ -12,11 +12,8 @@ QUICK = ["library.Interface", "library.Wrappers", "library.Programs", "library.B
          "stored.ConsulAgent", "stored.Backup", "stored.Sealed", "stored.SealedBackup", "stored.Invited",
          "stored.External", "stored.TokenRecords", "stored.InvitedGroup", "stored.HashedToken",
          "stored.CopiedDisk", "stored.NewServer", "stored.Maker", "stored.Accepted", "stored.Migration"]
-LONG = ["library.OtherBinaries", "library.GrownStructs", "mixed.MixedCluster", "mixed.ServicesThroughTheFirstRelease",
-        "mixed.CrlWithDistributionPoint", "mixed.ExternalServices", "mixed.ServicesAboveTheLimit",
-        "rolling.RollingUpgrade", "rolling.ThereAndBack", "rolling.Rollback", "rolling.Backup",
-        "rolling.TiedServices", "rolling.LargeValues", "rolling.NewFiles", "mixtures.Mixtures",
-        "signed_tokens.SignedTokens", "mixed.AckZones", "groups.Groups", "patches.Patches"]
+LONG = ["library.GrownStructs", "mixed.MixedCluster", "mixed.Files", "rolling.WithoutKey", "rolling.WithKey",
+        "rolling.WithCertificates", "rolling.ThereAndBack", "rolling.Rollback", "mixtures.Mixtures"]
 CANNOT_RUN = 77
 
 

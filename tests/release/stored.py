@@ -31,6 +31,7 @@ def wall_clock_library() -> bytes:
 class Stored(Case):
     """The scratch folder begins as a copy of the release's `folder`."""
 
+    releases = RELEASES
     folder = "stored"
 
     def setUp(self) -> None:

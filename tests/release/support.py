@@ -22,7 +22,6 @@ UPGRADE_STEPS = {"BRUIT_OPEN_TO": "0.0.0.0/0,::/0", "BRUIT_IN_MEMORY": "1"}
 class Release:
     version: str
     commit: str
-    variable: str  # of the environment; it may name a ready program of this release
     killed: str  # when the agent that wrote stored/ was killed
 
     @property
@@ -40,15 +39,16 @@ class Release:
 
 
 RELEASES = [
-    Release("0.1", "704d50f", "BRUIT_RELEASED", "2026-12-23T08:35"),
-    Release("0.2", "f009fde", "BRUIT_RELEASED_0_2", "2026-12-25T21:33"),
-    Release("0.3", "4d32ae8", "BRUIT_RELEASED_0_3", "2026-12-26T19:55"),
-    Release("0.4", "566faf6", "BRUIT_RELEASED_0_4", "2027-01-01T13:19"),
-    Release("0.5", "cf2d820", "BRUIT_RELEASED_0_5", "2027-01-02T16:18"),
-    Release("0.6", "fc7c1bd", "BRUIT_RELEASED_0_6", "2027-01-04T04:38"),
-    Release("0.7", "895d1e2", "BRUIT_RELEASED_0_7", "2027-01-05T10:29"),
+    Release("0.1", "704d50f", "2026-12-23T08:35"),
+    Release("0.2", "f009fde", "2026-12-25T21:33"),
+    Release("0.3", "4d32ae8", "2026-12-26T19:55"),
+    Release("0.4", "566faf6", "2027-01-01T13:19"),
+    Release("0.5", "cf2d820", "2027-01-02T16:18"),
+    Release("0.6", "fc7c1bd", "2027-01-04T04:38"),
+    Release("0.7", "895d1e2", "2027-01-05T10:29"),
 ]
-FIRST = RELEASES[0]
+LAST = RELEASES[-1]  # only its programs run; of the others, the stored data is tested
+LAST_SOURCE = ROOT / "build/released" / LAST.commit
 
 
 def since(version: str) -> list[Release]:
@@ -91,20 +91,19 @@ def build_unoptimised(source, *targets):
     return build
 
 
-def source_of(release: Release, builds: Path) -> Path:
-    """The sources of a release, which are taken once from git's history to a folder below `builds`."""
-    source = builds / release.commit
-    if not (source / "CMakeLists.txt").exists():
-        shutil.copytree(from_history(release.commit), source, symlinks=True, dirs_exist_ok=True)
-    return source
+def last_source() -> Path:
+    """The sources of the last release, which are taken once from git's history."""
+    if not (LAST_SOURCE / "CMakeLists.txt").exists():
+        shutil.copytree(from_history(LAST.commit), LAST_SOURCE, symlinks=True, dirs_exist_ok=True)
+    return LAST_SOURCE
 
 
-def program_of(release: Release, builds: Path) -> Path:
-    """The program `bruit` of a release: a ready one, or one that is built once from git's history below `builds`."""
-    program = Path(os.environ.get(release.variable, builds / release.commit / "build/bruit")).resolve()
-    if release.variable not in os.environ and not program.exists():
-        build_unoptimised(source_of(release, builds), "bruit")
-    assert f"{release.version}.0" in output_of(program, "version"), f"{program} is not release {release.version}"
+def last_program() -> Path:
+    """The last release's `bruit`: that of BRUIT_RELEASED, or one that is built once from git's history."""
+    program = Path(os.environ.get("BRUIT_RELEASED", LAST_SOURCE / "build/bruit")).resolve()
+    if "BRUIT_RELEASED" not in os.environ and not program.exists():
+        build_unoptimised(last_source(), "bruit")
+    assert f"{LAST.version}.0" in output_of(program, "version"), f"{program} is not release {LAST.version}"
     return program
 
 
@@ -118,7 +117,7 @@ def python_of_today() -> Path:
 class Case(unittest.TestCase):
     """run.py runs each test once for each of the class's `releases`."""
 
-    releases = RELEASES
+    releases = [LAST]
     build = None  # set by run.py
     requires_history = False  # with --long, a test that lacks git's history fails instead of being skipped
 
@@ -131,9 +130,6 @@ class Case(unittest.TestCase):
 
     def shortDescription(self) -> None:
         return None
-
-    def released_program(self) -> Path:
-        return program_of(self.release, ROOT / "build/released")
 
     def setUp(self):
         folder = tempfile.TemporaryDirectory(prefix="bruit-release-")

@@ -9,6 +9,7 @@ from typing import Any
 
 from lab import output_of
 from supplies import ROOT
+from support import LAST
 
 CHART = ROOT / "packaging/chart"
 # Each has the words that the refusal must name.
@@ -168,11 +169,11 @@ def check_names(folder: Path) -> None:
         assert set(context) == {"runAsNonRoot", "seccompProfile"}, context
 
 
-def check_release_0_4(folder: Path) -> None:
+def check_last_release(folder: Path) -> None:
     def fixed_parts(objects: dict[str, Any]) -> dict[str, Any]:
         return {name: [each.get("spec", {}).get(field) for field in ("selector", "serviceName", "volumeClaimTemplates")]
                 for name, each in objects.items()}
-    output_of(["sh", "-ec", 'git archive 566faf6 packaging/chart | tar -xC "$0"', str(folder)], folder=ROOT)
+    output_of(["sh", "-ec", 'git archive "$0" packaging/chart | tar -xC "$1"', LAST.commit, str(folder)], folder=ROOT)
     old = folder / "packaging/chart"
     for kind in "DaemonSet", "StatefulSet":
         values = f"{ALL_OBJECTS}kind: {kind}"
@@ -199,4 +200,4 @@ def run() -> None:
     check_policy()
     with tempfile.TemporaryDirectory() as folder:
         check_names(Path(folder))
-        check_release_0_4(Path(folder))
+        check_last_release(Path(folder))

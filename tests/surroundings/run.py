@@ -28,7 +28,7 @@ from lab import Lab, output_of, say  # noqa: E402
 from manual import TRIAL_SECTIONS, sections_read  # noqa: E402
 from rig.waiting import Skip  # noqa: E402
 from supplies import ROOT, Release, fetch_programs, fetch_root, need, share_release  # noqa: E402
-from support import RELEASES, program_of  # noqa: E402
+from support import LAST, last_program  # noqa: E402
 
 TRIALS = {"systemd": trial_systemd.run, "tarball": trial_systemd.run_tarball, "compose": trial_compose.run,
           "kubernetes": trial_kubernetes.run, "certificates": trial_certificates.run,
@@ -49,11 +49,10 @@ def parse_options() -> argparse.Namespace:
 
 def releases_of(options: argparse.Namespace) -> list[Release]:
     """The working tree may still have the version of the last release, so its package gets a higher one."""
-    earlier = {"systemd": {"older": RELEASES[1], "old": RELEASES[-1]}, "kubernetes": {"old": RELEASES[2]},
-               "chart": {"old": RELEASES[-1]}}
-    return [Release("new", f"{RELEASES[-1].version}.0+next", options.build.resolve(), None),
-            *(Release(name, f"{each.version}.0", program_of(each, ROOT / "build/released").parent, each.commit)
-              for name, each in earlier.get(options.trial, {}).items())]
+    releases = [Release("new", f"{LAST.version}.0+next", options.build.resolve(), None)]
+    if options.trial in ("systemd", "kubernetes", "chart"):
+        releases.append(Release("old", f"{LAST.version}.0", last_program().parent, LAST.commit))
+    return releases
 
 
 def hold(lab: Lab) -> None:

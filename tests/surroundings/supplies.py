@@ -90,8 +90,7 @@ def share_release(lab: Lab, release: Release) -> None:
     else:
         output_of(["sh", "-ec", 'git archive "$0" packaging | tar -xC "$1"', release.commit, str(clone)], folder=ROOT)
     shutil.copy(ROOT / "LICENSE", clone)
-    if (gather := clone / "packaging/container-files").exists():    # release 0.2 lacks it
-        output_of([str(gather), str(release.build), str(clone / "build/container/root")])
+    output_of([str(clone / "packaging/container-files"), str(release.build), str(clone / "build/container/root")])
     if release.commit is None:
         archive_images(clone)
     wrap_package(clone, release)

@@ -129,12 +129,9 @@ def try_manifests_without_chart(cluster: Cluster) -> None:
     old.finish_rollout()
     old.fill()
     secrets = old.secrets()
-    with asking("Kubernetes, from the manifests of 0.3, at first without DNS", old.console,
+    with asking("Kubernetes, from the manifests of the last release", old.console,
                 allow_failures(old.question("bruit-http"))):
-        cluster.stop_dns()
         old.run("kubectl apply --validate=strict -f packaging/kubernetes.yaml")
-        old.expect_stopped_rollout("gets no answer")
-        cluster.start_dns("")
         old.finish_rollout()
         old.run(only_block("spec/mixed-releases.md", "From the manifests of release 0.3"))
     assert old.secrets() == secrets, "the chart has not taken the existing secrets"

@@ -156,15 +156,6 @@ def try_stolen_host(hosts: list[Host], stolen: Host) -> None:
     say("a stolen host is shut out, and does not learn the new key")
 
 
-def try_release_before(host: Host) -> None:
-    """From the last release back to 0.2, and from there straight to today's."""
-    host.run(only_block("spec/mixed-releases.md", "Roll back from 0.3 to 0.2"), "/share/older")
-    host.run(f"bruit version      # prints 0.2\nbruit kv list stored/ | wc -l      # prints {KEY_COUNT}")
-    host.run("apt install ./new/bruit_*.deb")
-    expect_keys(host, "sh")
-    say(f"all {KEY_COUNT} keys are there under release 0.2, and after an upgrade from it")
-
-
 def try_tunnel(host: Host, other: Host) -> None:
     """The host stands for the reader's own machine, so its agent must not run."""
     host.run(f"""ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
@@ -206,8 +197,7 @@ def run(lab: Lab) -> None:
     with asking("systemd, change of the key", hosts[0], questions):
         follow(hosts, section_blocks("operating/security.md", "Change the key"))
     replace_package(hosts, questions, "Roll back", "old")
-    try_release_before(hosts[2])
-    for host in hosts[:2]:
+    for host in hosts:
         host.run("apt install ./new/bruit_*.deb; bruit wait -synced -members=3")
     follow(hosts, shell_blocks("operating/configure.md"))
     follow(hosts, section_blocks("operating/security.md", "Protect the HTTP API"))

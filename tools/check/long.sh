@@ -145,7 +145,7 @@ part_releases() {
     is_among languages "$parts" || step "install the python package" sh tools/test-python install
     step "grown structs, mixed releases" python3 tests/release/run.py build/release --long
     step "old programs with their own release" python3 tests/release/run.py build/release --only ordinary.OwnRelease
-    step "endings beside earlier releases" python3 tests/release/run.py build/release --only endings.Releases
+    step "endings beside the last release" python3 tests/release/run.py build/release --only endings.LastRelease
     for suite in python go memberlist commands simulator outputs interop discovery; do
         step "the last release's tests: $suite" python3 tests/release/old_tests.py build/release $suite
     done

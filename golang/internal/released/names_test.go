@@ -1,4 +1,4 @@
-// Package released checks that the exported names of earlier releases still exist, with the same types. This file
+// Package released checks that the exported names of the last release still exist, with the same types. This file
 // reads the source instead of importing it, so that it can report every difference at once.
 package released
 

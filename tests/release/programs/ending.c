@@ -1,4 +1,4 @@
-/* A program that sends its last data and ends: ending RELEASE NAME ADDRESS SEED. See ../endings.py. */
+/* A program that sends its last data and ends: ending NAME ADDRESS SEED. See ../endings.py. */
 #include <bruit/thread.h>
 
 #include <err.h>
@@ -9,10 +9,6 @@
 #include <sys/prctl.h>
 
 #define TIMEOUT (60 * BRUIT_SECOND)
-
-/* The headers and libraries before 0.7 lack it. */
-__attribute__((weak)) int bruit_thread_flush(struct bruit_thread *thread, bruit_time timeout, char *why,
-                                             size_t why_size);
 
 static void check(int error)
 {
@@ -62,13 +58,13 @@ int main(int argc, char **argv)
     char why[300], ending[20];
     struct bruit_thread *member;
     /* abort() shall leave no core file. */
-    if (argc != 5 || setvbuf(stdout, NULL, _IOLBF, 0) != 0 || prctl(PR_SET_DUMPABLE, 0) != 0)
+    if (argc != 4 || setvbuf(stdout, NULL, _IOLBF, 0) != 0 || prctl(PR_SET_DUMPABLE, 0) != 0)
         return 3;
     struct bruit_thread_options options = {
-        .name = argv[2], .bind = argv[3], .data_dir = getenv("ENDING_DISK"), .expects_join = true};
+        .name = argv[1], .bind = argv[2], .data_dir = getenv("ENDING_DISK"), .expects_join = true};
     puts("starting");
     if (bruit_thread_start(&member, &options, why, sizeof why) != 0 ||
-        bruit_thread_join(member, argv[4], TIMEOUT, why, sizeof why) != 0)
+        bruit_thread_join(member, argv[3], TIMEOUT, why, sizeof why) != 0)
         errx(3, "%s", why);
     check(bruit_thread_call(member, offer_service, NULL));
     check(bruit_thread_publish(member, "log", bruit_text("first"), TIMEOUT));

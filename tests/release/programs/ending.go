@@ -1,6 +1,6 @@
 //go:build ignore
 
-// A program that sends its last data and ends: ending RELEASE NAME ADDRESS SEED. See ../endings.py.
+// A program that sends its last data and ends: ending NAME ADDRESS SEED. See ../endings.py.
 package main
 
 import (
@@ -12,9 +12,6 @@ import (
 
 	"bruit/golang/bruit"
 )
-
-// The Member of the releases before 0.7 is none.
-type flusher interface{ Flush(context.Context) error }
 
 func check(err error) {
 	if err != nil {
@@ -31,9 +28,9 @@ func raise(signal syscall.Signal) {
 func main() {
 	ctx := context.Background()
 	fmt.Println("starting")
-	member, err := bruit.Start(ctx, bruit.Config{Name: os.Args[2], Bind: os.Args[3], DataDir: os.Getenv("ENDING_DISK")})
+	member, err := bruit.Start(ctx, bruit.Config{Name: os.Args[1], Bind: os.Args[2], DataDir: os.Getenv("ENDING_DISK")})
 	check(err)
-	check(member.Join(ctx, os.Args[4]))
+	check(member.Join(ctx, os.Args[3]))
 	check(member.Register(ctx, bruit.Service{Name: "web", Port: 80}))
 	check(member.Publish(ctx, "log", []byte("first")))
 	fmt.Println("started")
@@ -65,7 +62,7 @@ func main() {
 	case "SIGKILL":
 		raise(syscall.SIGKILL)
 	case "flush+SIGKILL":
-		check(any(member).(flusher).Flush(ctx))
+		check(member.Flush(ctx))
 		raise(syscall.SIGKILL)
 	}
 }

@@ -1,11 +1,11 @@
-"""A program that sends its last data and ends: ending.py RELEASE NAME ADDRESS SEED. See ../endings.py."""
+"""A program that sends its last data and ends: ending.py NAME ADDRESS SEED. See ../endings.py."""
 import os
 import signal
 import sys
 
 import bruit
 
-_, NAME, ADDRESS, SEED = sys.argv[1:]
+NAME, ADDRESS, SEED = sys.argv[1:]
 
 print("starting", flush=True)
 member = bruit.BlockingMember(NAME, bind=ADDRESS, join=SEED, join_timeout=60, data_dir=os.getenv("ENDING_DISK")).start()

@@ -1,7 +1,4 @@
-/*
- * A program for releases 0.3 to 0.6, whichever headers it gets: member RELEASE NAME ADDRESS SEED... See ../ordinary.py
- * for its commands.
- */
+/* A program for the last release: member NAME ADDRESS SEED... See ../ordinary.py for its commands. */
 #include <bruit/thread.h>
 
 #include <err.h>
@@ -10,24 +7,15 @@
 #include <string.h>
 
 #define TIMEOUT (10 * BRUIT_SECOND)
-#define JOIN_TIMEOUT (2 * BRUIT_SECOND)
 
 static struct bruit_thread *start(char **words)
 {
-    struct bruit_thread_options options = {.name = words[0], .bind = words[1]};
+    struct bruit_thread_options options = {.name = words[0], .bind = words[1], .expects_join = true};
     struct bruit_thread *member;
     char why[300];
-#if BRUIT_VERSION_NUMBER >= 4000
-    options.expects_join = true;
     bool has_started =
         bruit_thread_start(&member, &options, why, sizeof why) == 0 &&
         bruit_thread_join_in_background(member, (const char *const *)words + 2, NULL, NULL, why, sizeof why) == 0;
-#else
-    bool has_started = bruit_thread_start(&member, &options, why, sizeof why) == 0;
-    for (char **seed = words + 2; has_started && *seed != NULL; seed++) /* if none answers, it is the first */
-        if (strcmp(*seed, options.bind) != 0 && bruit_thread_join(member, *seed, JOIN_TIMEOUT, NULL, 0) == 0)
-            break;
-#endif
     if (!has_started)
         errx(1, "%s", why);
     return member;
@@ -36,9 +24,7 @@ static struct bruit_thread *start(char **words)
 static void get(struct bruit_thread *member, const char *key)
 {
     char value[20] = "";
-#if BRUIT_VERSION_NUMBER >= 4000
     (void)bruit_thread_wait_synced(member, BRUIT_NEVER); /* the read tells of a failure */
-#endif
     int size = bruit_thread_get(member, bruit_text(key), value, sizeof value - 1);
     puts(size >= 0 ? value : size == BRUIT_ENOENT ? "none" : bruit_strerror(size));
 }
@@ -53,10 +39,10 @@ static void put(struct bruit_thread *member, const char *key, const char *ack)
 int main(int argc, char **argv)
 {
     char line[100], key[50], ack[10];
-    if (argc < 5 || setvbuf(stdout, NULL, _IOLBF, 0) != 0)
+    if (argc < 4 || setvbuf(stdout, NULL, _IOLBF, 0) != 0)
         return 2;
     puts("starting");
-    struct bruit_thread *member = start(argv + 2);
+    struct bruit_thread *member = start(argv + 1);
     puts("started");
     while (fgets(line, sizeof line, stdin) != NULL) {
         if (sscanf(line, "put %49s %9s", key, ack) == 2)

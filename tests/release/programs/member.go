@@ -1,6 +1,6 @@
 //go:build ignore
 
-// A program for releases 0.3 to 0.6: member RELEASE NAME ADDRESS SEED... See ../ordinary.py for its commands.
+// A program for the last release: member NAME ADDRESS SEED... See ../ordinary.py for its commands.
 package main
 
 import (
@@ -35,7 +35,7 @@ func answer(ctx context.Context, member *bruit.Member, words []string) (string, 
 func main() {
 	ctx := context.Background()
 	fmt.Println("starting")
-	member, err := bruit.Start(ctx, bruit.Config{Name: os.Args[2], Bind: os.Args[3], Seeds: os.Args[4:]})
+	member, err := bruit.Start(ctx, bruit.Config{Name: os.Args[1], Bind: os.Args[2], Seeds: os.Args[3:]})
 	if err != nil {
 		log.Fatal(err)
 	}

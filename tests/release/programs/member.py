@@ -1,10 +1,10 @@
-"""A program for releases 0.3 to 0.6: member.py RELEASE NAME ADDRESS SEED... See ../ordinary.py for its commands."""
+"""A program for the last release: member.py NAME ADDRESS SEED... See ../ordinary.py for its commands."""
 import asyncio
 import sys
 
 import bruit
 
-RELEASE, NAME, ADDRESS, *SEEDS = sys.argv[1:]
+NAME, ADDRESS, *SEEDS = sys.argv[1:]
 
 
 async def answer(member: bruit.Member, command: str, key: str = "", ack: str = "1") -> str:
@@ -13,16 +13,13 @@ async def answer(member: bruit.Member, command: str, key: str = "", ack: str = "
     if command == "put":
         await member.kv.put(key, "stored", ack=int(ack))
         return "done"
-    if RELEASE != "0.3":
-        await member.kv.wait_synced()
+    await member.kv.wait_synced()
     return member.kv.get(key, b"none").decode()
 
 
 async def main() -> None:
     print("starting", flush=True)
-    member = (bruit.Member(NAME, bind=ADDRESS, join=SEEDS) if RELEASE == "0.3" else
-              bruit.Member(NAME, bind=ADDRESS, join=SEEDS, join_in_background=True))
-    async with member:
+    async with bruit.Member(NAME, bind=ADDRESS, join=SEEDS, join_in_background=True) as member:
         print("started", flush=True)
         while line := await asyncio.to_thread(sys.stdin.readline):
             try:

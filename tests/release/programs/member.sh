@@ -1,9 +1,9 @@
 #!/bin/sh
-# A script for releases 0.3 to 0.6, whose program is $BRUIT: member.sh RELEASE NAME ADDRESS SEED...
+# A script for the last release, whose program is $BRUIT: member.sh NAME ADDRESS SEED...
 # See ../ordinary.py for its commands.
 set -eu
-name=$2 address=$3
-shift 3
+name=$1 address=$2
+shift 2
 export SERF_RPC_ADDR="$address:7373"
 
 echo starting
