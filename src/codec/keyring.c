@@ -95,6 +95,14 @@ bool br_keyring_has_keys(const struct br_keyring *ring)
     return ring != NULL && ring->count > 0;
 }
 
+bool br_key_is_zeros(struct bruit_bytes key)
+{
+    uint8_t bits = 0;
+    for (size_t i = 0; i < key.size; i++)
+        bits |= key.data[i];
+    return key.size > 0 && bits == 0;
+}
+
 /* The pointer is volatile, so the call has to be made: the compiler cannot know that it is memset. */
 void br_wipe(void *memory, size_t size)
 {

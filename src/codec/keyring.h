@@ -61,6 +61,10 @@ struct bruit_bytes br_keyring_get(const struct br_keyring *ring, size_t index);
 /* Whether there is any key. A NULL ring has none. */
 bool br_keyring_has_keys(const struct br_keyring *ring);
 
+/* Whether the key has only zeros, as an example or an unfilled buffer has. An empty key is no key, and has none. */
+bool br_key_is_zeros(struct bruit_bytes key);
+#define BR_KEY_OF_ZEROS "a key of zeros is no secret: make one with \"bruit keygen\""
+
 /* Overwrites secrets in a way that the compiler may not leave out. */
 void br_wipe(void *memory, size_t size);
 

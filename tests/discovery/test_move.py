@@ -26,7 +26,7 @@ from manual import DOCS, inline_code  # noqa: E402
 
 PAGE = "operating/from-consul.md"
 
-OLD_KEY, NEW_KEY = "c2l4dGVlbiBieXRlcyBvaw==", "AAAAAAAAAAAAAAAAAAAAAA=="
+OLD_KEY, NEW_KEY = "c2l4dGVlbiBieXRlcyBvaw==", "AQEBAQEBAQEBAQEBAQEBAQ=="
 
 # Names, contents, modes and times of all that is Consul's.
 FINGERPRINT = "find data -mindepth 1 -path data/bruit -prune -o -printf '%p %m %T@\\n' -type f -exec cksum {} + | sort"
@@ -225,7 +225,7 @@ box$ echo 'encrypt = "c2l4dGVlbiBieXRlcyBvaw=="' > key.hcl
 box& consul {SERVER} -config-file=key.hcl -hcl='encrypt_verify_incoming = false' > log
 box$ bruit doctor | grep -o 'overrides\\|encrypt_verify_incoming'
 encrypt_verify_incoming
-box$ echo 'encrypt = "AAAAAAAAAAAAAAAAAAAAAA=="' > key.hcl && consul reload > /dev/null 2>&1
+box$ echo 'encrypt = "AQEBAQEBAQEBAQEBAQEBAQ=="' > key.hcl && consul reload > /dev/null 2>&1
 box$ grep -o overrides log && bruit doctor | grep -o overrides
 overrides
 overrides

@@ -167,7 +167,7 @@ def test_validate_gives_the_warnings_of_the_start(lab: Any) -> None:
             ("encrypt_verify_incoming = false", "every host may join without it", True),
             ("encrypt_verify_incoming = false\nverify_outgoing = true", "whoever has the gossip key", False),
             ("encrypt_verify_outgoing = false", "sent in the clear", True),
-            ('encrypt = "AAAAAAAAAAAAAAAAAAAAAA=="', "overrides", True),
+            ('encrypt = "AQEBAQEBAQEBAQEBAQEBAQ=="', "overrides", True),
             ('encrypt = "Z2dnZ2dnZ2dnZ2dnZ2dnZw=="', "Warning", False),
             ('client_addr = "0.0.0.0"', "without a token", True),
             ("connect { enabled = true }", "no service mesh", True),

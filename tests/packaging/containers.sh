@@ -129,7 +129,7 @@ use_image() {
     echo secret >agent/etc/tokens
     mkfifo -m 666 agent/release
     # shellcheck disable=SC2046,SC2086 # the words of the command
-    run_container agent agent $entrypoint $(image_setting Cmd) -encrypt=AAAAAAAAAAAAAAAAAAAAAA== \
+    run_container agent agent $entrypoint $(image_setting Cmd) -encrypt=AQEBAQEBAQEBAQEBAQEBAQ== \
         -http-addr=0.0.0.0:8500 -http-token-file=/etc/tokens -dns-addr=0.0.0.0:8600 \
         -event-handler='user=sh -c "read orphan </release" >/dev/null 2>&1 &'
     use_discovery

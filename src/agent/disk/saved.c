@@ -4,6 +4,7 @@
 #include "agent/disk/file.h"
 #include "agent/syntax/json.h"
 #include "base/check.h"
+#include "codec/keyring.h"
 #include "text/json.h"
 #include "text/libc.h"
 
@@ -130,6 +131,8 @@ static int add_key_text(const char *text, size_t text_size, struct br_keyring_fi
         return br_why(why, error, "Failed to decode key from keyring: %s", why);
     if (error != 0 || !br_is_key_size(size) || strlen(text) < text_size)
         return br_why(why, BRUIT_EINVAL, "Failed to restore keyring: " BR_KEY_SIZES);
+    if (br_key_is_zeros(br_bytes(out->keys[out->count].bytes, size)))
+        return br_why(why, BRUIT_EINVAL, "Invalid encryption key: " BR_KEY_OF_ZEROS);
     out->keys[out->count++].size = size;
     return 0;
 }
@@ -238,6 +241,9 @@ int br_options_load(struct br_options *options, struct br_options_restored *rest
     BR_ASSERT(options->keyring == NULL);
     *restored = (struct br_options_restored){.tags = 0};
     int error = br_options_check_rivals(options, why);
+    if (error == 0 && br_key_is_zeros(br_bytes(options->key, options->key_size)))
+        error = br_options_cite(options, options->encrypt,
+                                br_why(why, BRUIT_EINVAL, "Invalid encryption key: " BR_KEY_OF_ZEROS), why);
     if (error == 0 && options->tags_file != NULL)
         error = br_tags_file_read(options->tags_file, (unsigned)options->protocol, options->meta, &options->meta_size,
                                   &restored->tags, &restored->has_tags, why);

@@ -6,6 +6,7 @@
 #include "agent/disk/file.h"
 #include "agent/dropin/template.h"
 #include "base/check.h"
+#include "codec/keyring.h"
 #include "text/libc.h"
 
 #include <ctype.h>
@@ -378,6 +379,8 @@ static void check_gossip_key(struct translation *t)
     if (t->options->encrypt != NULL &&
         (br_base64_decode(t->options->encrypt, key, &size, why) != 0 || !br_is_key_size(size)))
         FAIL_AT(t, "encrypt", " is no key: write 16, 24 or 32 bytes in base64, as \"consul keygen\" prints them");
+    else if (t->options->encrypt != NULL && br_key_is_zeros(br_bytes(key, size)))
+        FAIL_AT(t, "encrypt", " is a key of zeros, which is no secret: make one with \"consul keygen\"");
     explicit_bzero(key, sizeof key);
 }
 

@@ -23,7 +23,7 @@
 /* How the start cites a setting that we have given it. */
 #define OUR_PLACE " in line 1 of '-hcl'"
 
-#define ZERO_KEY "encrypt = \"AAAAAAAAAAAAAAAAAAAAAA==\" "
+#define STAND_IN_KEY "encrypt = \"AQEBAQEBAQEBAQEBAQEBAQ==\" "
 
 /*
  * Consul does not show its flags, but the settings that result from them, in "DebugConfig" of agent/self. The names are
@@ -123,9 +123,9 @@ static void print_running_settings(struct br_blob *out, const json_t *self, bool
 {
     const json_t *config = json_object_get(self, "DebugConfig"),
                  *gossip = json_object_get(json_object_get(self, "Stats"), "serf_lan");
-    /* Consul hides its key. Some settings are refused without any, so one of zeros stands in for it. */
+    /* Consul hides its key. Some settings are refused without any, so another one stands in for it. */
     if (strcmp(br_schema_text(gossip, "encrypted"), "true") == 0 && !is_set_by_file(spared, "encrypt"))
-        br_blob_text(out, ZERO_KEY);
+        br_blob_text(out, STAND_IN_KEY);
     for (size_t i = 0; i < sizeof running_settings / sizeof running_settings[0]; i++) {
         const struct running_setting *setting = &running_settings[i];
         if ((setting->affects_files || !is_for_files) && !is_set_by_file(spared, setting->key))
@@ -198,8 +198,8 @@ static void try_start(struct br_preflight *preflight, const json_t *self, struct
 {
     struct br_blob hcl = BR_BLOB_EMPTY;
     print_running_settings(&hcl, self, paths.count > 0, NULL);
-    if (paths.count == 0 && preflight->is_protected && strstr(br_blob_string(&hcl), ZERO_KEY) == NULL)
-        br_blob_text(&hcl, ZERO_KEY); /* or verify_incoming would be refused for what only the files have */
+    if (paths.count == 0 && preflight->is_protected && strstr(br_blob_string(&hcl), STAND_IN_KEY) == NULL)
+        br_blob_text(&hcl, STAND_IN_KEY); /* or verify_incoming would be refused for what only the files have */
     struct br_trial_start start = {.paths = paths,
                                    .hcl = br_blob_string(&hcl),
                                    .note = keep_start_error,

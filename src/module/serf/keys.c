@@ -3,6 +3,7 @@
  * 8.3). A change is sent as a question. Each member applies it to its own keyring, has the program save it, and
  * answers. When the primary key changes, the answer is already sealed with the new one.
  */
+#include "codec/keyring.h"
 #include "codec/msgpack.h"
 #include "codec/serf.h"
 #include "module/host.h"
@@ -162,6 +163,8 @@ static const char *change(struct keys *k, enum br_key_change what, struct bruit_
         return NO_KEYRING;
     if (what == BR_KEY_ADD && key.size != 16 && key.size != 24 && key.size != 32)
         return "key size must be 16, 24 or 32 bytes";
+    if (what == BR_KEY_ADD && br_key_is_zeros(key))
+        return BR_KEY_OF_ZEROS;
     if (what == BR_KEY_REMOVE && is_primary)
         return "Removing the primary key is not allowed";
     int error = br_host_key(k->host, what, key);

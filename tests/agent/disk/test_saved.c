@@ -204,11 +204,11 @@ static void test_bad_keyring_files_are_refused_in_serfs_words(void **state)
         "[\n\"zz\"]",
         "Failed to decode key from keyring: illegal base64 data at input byte 0: see key 1 in line 2");
     expect_keyring("[\"AAAA\"]", "Failed to restore keyring: key size must be 16, 24 or 32 bytes");
-    expect_keyring("[\"AAAAAAAAAAAAAAAAAAAAAA==\", \"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\"]",
+    expect_keyring("[\"AQEBAQEBAQEBAQEBAQEBAQ==\", \"AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\"]",
                    "Failed to restore keyring: key size must be 16, 24 or 32 bytes");
     char many[65 * 28 + 4] = "[";
     for (int i = 0; i < 65; i++)
-        strcat(many, i == 0 ? "\"AAAAAAAAAAAAAAAAAAAAAA==\"" : ",\"AAAAAAAAAAAAAAAAAAAAAA==\"");
+        strcat(many, i == 0 ? "\"AQEBAQEBAQEBAQEBAQEBAQ==\"" : ",\"AQEBAQEBAQEBAQEBAQEBAQ==\"");
     strcat(many, "]");
     expect_keyring(many, "Failed to restore keyring: more than 64 keys");
 }

@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #define PAGE BRUIT_TEST_SOURCE "/docs/reference/consul.md"
-#define KEY "AAAAAAAAAAAAAAAAAAAAAA=="
+#define KEY "AQEBAQEBAQEBAQEBAQEBAQ=="
 
 static struct br_options options;
 static struct br_blob notes;

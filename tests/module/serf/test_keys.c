@@ -161,6 +161,9 @@ static void test_refusals_are_in_serfs_words(void **state)
         assert_string_equal(told.message, rows[i].message);
         expect_ring(w, key_of(0), 1);
     }
+    ask(w, BRUIT_KEYS_INSTALL, (struct bruit_bytes){(const uint8_t[32]){0}, 32});
+    assert_non_null(strstr(told.message, "key of zeros"));
+    expect_ring(w, key_of(0), 1);
     world_free(w);
 }
 
