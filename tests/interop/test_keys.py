@@ -3,6 +3,7 @@ import base64
 import json
 import os
 import re
+import tempfile
 
 from support import SYNC_SECONDS, Failure, Rpc, interop, random_key, step, until
 from test_events import Ear
@@ -25,6 +26,14 @@ def keys(lab, program, agent, *words):
     return code, out + err
 
 
+def keyring_flag(lab, key):
+    """An agent of ours reports a failure if it cannot keep the removal of a key. Agents may share the file."""
+    path = os.path.join(lab.cleanup.enter_context(tempfile.TemporaryDirectory()), "keyring")
+    with open(path, "w", encoding="ascii") as file:
+        json.dump([key], file)
+    return "-keyring-file=" + path
+
+
 def expect(result, code, text):
     if result != (code, text):
         raise Failure("expected exit code %d and %r\n    but got %r" % (code, text, result))
@@ -43,7 +52,7 @@ def listed(lab, program, agent):
 @interop(KINDS)
 def test_keys_are_rotated_from_either_side(lab, kind):
     old, new = random_key(32), random_key(16)
-    lab.cluster(real_flags=["-encrypt=" + old], our_flags=["-encrypt=" + old])
+    lab.cluster(real_flags=["-encrypt=" + old], our_flags=[keyring_flag(lab, old)])
     ears = [Ear(lab, agent) for agent in lab.agents]
     program, agent = kind, lab.of("ours" if kind == "real" else "real")[0]
     number = 0

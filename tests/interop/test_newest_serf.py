@@ -6,6 +6,7 @@ import subprocess
 from story import change_tags, kill_and_see_failed, leave_and_see_left, restart_and_see_alive
 from support import SYNC_SECONDS, RpcError, Skip, interop, random_key, until
 from test_events import Ear, ask
+from test_keys import keyring_flag
 
 TOOL = pathlib.Path(__file__).resolve().parents[2] / "tools" / "newest-serf"
 
@@ -24,7 +25,7 @@ def test_a_cluster_with_the_newest_serf(lab):
         raise Skip("Go is needed to build the newest Serf")
     lab.binaries = dict(lab.binaries, real=subprocess.check_output([TOOL], text=True).strip())
     old, new = random_key(32), random_key(16)
-    real, ours = lab.cluster(2, 2, real_flags=["-encrypt=" + old], our_flags=["-encrypt=" + old])
+    real, ours = lab.cluster(2, 2, real_flags=["-encrypt=" + old], our_flags=[keyring_flag(lab, old)])
     ears = [Ear(lab, agent, answer=agent.name.encode()) for agent in lab.agents]
     for sender in (real[0], ours[0]):
         sender.rpc().call("event", {"Name": "deploy", "Payload": sender.name.encode(), "Coalesce": False})

@@ -1,9 +1,11 @@
 package core
 
 // #include "driver/disk/batch.c"
+// #include "driver/disk/commit.c"
 // #include "driver/disk/copy.c"
 // #include "driver/disk/folder.c"
 // #include "driver/disk/frames.c"
+// #include "driver/disk/key_record.c"
 // #include "driver/disk/load.c"
 // #include "driver/disk/lock.c"
 // #include "driver/disk/seal.c"

@@ -1,5 +1,5 @@
 /*
- * Encryption: the cipher, the keyring file, and the commands that change or list the keys of the whole cluster
+ * Encryption: the cipher, the files of the keys, and the commands that change or list the keys of the whole cluster
  * (docs/spec/wire/serf.md section 8.2). One such command runs at a time, and collects the answers of the members.
  * A reload changes only this agent's keys.
  *
@@ -13,6 +13,7 @@
 #include "agent/dropin/feature.h"
 #include "agent/features/reload.h"
 #include "base/siphash.h"
+#include "driver/disk/key_record.h"
 #include "module/search.h"
 #include "text/libc.h"
 #include "text/why.h"
@@ -28,6 +29,10 @@
 
 /* `compare-keys` names a key by so many characters. People paste the report of `bruit doctor` into tickets. */
 #define KEY_CHARACTERS_SHOWN 4
+
+#define ONLY_IN_MEMORY                                                                                             \
+    "made, but a restart would bring a removed key back: this agent has it in its configuration, and has no data " \
+    "directory. Configure the new key there, and reload or restart the agent"
 
 /* The rows of `commands`. */
 enum key_row { INSTALL_ROW, USE_ROW, REMOVE_ROW, LIST_ROW, COMPARE_ROW };
@@ -50,9 +55,11 @@ struct keyring {
     bool has_cipher;
     struct br_calls calls; /* at most one */
     struct tally tally;
-    struct br_saver saver;
-    uint64_t file_digest;  /* of the keys that the files had when they were last applied or written */
-    uint64_t saved_during; /* the latest reload that had begun when a save ended */
+    struct br_key_record record;
+    struct br_saver saver, record_saver; /* of the keyring file, and of the data directory's */
+    char failure[256];                   /* of the saver that ended first, or empty */
+    uint64_t file_digest;                /* of the keys that the files had when they were last applied or written */
+    uint64_t saved_during;               /* the latest reload that had begun when a save ended */
 };
 
 struct key_args {
@@ -200,6 +207,8 @@ static const char *send_key_command(struct br_request *request, enum bruit_keys_
     struct tally *tally = &keyring->tally;
     uint32_t id = 0;
     int error = BRUIT_EBUSY;
+    if (command == BRUIT_KEYS_INSTALL && br_key_is_zeros(key)) /* members of Serf and older releases would take it */
+        return BR_KEY_OF_ZEROS;
     if (keyring->calls.count == 0)
         error = bruit_keys_ask(request->agent->engine, command, key, &id, br_agent_now(request->agent));
     if (error != 0)
@@ -324,31 +333,23 @@ static const char *refusal_of_keys(struct br_agent *agent, const struct br_keyri
            "first add the new one on all members, then encrypt with it, and then remove the old one";
 }
 
-/* Removes the keys that the file lacks, except the one in use. */
-static void remove_unlisted_keys(struct bruit_engine *engine, const struct br_keyring_file *file)
+static int take_keys_of_file(struct keyring *keyring, const struct br_keyring_file *file, char *why)
 {
-    for (size_t i = 1; bruit_key_get(engine, i).size > 0;) {
-        uint8_t copy[BRUIT_KEY_MAX]; /* the removal overwrites the ring's own bytes */
-        struct bruit_bytes key = bruit_key_get(engine, i);
-        key.data = memcpy(copy, key.data, key.size);
-        if (find_in_file(file, key) < file->count || bruit_key_remove(engine, key) != 0)
-            i++;
-        explicit_bzero(copy, sizeof copy);
-    }
+    struct bruit_bytes keys[BR_KEYRING_KEYS_MAX];
+    for (size_t i = 0; i < file->count; i++)
+        keys[i] = key_of_file(file, i);
+    return br_key_record_configure(&keyring->record, keys, file->count, why);
 }
 
-/* The ring never lacks a key to encrypt with, and is cleared first, because it may be full. */
-static int replace_ring(struct bruit_engine *engine, const struct br_keyring_file *file)
+static void warn_of_outdated_keys(struct br_agent *agent, const struct keyring *keyring)
 {
-    remove_unlisted_keys(engine, file);
-    int error = bruit_key_add(engine, key_of_file(file, 0));
-    if (error == 0)
-        error = bruit_key_use(engine, key_of_file(file, 0));
-    remove_unlisted_keys(engine, file);
-    for (size_t i = 1; i < file->count && error == 0; i++)
-        error = bruit_key_add(engine, key_of_file(file, i));
-    return error;
+    if (br_key_record_is_outdated(&keyring->record))
+        BR_LOG(agent, WARN,
+               "The configuration has a gossip key that was removed from the cluster, so this agent does not use it: "
+               "write the keys of \"bruit keys -list\" there");
 }
+
+static void save_record(struct br_agent *agent);
 
 int br_keyring_reload(struct br_agent *agent, const struct br_keyring_file *file, char why[BR_WHY_MAX])
 {
@@ -366,48 +367,102 @@ int br_keyring_reload(struct br_agent *agent, const struct br_keyring_file *file
     if (refusal != NULL)
         return br_why(why, BRUIT_EINVAL, "The new '%s' takes effect only after a restart: %s",
                       agent->options.keyring_file != NULL ? "keyring_file" : "encrypt_key", refusal);
-    int error = replace_ring(agent->engine, file);
+    int error = take_keys_of_file(keyring, file, why);
     if (error != 0)
-        return br_why(why, error, "Not all gossip keys have changed: %s", br_agent_strerror(error));
+        return br_why(why, error, "The gossip keys are not those of the files: %s", why);
     keyring->file_digest = digest_of_file(file);
     BR_LOG(agent, INFO, "Reloaded %zu gossip key(s)", file->count);
+    warn_of_outdated_keys(agent, keyring);
+    save_record(agent);
     return 0;
 }
 
-/* Has the module answer the members that asked for the changes. */
+/* Once neither file is being written, has the module answer the members that asked for the changes. */
+static void on_any_file_saved(void *context, const char *failure)
+{
+    struct br_agent *agent = context;
+    struct keyring *keyring = br_feature_state(agent, &br_feature_keyring);
+    if (failure != NULL) {
+        BR_LOG(agent, ERROR, "%s", failure);
+        (void)snprintf(keyring->failure, sizeof keyring->failure, "%s", failure); /* no more is sent */
+    }
+    if (keyring->saver.job.state != BR_JOB_IDLE || keyring->record_saver.job.state != BR_JOB_IDLE)
+        return;
+    failure = keyring->failure[0] != 0 ? keyring->failure : NULL;
+    if (agent->state != BR_AGENT_STOPPED && bruit_keys_saved(agent->engine, failure, br_agent_now(agent)) == 0)
+        br_agent_kick(agent);
+    keyring->failure[0] = 0;
+}
+
 static void on_keyring_saved(void *context, const char *failure)
 {
     struct br_agent *agent = context;
     struct keyring *keyring = br_feature_state(agent, &br_feature_keyring);
     keyring->saved_during = br_reload_count(agent);
-    if (failure != NULL)
-        BR_LOG(agent, ERROR, "%s", failure);
-    else if (agent->state != BR_AGENT_STOPPED)
+    if (failure == NULL && agent->state != BR_AGENT_STOPPED)
         keyring->file_digest = digest_of_ring(agent->engine);
-    if (agent->state != BR_AGENT_STOPPED && bruit_keys_saved(agent->engine, failure, br_agent_now(agent)) == 0)
-        br_agent_kick(agent);
+    on_any_file_saved(agent, failure);
 }
 
-/* Starts to write the keyring file after a change. */
+/* Starts to write the file of the data directory, if there is one. */
+static void save_record(struct br_agent *agent)
+{
+    struct keyring *keyring = br_feature_state(agent, &br_feature_keyring);
+    if (keyring->record.path[0] != 0)
+        br_saver_save(&keyring->record_saver,
+                      (struct br_save){&agent->disk, keyring->record.path, br_key_record_encode(&keyring->record),
+                                       br_key_record_write, on_any_file_saved, agent});
+}
+
+/* Starts to write the files after a change. An agent without any reports that a removal will not last. */
 static int save_keyring(void *context, char *why, size_t size)
 {
     struct br_agent *agent = context;
     struct keyring *keyring = br_feature_state(agent, &br_feature_keyring);
-    (void)why;
-    (void)size;
-    br_dropin_note_keys(agent);
-    br_saver_save(&keyring->saver,
-                  (struct br_save){&agent->disk, agent->options.keyring_file, br_keyring_file_text(agent->engine),
-                                   br_keyring_file_write, on_keyring_saved, agent});
-    return BRUIT_KEYS_SAVING;
+    br_key_record_note_change(&keyring->record);
+    save_record(agent);
+    if (agent->options.keyring_file != NULL) {
+        br_dropin_note_keys(agent);
+        br_saver_save(&keyring->saver,
+                      (struct br_save){&agent->disk, agent->options.keyring_file, br_keyring_file_text(agent->engine),
+                                       br_keyring_file_write, on_keyring_saved, agent});
+    }
+    if (agent->options.keyring_file != NULL || br_options_has_data(&agent->options))
+        return BRUIT_KEYS_SAVING;
+    if (!br_key_record_is_outdated(&keyring->record))
+        return 0;
+    BR_LOG(agent, WARN, "A change of the gossip keys is " ONLY_IN_MEMORY);
+    (void)snprintf(why, size, "The change is " ONLY_IN_MEMORY);
+    return BRUIT_EIO;
 }
 
-/* Has the module save each change, if there is a keyring file. */
+/* Gives the engine the keys that it had before the restart, and has the module save each change. */
 static int open_keyring(struct br_agent *agent)
 {
     struct keyring *keyring = br_feature_state(agent, &br_feature_keyring);
+    const struct br_options *options = &agent->options;
     keyring->file_digest = digest_of_ring(agent->engine);
-    return agent->options.keyring_file == NULL ? 0 : bruit_keys_configure(agent->engine, save_keyring, agent);
+    /* Consul's agent has a keyring file unless disable_keyring_file forbids keys in its data_dir. */
+    keyring->record.keeps_ring = options->keyring_file == NULL && options->consul == NULL;
+    int error = br_key_record_open(&keyring->record, options->data_dir, agent->engine,
+                                   options->tls_step == BRUIT_TLS_REQUIRE, agent->why);
+    return error != 0 ? error : bruit_keys_configure(agent->engine, save_keyring, agent);
+}
+
+/* A start that fails has not run with its key, so only one that succeeds leaves the file. */
+static void start_keyring(struct br_agent *agent)
+{
+    struct keyring *keyring = br_feature_state(agent, &br_feature_keyring);
+    char why[BR_WHY_MAX] = "out of memory";
+    if (keyring->record.path[0] == 0)
+        return;
+    if (keyring->record.has_restored)
+        BR_LOG(agent, INFO, "Restored keyring with %zu keys from %s", keyring->record.ring.count, keyring->record.path);
+    warn_of_outdated_keys(agent, keyring);
+    struct br_blob content = br_key_record_encode(&keyring->record);
+    if (content.failed || br_key_record_write(keyring->record.path, br_blob_bytes(&content), why) != 0)
+        BR_LOG(agent, WARN, "%s", why);
+    br_secret_release(&content);
 }
 
 static void fini_keyring(struct br_agent *agent)
@@ -433,6 +488,7 @@ const struct br_feature br_feature_keyring = {
     .commands = commands,
     .prepare = prepare_cipher,
     .open = open_keyring,
+    .start = start_keyring,
     .engine_event = on_keys_event,
     .fini = fini_keyring,
 };

@@ -4,6 +4,7 @@
 #include "agent/core/expiry.h"
 #include "agent/disk/file.h"
 #include "cipher/expiry.h"
+#include "driver/disk/key_record.h"
 #include "engine/tls/tokens.h"
 #include "engine/tls/view.h"
 
@@ -170,6 +171,9 @@ int br_trust_apply(struct br_agent *agent, const struct br_trust_files *files, c
                       "below require this agent would admit everybody, which -require-encryption forbids: first "
                       "restart it with a gossip key");
     int error = fresh->is_mode_given ? 0 : check_implied_step(agent, old_mode, fresh->mode, why);
+    if (error == 0 && br_options_has_data(&agent->options) && fresh->mode != BRUIT_TLS_REQUIRE &&
+        bruit_key_get(agent->engine, 0).size == 0)
+        error = br_key_record_allow_keyless(agent->options.data_dir, why);
     if (error == 0 && trust->settings == NULL && (trust->settings = calloc(1, sizeof *trust->settings)) == NULL)
         error = br_why(why, BRUIT_ENOMEM, "out of memory");
     /* New files replace all links, which a reload for another reason should not. A new pattern does so anyway. */
