@@ -147,7 +147,8 @@ def test_required_certificates_replace_the_key_and_no_lower_mode_does(lab: Any) 
     peer.says(1, "has run with a gossip key", "reload")
     same(peer.tls()["mode"], "require")
     peer.kill()
-    assert "has run with a gossip key" in refusal(lab, "agent", "-node=alpha", f"-config-file={peer.files}/settings.json")
+    said = refusal(lab, "agent", "-node=alpha", f"-config-file={peer.files}/settings.json")
+    assert "has run with a gossip key" in said
     peer.write_settings(encrypt_key=OLD)
     peer.start()
 
