@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import base64
+import base64
 import hashlib
 import http.client
 import json
@@ -149,18 +150,31 @@ def test_https_refuses_the_clients_that_a_crl_lists(lab: Any) -> None:
 
 
 @discovery()
-def test_https_starts_with_a_damaged_crl_and_says_so(lab: Any) -> None:
-    """Release 0.3 ignored CRLs, so it started with any."""
-    root = Pair(lab)
-    good, stolen = root.issue("a"), root.issue("b")
-    crl = crl_against(root, stolen)
-    path = write_file(lab, "ca.pem", crl[:100] + "\n" + text_of(root.certificate) + crl)
+def test_https_admits_no_client_of_a_ca_whose_crl_is_damaged(lab: Any) -> None:
+    root, other = Pair(lab), Pair(lab)
+    below = Pair(lab, root)
+    clients = {"good": root.issue("a"), "stolen": root.issue("b"), "below": below.issue("c"), "other": other.issue("d")}
+    authorities = "".join(text_of(each.certificate) for each in (root, below, other))
+    crl = crl_against(root, clients["stolen"])
+    first, *body, last = crl.splitlines(keepends=True)
+    cut = "".join([first, *body[:-1]])
+    der = base64.b64decode("".join(body))
+    digit = der.index(b"\x17\x0d") + 13    # of a date, so that the CRL stays readable
+    changed = first + base64.encodebytes(der[:digit] + bytes([der[digit] ^ 1]) + der[digit + 1:]).decode() + last
+    path = write_file(lab, "ca.pem", cut + authorities)
     secure = Secure(lab, flags=("-https-client-ca-file=" + path,))
+
+    def admitted() -> list[str]:
+        return [name for name, client in clients.items() if admits(secure, client)]
     becomes(lambda: len(secure.node.log_since(0, "WARN.*a CRL in -https-client-ca-file is damaged")), 1)
-    same((admits(secure, good), admits(secure, stolen)), (True, False))
-    replace(path, text_of(root.certificate) + crl[:100])
-    secure.node.request("PUT", "agent/reload").expect(500, "a CRL in -https-client-ca-file is damaged")
-    same((admits(secure, good), admits(secure, stolen)), (True, False))
+    same(admitted(), ["other"])
+    for damaged, rest in (cut, ["other"]), (changed, ["other"]), (first + last, []), ("".join([*body, last]), []):
+        replace(path, authorities + crl)
+        secure.node.put("agent/reload")
+        same(admitted(), ["good", "below", "other"])
+        replace(path, authorities + damaged)
+        secure.node.request("PUT", "agent/reload").expect(500, "a CRL in -https-client-ca-file is damaged")
+        same((damaged, admitted()), (damaged, rest))
 
 
 @discovery()

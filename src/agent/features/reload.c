@@ -170,12 +170,14 @@ static void apply_fresh_certificate(struct br_agent *agent, struct br_reload_att
     bool is_early = attempt->tls != NULL && time(NULL) < br_tls_valid_from(attempt->tls);
     br_auto_reload_at(agent, is_early ? br_tls_valid_from(attempt->tls) : 0);
     if (attempt->tls != NULL && br_tls_check_dates(attempt->tls, attempt->tls_why) == 0 &&
-        br_tls_check_crls(attempt->tls, attempt->tls_why) == 0 &&
         br_tls_try_handshake(attempt->tls, attempt->tls_why) == 0) {
         bool was_open = br_agent_is_http_open(agent, (char[BRUIT_ADDR_TEXT_MAX]){0});
         br_http_set_tls(br_agent_http(agent), attempt->tls);
         if (!was_open) /* clients may need no certificate any more */
             (void)br_agent_warn_of_open_http(agent);
+        /* The old CRL may lack a new revocation, so a damaged one is applied too, and shuts its CA's clients out. */
+        if (br_tls_check_crls(attempt->tls, attempt->tls_why) != 0)
+            br_reload_fail(agent, "%s", attempt->tls_why);
         attempt->tls = NULL;
         attempt->has_set_certificate = true;
         attempt->tls_why[0] = 0;

@@ -29,8 +29,8 @@ static int prepare_tls(struct br_agent *agent, struct br_http_options *options)
         error = br_tls_load(&options->tls, given, &agent->options.files, agent->why);
     if (error == 0 && (br_tls_check_dates(options->tls, why) != 0 || br_tls_try_handshake(options->tls, why) != 0))
         BR_LOG(agent, WARN, "HTTPS clients will refuse this agent: %s", why);
-    if (error == 0 && br_tls_check_crls(options->tls, why) != 0) /* release 0.3 started with such a file */
-        BR_LOG(agent, WARN, "HTTPS may admit revoked clients: %s", why);
+    if (error == 0 && br_tls_check_crls(options->tls, why) != 0)
+        BR_LOG(agent, WARN, "%s", why);
     return error;
 }
 

@@ -16,7 +16,7 @@
     X(alert_get_name) X(alert_send) X(record_send) X(x509_crt_list_import2) X(x509_crt_get_activation_time)          \
     X(x509_crt_get_expiration_time) X(x509_crt_check_issuer) X(x509_crt_check_revocation) X(x509_crt_deinit)         \
     X(x509_crl_init) X(x509_crl_import) X(x509_crl_deinit) X(x509_trust_list_add_crls) X(x509_trust_list_remove_cas) \
-    X(free) X(strerror)
+    X(x509_crt_get_raw_dn) X(x509_crl_check_issuer) X(x509_crl_verify) X(free) X(strerror)
 /* clang-format on */
 
 struct br_gnutls br_gnutls;

@@ -10,31 +10,33 @@
 #include <sys/types.h>
 #include <time.h>
 
-#define BR_GNUTLS_CONSTANTS(X)        \
-    X(SERVER, 1)                      \
-    X(CLIENT, 2)                      \
-    X(NONBLOCK, 8)                    \
-    X(E_AGAIN, -28)                   \
-    X(CRD_CERTIFICATE, 1)             \
-    X(X509_FMT_PEM, 1)                \
-    X(CERT_REQUIRE, 2)                \
-    X(DT_KEY_PURPOSE_OID, 2)          \
-    X(TLS1_3, 5)                      \
-    X(HANDSHAKE_CLIENT_HELLO, 1)      \
-    X(HANDSHAKE_SERVER_HELLO, 2)      \
-    X(HANDSHAKE_CERTIFICATE_PKT, 11)  \
-    X(CERT_REVOKED, 1 << 5)           \
-    X(CERT_SIGNER_NOT_FOUND, 1 << 6)  \
-    X(CERT_NOT_ACTIVATED, 1 << 9)     \
-    X(CERT_EXPIRED, 1 << 10)          \
-    X(CERT_PURPOSE_MISMATCH, 1 << 18) \
-    X(AL_FATAL, 2)                    \
-    X(A_HANDSHAKE_FAILURE, 40)        \
-    X(A_BAD_CERTIFICATE, 42)          \
-    X(A_UNSUPPORTED_CERTIFICATE, 43)  \
-    X(A_CERTIFICATE_REVOKED, 44)      \
-    X(A_CERTIFICATE_EXPIRED, 45)      \
-    X(A_UNKNOWN_CA, 48)               \
+#define BR_GNUTLS_CONSTANTS(X)         \
+    X(SERVER, 1)                       \
+    X(CLIENT, 2)                       \
+    X(NONBLOCK, 8)                     \
+    X(E_AGAIN, -28)                    \
+    X(CRD_CERTIFICATE, 1)              \
+    X(X509_FMT_PEM, 1)                 \
+    X(CERT_REQUIRE, 2)                 \
+    X(DT_KEY_PURPOSE_OID, 2)           \
+    X(TLS1_3, 5)                       \
+    X(HANDSHAKE_CLIENT_HELLO, 1)       \
+    X(HANDSHAKE_SERVER_HELLO, 2)       \
+    X(HANDSHAKE_CERTIFICATE_PKT, 11)   \
+    X(CERT_REVOKED, 1 << 5)            \
+    X(CERT_SIGNER_NOT_FOUND, 1 << 6)   \
+    X(CERT_NOT_ACTIVATED, 1 << 9)      \
+    X(CERT_EXPIRED, 1 << 10)           \
+    X(CERT_SIGNATURE_FAILURE, 1 << 11) \
+    X(VERIFY_DISABLE_CA_SIGN, 1)       \
+    X(CERT_PURPOSE_MISMATCH, 1 << 18)  \
+    X(AL_FATAL, 2)                     \
+    X(A_HANDSHAKE_FAILURE, 40)         \
+    X(A_BAD_CERTIFICATE, 42)           \
+    X(A_UNSUPPORTED_CERTIFICATE, 43)   \
+    X(A_CERTIFICATE_REVOKED, 44)       \
+    X(A_CERTIFICATE_EXPIRED, 45)       \
+    X(A_UNKNOWN_CA, 48)                \
     X(A_CERTIFICATE_REQUIRED, 116)
 
 #define BR_GNUTLS_ENUMERATOR(name, value) BR_GNUTLS_##name = (value),
@@ -81,9 +83,12 @@ struct br_gnutls {
     time_t (*x509_crt_get_expiration_time)(void *);
     unsigned (*x509_crt_check_issuer)(void *, void *);
     int (*x509_crt_check_revocation)(void *, void *const *, unsigned);
+    int (*x509_crt_get_raw_dn)(void *, struct br_gnutls_datum *);
     void (*x509_crt_deinit)(void *);
     int (*x509_crl_init)(void **);
     int (*x509_crl_import)(void *, const struct br_gnutls_datum *, int);
+    unsigned (*x509_crl_check_issuer)(void *, void *);
+    int (*x509_crl_verify)(void *, void *const *, unsigned, unsigned, unsigned *);
     void (*x509_crl_deinit)(void *);
     int (*x509_trust_list_add_crls)(void *, void *const *, unsigned, unsigned, unsigned);
     int (*x509_trust_list_remove_cas)(void *, void *const *, unsigned);

@@ -57,6 +57,8 @@ void br_https_write_stats(const struct br_agent *agent, struct br_blob *out)
     br_rpc_write_expiry(out, *br_tls_expiry(br_agent_https(agent)));
     if (failure_of(agent)[0] != 0)
         br_pack_string(out, "files_error", failure_of(agent));
+    if (br_tls_check_crls(br_agent_https(agent), (char[BR_WHY_MAX]){0}) != 0)
+        br_pack_string(out, "crl", "damaged");
     br_rpc_end_map(out, map);
 }
 
@@ -81,8 +83,7 @@ static void look_at_files(void *context)
     look->is_tried = look->digest != br_tls_digest(look->in_force) && look->digest == last_digest;
     if (!look->is_tried || br_tls_load_again(&look->fresh, look->in_force, look->why) != 0)
         return;
-    if (br_tls_check_dates(look->fresh, look->why) == 0 && br_tls_check_crls(look->fresh, look->why) == 0 &&
-        br_tls_try_handshake(look->fresh, look->why) == 0)
+    if (br_tls_check_dates(look->fresh, look->why) == 0 && br_tls_try_handshake(look->fresh, look->why) == 0)
         return;
     br_tls_release(look->fresh);
     look->fresh = NULL;
@@ -102,6 +103,8 @@ static bruit_time take_look(struct br_agent *agent, struct https_look *look)
         look->fresh = NULL;
         renewal->failure[0] = 0;
         BR_LOG(agent, INFO, "HTTPS: renewed files are in force");
+        if (br_tls_check_crls(br_agent_https(agent), look->why) != 0)
+            BR_LOG(agent, ERROR, "%s", look->why);
     } else {
         if (agent->options.dialect != NULL)
             agent->options.dialect->reword(look->why);

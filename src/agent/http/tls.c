@@ -124,7 +124,7 @@ static int load_certificate(struct br_tls *tls, char why[BR_WHY_MAX])
 static bool has_only_crls(struct br_json_file *file)
 {
     const char *text = br_blob_string(&file->text);
-    return strstr(text, BR_CRL_BEGIN) != NULL && strstr(text, "BEGIN CERTIFICATE") == NULL;
+    return strstr(text, BR_CRL_LABEL) != NULL && strstr(text, "BEGIN CERTIFICATE") == NULL;
 }
 
 static int load_authorities(struct br_tls *tls, const char *path, char why[BR_WHY_MAX])
@@ -331,7 +331,8 @@ int br_tls_check_crls(const struct br_tls *tls, char why[BR_WHY_MAX])
     if (!tls->has_damaged_crl)
         return 0;
     return br_why(why, BRUIT_EINVAL,
-                  "a CRL in -https-client-ca-file is damaged, and revokes nobody: replace it, and reload");
+                  "a CRL in -https-client-ca-file is damaged, so HTTPS admits no client of its CA, and none at all if "
+                  "it names no CA of that file: replace the CRL, or remove it");
 }
 
 /* Returns 0 or an error of GnuTLS. */

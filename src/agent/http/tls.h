@@ -41,7 +41,7 @@ const struct br_expiry *br_tls_expiry(const struct br_tls *tls);
 /* Returns 0, or BRUIT_EINVAL with a sentence if the certificate has expired or is not valid yet. */
 int br_tls_check_dates(const struct br_tls *tls, char why[BR_WHY_MAX]);
 
-/* Returns 0, or BRUIT_EINVAL with a sentence if a CRL among the authorities is damaged, and so not in force. */
+/* Returns 0, or BRUIT_EINVAL with a sentence if a CRL among the authorities is damaged (crls.h). */
 int br_tls_check_crls(const struct br_tls *tls, char why[BR_WHY_MAX]);
 
 /* The time at which the certificate becomes valid. */

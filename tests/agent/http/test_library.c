@@ -4,6 +4,7 @@
 #include "agent/http/gnutls.h"
 
 #include <gnutls/gnutls.h>
+#include <gnutls/x509.h>
 #include <microhttpd.h>
 #include <setjmp.h>
 
