@@ -321,6 +321,10 @@ def test_a_given_secret_is_added_once_and_never_after_its_removal(lab: Any) -> N
         assert "never changes" in alpha.token("add", given, *words)["error"]
     for text in "", "${TOKEN}", "one\ntwo", "write abc key:a/":
         assert "error" in alpha.token("add", "-secret-file=" + write_file(lab, "wrong", text), "a", "write"), text
+    for text in "12345", "\ufefffifteen-letters  \r\n":
+        weak = "-secret-file=" + write_file(lab, "weak", text)
+        assert "fewer than 16" in alpha.token("add", weak, "a", "write")["error"]
+    assert alpha.token("add", "-secret-file=" + write_file(lab, "enough", "sixteen-letters!"), "b", "read")["added"]
     same(alpha.writes(secret) + alpha.writes(secret, key="z/a"), [200, 403])
     alpha.token("remove", "shop")
     assert "removed for good" in alpha.token("add", given, "shop", "write", "key:shop/")["error"]

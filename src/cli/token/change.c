@@ -15,6 +15,8 @@
 #define HASH_PREFIX "sha256:"
 /* 160 bits. The secret is shorter than a hash, so that nobody takes one for the other. */
 #define SECRET_DIGITS 40
+/* Each member and each backup gets the secret's hash without a salt, so a short one can be guessed from there. */
+#define SECRET_SIZE_MIN 16
 
 /* Only `sign` has the first, and only `add` the last two. */
 static const struct br_flag flags[] = {
@@ -137,8 +139,15 @@ static bool read_secret(struct br_cli *cli, const struct options *options, struc
     if (br_tokens_read(&given, path, false, "-secret-file", why) != 0)
         return !br_cli_error(cli, "Error: %s", why);
     bool is_token = given.count == 1 && given.items->grants->is_bare && !br_secret_is_placeholder(given.items->secret);
+    bool is_short = is_token && br_columns_width(given.items->secret) < SECRET_SIZE_MIN;
     *hash = given.items->hash;
     br_tokens_release(&given);
+    if (is_short)
+        return !br_cli_error(
+            cli,
+            "Error: the secret has fewer than %d characters, and could be guessed from its hash: use one "
+            "from \"bruit keygen\", or leave -secret-file out",
+            SECRET_SIZE_MIN);
     return is_token || !br_cli_error(cli, "Error: -secret-file must hold one token alone, as \"bruit keygen\" prints "
                                           "it, and no placeholder");
 }
