@@ -270,6 +270,31 @@ const char *br_signer_mark_authorities(struct br_signer *signer, struct bruit_by
     return wrong;
 }
 
+struct bruit_tls_identity br_signer_describe(const struct br_signer *signer)
+{
+    return br_ssl_describe(&signer->ssl, &signer->member);
+}
+
+bool br_signer_has_untrusted_root(const struct br_signer *signer, struct bruit_bytes pem, struct bruit_bytes trusted)
+{
+    const struct br_ssl *ssl = &signer->ssl;
+    OPENSSL_STACK *list = br_ssl_read_certificates(ssl, pem);
+    bool has_untrusted_root = false, has_trusted_intermediate = false;
+    for (int i = 0; i < ssl->OPENSSL_sk_num(list); i++) {
+        X509 *certificate = ssl->OPENSSL_sk_value(list, i);
+        uint8_t mark[BRUIT_TLS_MARK_SIZE];
+        bool is_root = ssl->X509_verify(certificate, ssl->X509_get0_pubkey(certificate)) == 1;
+        bool is_marked = br_ssl_mark_key(ssl, certificate, mark), is_trusted = false;
+        for (size_t at = 0; is_marked && at + sizeof mark <= trusted.size; at += sizeof mark)
+            is_trusted |= memcmp(trusted.data + at, mark, sizeof mark) == 0;
+        has_untrusted_root |= is_root && !is_trusted;
+        has_trusted_intermediate |= !is_root && is_trusted;
+    }
+    br_ssl_free_certificates(ssl, list);
+    ssl->ERR_clear_error();
+    return has_untrusted_root && !has_trusted_intermediate;
+}
+
 bool br_signer_has_issued(const struct br_signer *signer)
 {
     return signer->has_issued_member;

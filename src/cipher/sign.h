@@ -55,6 +55,15 @@ void br_signer_visit_further_names(struct br_signer *signer, struct bruit_bytes 
 const char *br_signer_mark_authorities(struct br_signer *signer, struct bruit_bytes pem,
                                        uint8_t marks[BRUIT_TLS_AUTHORITIES_MAX][BRUIT_TLS_MARK_SIZE], size_t *count);
 
+/* After br_signer_mark_authorities(): the start of the first certificate, and how long all of them last. */
+struct bruit_tls_identity br_signer_describe(const struct br_signer *signer);
+
+/*
+ * Has `pem` a root that a member with these trusted marks would not accept? A member that trusts an intermediate of
+ * `pem` needs no root.
+ */
+bool br_signer_has_untrusted_root(const struct br_signer *signer, struct bruit_bytes pem, struct bruit_bytes trusted);
+
 /* After br_signer_identify(): has the signer's key signed one of those certificates? */
 bool br_signer_has_issued(const struct br_signer *signer);
 /* After br_signer_identify(): has the member's certificate the dates of a group's invitation? */

@@ -117,6 +117,31 @@ def two_members(lab: Any) -> Site:
 
 
 @discovery()
+def test_invite_refuses_a_ca_that_the_cluster_has_dropped(lab: Any) -> None:
+    site = Site(lab)
+    site.init()
+    site.a.start()
+    site.run(0, "tls", "ca", "-out=new")
+    new = ["-ca-file=new/ca.pem", "-ca-key-file=new/ca-key.pem"]
+    site.run(0, "tls", "cert", "-out=new", *new, "a")
+    (site.top / "both.pem").write_text("".join((site.top / name / "ca.pem").read_text() for name in ("new", "a")))
+    both = ["-ca-file=both.pem", new[1]]
+    invite = ["invite", *site.a.login, "-seed=" + site.a.address]
+
+    def install(**files: str) -> None:
+        for name, source in files.items():
+            (site.a.folder / f"{name.replace('_', '-')}.pem").write_text((site.top / source).read_text())
+        site.a.ask("reload")
+    install(ca="both.pem")
+    for flags in [], new, both:
+        site.run(0, *invite, *flags, "b")
+    install(ca="new/ca.pem", member="new/a.pem", member_key="new/a-key.pem")
+    for words in ["c"], ["-group=web"], ["-out=c", "c"], [*both, "c"]:
+        site.refuses("has dropped", *invite, *words)
+    site.run(0, *invite, *new, "c")
+
+
+@discovery()
 def test_three_hosts_get_tls_and_tokens(lab: Any) -> None:
     """The third has no settings, and gets its invitation in a variable. It restarts without that."""
     site = two_members(lab)

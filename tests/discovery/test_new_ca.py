@@ -36,6 +36,17 @@ def switch(host: Host, *trusted: Pair, issuer: Pair | None = None) -> None:
     host.reload()
 
 
+@discovery()
+def test_doctor_does_not_take_the_old_ca_for_the_new_one(lab: Any) -> None:
+    alpha, = cluster(lab, 1)
+    old, new = alpha.root, Pair(lab, days=9000)
+    text = trust_check(alpha, "-new-ca=" + old.certificate)[1]
+    assert "If it is the old one, nothing has changed" in text and "finished" not in text, text
+    switch(alpha, old, new)
+    same(["expires before another" in trust_check(alpha, "-new-ca=" + ca.certificate)[1] for ca in (old, new)],
+         [True, False])
+
+
 @discovery(long=True)
 def test_doctor_leads_through_a_change_to_a_ca_that_is_listed_first_and_ends_sooner(lab: Any) -> None:
     alpha, beta = cluster(lab, 2)

@@ -22,6 +22,8 @@ struct br_new_ca {
     const char *path; /* of -new-ca, or NULL */
     uint8_t marks[BRUIT_TLS_AUTHORITIES_MAX][BRUIT_TLS_MARK_SIZE];
     size_t count;
+    uint64_t valid_from; /* in seconds since 1970 */
+    bruit_time lasts;
     int step;
     bool is_checked, is_held; /* `step` is known; it must wait */
 };

@@ -1,7 +1,8 @@
 /*
  * bruit doctor -new-ca: where each member stands in a change of the CA, and the commands of the next step.
  *
- * The step follows from the members' reports and the agent's tokens alone, so the operator may pause anywhere.
+ * The step follows from the members' reports and the agent's tokens alone, so the operator may pause anywhere. Nothing
+ * there tells the new CA from the old one, so the sentences must stay true if the operator has named the wrong file.
  */
 #include "cli/doctor/checks.h"
 
@@ -12,6 +13,7 @@
 
 #include <arpa/inet.h>
 #include <sys/socket.h>
+#include <time.h>
 
 #define PLAIN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/"
 #define INSTALL "sudo install -o bruit -m "
@@ -24,15 +26,16 @@ static const struct {
     {"expired", "its CA has expired",
      "the old CA has expired, and clients of HTTPS need the new one: go on, and "
      "replace all three files of each member"},
-    {"trust", "does not trust the new CA", "go on with step 1 of 4: let all members trust both CAs"},
+    {"trust", "does not trust this CA", "go on with step 1 of 4: let all members trust both CAs"},
     {"sign", NULL, "go on with step 2 of 4: sign the tokens. After a theft, first remove those that you do not know"},
-    {"renew", "trusts the new CA, and has an old certificate",
+    {"renew", "trusts this CA, and has a certificate of another",
      "first let clients of HTTPS, such as Prometheus, trust both.pem. Then go on with step 3 of 4: replace the "
      "certificates"},
-    {"drop", "has a new certificate, and still trusts an old CA",
-     "first give new certificates to clients of HTTPS that show one. Then go on with step 4 of 4: drop the old CA"},
-    {"finished", "trusts only the new CA",
-     "the change is finished. Give clients of HTTPS the new CA alone, replace old invitations, and take a backup"},
+    {"drop", "has a certificate of this CA, and trusts another too",
+     "first give new certificates to clients of HTTPS that show one. Then go on with step 4 of 4: drop all other CAs"},
+    {"finished", "trusts only this CA",
+     "all members use this CA alone. If it is the old one, nothing has changed: name the new one with -new-ca. If it "
+     "is the new one, give it alone to clients of HTTPS, replace old invitations, and take a backup"},
 };
 
 bool br_doctor_read_new_ca(struct br_doctor *doctor)
@@ -44,6 +47,10 @@ bool br_doctor_read_new_ca(struct br_doctor *doctor)
     const char *wrong = br_json_file_read(&file, ca->path, why) != 0 ? why : br_signer_open(&signer);
     if (wrong == NULL)
         wrong = br_signer_mark_authorities(signer, br_blob_bytes(&file.text), ca->marks, &ca->count);
+    if (wrong == NULL) {
+        ca->valid_from = br_signer_describe(signer).valid_from;
+        ca->lasts = br_signer_describe(signer).lasts;
+    }
     br_signer_close(signer);
     br_json_file_release(&file);
     return wrong == NULL || !br_cli_error(doctor->cli, "Error: -new-ca: %s", wrong);
@@ -65,6 +72,19 @@ static enum step step_of(const struct br_new_ca *ca, const struct br_tls_report 
            : !is_renewed                                                   ? RENEW
            : report->authorities.size > trusted * BR_REPORT_AUTHORITY_SIZE ? DROP
                                                                            : FINISHED;
+}
+
+/* A successor usually outlasts the CA that it replaces. With the old one named, the steps would lead back to it. */
+static bool is_outlasted(const struct br_doctor *doctor)
+{
+    const struct br_tls_report *own = br_reports_find(&doctor->reports, doctor->diagnosis->self->name);
+    for (size_t at = 0; own != NULL && at < own->authorities.size; at += BR_REPORT_AUTHORITY_SIZE) {
+        uint32_t seconds = br_tls_report_expiry_of(own, own->authorities.data + at);
+        if (!br_doctor_is_new_ca(doctor, own->authorities.data + at) && seconds != UINT32_MAX &&
+            seconds > doctor->new_ca.lasts / BRUIT_SECOND + 1)
+            return true;
+    }
+    return false;
 }
 
 void br_doctor_check_new_ca(struct br_doctor *doctor, const char *obstacle, const char *distrust)
@@ -99,7 +119,11 @@ void br_doctor_check_new_ca(struct br_doctor *doctor, const char *obstacle, cons
     ca->step = (int)step;
     ca->is_checked = true;
     ca->is_held = cause[0] != 0;
-    (void)br_doctor_report_check(doctor, "trust", ca->is_held ? BR_CHECK_WAIT : BR_CHECK_OK, "%s%s",
+    (void)br_doctor_report_check(doctor, "trust", ca->is_held ? BR_CHECK_WAIT : BR_CHECK_OK, "%s%s%s",
+                                 is_outlasted(doctor)
+                                     ? "check that -new-ca names the new CA: it expires before another "
+                                       "that this agent trusts. If so, "
+                                     : "",
                                  ca->is_held ? cause : steps[step].task, br_doctor_outgoing_hint(doctor));
 }
 
@@ -279,7 +303,11 @@ void br_doctor_report_new_ca(struct br_doctor *doctor)
     const struct br_new_ca *ca = &doctor->new_ca;
     const struct br_members *members = &doctor->reports.members;
     struct br_cli *cli = doctor->cli;
-    br_cli_line(cli, "\nThe change to %s:", ca->path);
+    char date[32] = "";
+    struct tm parts;
+    if (gmtime_r(&(time_t){(time_t)ca->valid_from}, &parts) != NULL)
+        (void)strftime(date, sizeof date, "%Y-%m-%d %H:%M UTC", &parts);
+    br_cli_line(cli, "\nThe change to %s, a CA that is valid since %s:", ca->path, date);
     br_json_object(&cli->json, "change");
     br_json_string(&cli->json, "step", steps[ca->step].id);
     br_json_bool(&cli->json, "wait", ca->is_held);

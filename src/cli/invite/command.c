@@ -3,7 +3,9 @@
 
 #include "agent/disk/file.h"
 #include "agent/invitation/issue.h"
+#include "agent/invitation/pem.h"
 #include "agent/syntax/json.h"
+#include "cipher/sign.h"
 #include "codec/tls/note.h"
 #include "codec/tls/pattern.h"
 
@@ -71,23 +73,60 @@ static int read_cluster(struct br_draft *draft, const struct options *options, s
     return error;
 }
 
+/* An agent whose own chain has expired gets all its files anew, as do the hosts that are invited meanwhile. */
+static bool has_agent_expired(struct br_cli *cli)
+{
+    struct br_reply stats;
+    return br_session_request(&cli->session, "stats", NULL, &stats) == 0 &&
+           br_reply_is(br_reply_field(stats, "tls"), "expires_in_seconds", "0");
+}
+
+/* The members would refuse a host of a CA that they have dropped, and that host would admit whoever stole its key. */
+static int check_authorities(struct br_cli *cli, const struct br_draft *draft, char *why)
+{
+    struct br_reply reply;
+    struct br_signer *signer = NULL;
+    struct br_blob pem = BR_BLOB_EMPTY;
+    if (br_session_request(&cli->session, "tls-notes", NULL, &reply) != 0)
+        return br_why(why, BRUIT_EIO, "the agent does not say which CAs it trusts: %s", cli->session.why);
+    br_pem_write_list(&pem, BR_PEM_CERTIFICATE, draft->invitation.authorities);
+    const char *wrong = pem.failed ? "out of memory" : br_signer_open(&signer);
+    bool is_untrusted =
+        wrong == NULL && br_signer_has_untrusted_root(signer, br_blob_bytes(&pem), br_reply_text(reply, "Authorities"));
+    br_signer_close(signer);
+    br_blob_release(&pem);
+    if (wrong != NULL)
+        return br_why(why, BRUIT_EIO, "%s", wrong);
+    if (!is_untrusted || has_agent_expired(cli))
+        return 0;
+    return br_why(
+        why, BRUIT_EKEY,
+        "%.300s has a CA that the agent at %.100s has dropped, or does not trust yet. Name the cluster's CA "
+        "with -ca-file and -ca-key-file. If that agent is of another cluster, name one of this with -rpc-addr",
+        draft->ca_file, cli->rpc_addr);
+}
+
 /* ---- the revocations ---- */
 
 /* An administrator elsewhere, or a job with a CRL, signs notes that never reach this folder. The agent has them all. */
-static void ask_agent_for_notes(struct br_cli *cli, struct br_draft *draft, const char *path)
+static int ask_agent(struct br_cli *cli, struct br_draft *draft, const char *path, char *why)
 {
+    int error = 0;
     struct br_reply reply;
     bruit_time deadline = br_clock_now() + AGENT_TIMEOUT;
     if (br_login_open(&cli->login, &cli->session, cli->rpc_addr, deadline) != 0 ||
         br_session_request(&cli->session, "tls-note-bytes", NULL, &reply) != 0) {
-        br_cli_warn(cli, "no agent was asked for revocations, so this has only those of %s: %s", path,
-                    cli->session.why);
+        br_cli_warn(cli,
+                    "no agent was asked for revocations or for its CAs, so this has only the revocations of %s: %s",
+                    path, cli->session.why);
     } else if (br_tls_patterns_meet(br_reply_text(reply, "Pattern"), draft->invitation.pattern)) {
         struct br_replies notes = br_reply_list(reply, "Notes");
         for (size_t i = 0; i < notes.count; i++)
             br_items_add(&draft->notes, br_reply_text(notes.items[i], NULL));
+        error = check_authorities(cli, draft, why);
     }
     br_session_close(&cli->session);
+    return error;
 }
 
 static bool has_note_or_repeat(struct bruit_bytes list, const struct br_tls_note *note, bool counts_same)
@@ -169,11 +208,11 @@ static int gather_notes(struct br_cli *cli, struct br_draft *draft, bool *is_ban
     int error = br_authority_read_notes(path, &draft->notes, why);
     if (error != 0 || (error = try_invitation(draft->invitation, &provider, why)) != 0)
         return error;
-    ask_agent_for_notes(cli, draft, path);
+    error = ask_agent(cli, draft, path, why);
     sift_notes(draft, &provider);
     *is_banned = is_name_banned(&draft->invitation, &provider);
     bruit_tls_openssl_close(&provider);
-    return draft->notes.failed ? br_why(why, BRUIT_ENOMEM, "out of memory") : 0;
+    return draft->notes.failed ? br_why(why, BRUIT_ENOMEM, "out of memory") : error;
 }
 
 /* ---- the result ---- */
