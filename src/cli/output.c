@@ -1,6 +1,8 @@
 /* Prints the result or the error of a command, as text or as JSON; see command.h. */
 #include "cli/command.h"
 
+#include "cli/print.h"
+
 static void clear_result(struct br_cli *cli)
 {
     br_blob_release(&cli->text);
@@ -14,7 +16,7 @@ static void print_json(struct br_json *json)
 {
     br_json_close_all(json);
     br_blob_text(&json->out, "\n");
-    br_blob_flush(&json->out, stdout);
+    br_print_blob(&json->out, stdout);
 }
 
 void br_cli_line(struct br_cli *cli, const char *format, ...)
@@ -26,7 +28,7 @@ void br_cli_line(struct br_cli *cli, const char *format, ...)
 void br_cli_print_progress(struct br_cli *cli)
 {
     if (!cli->is_json && !cli->session.decoder.is_invalid && !cli->text.failed)
-        br_blob_flush(&cli->text, stdout);
+        br_print_blob(&cli->text, stdout);
     (void)fflush(stdout);
 }
 
@@ -74,7 +76,9 @@ int br_cli_error(struct br_cli *cli, const char *format, ...)
         br_json_text(&json, "error", br_blob_bytes(&message));
         print_json(&json);
     } else {
-        (void)fprintf(cli->command->traits & BR_COMMAND_DATA ? stderr : stdout, "%s\n", br_blob_string(&message));
+        FILE *file = cli->command->traits & BR_COMMAND_DATA ? stderr : stdout;
+        br_print_bytes(file, br_bytes_string(br_blob_string(&message)));
+        (void)fputc('\n', file);
     }
     br_blob_release(&message);
     return 1;

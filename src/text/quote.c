@@ -18,12 +18,22 @@ static void write_ascii(struct br_blob *out, uint8_t c)
         br_blob_add(out, br_bytes(&c, 1));
 }
 
-void br_quote(struct br_blob *out, struct bruit_bytes text)
+/* A carriage return alone would let the rest of the text overwrite its line. */
+static bool begins_with_layout(struct bruit_bytes text)
 {
-    br_blob_text(out, "\"");
+    uint8_t c = text.data[0];
+    return c == '\t' || c == '\n' || c == '"' || c == '\\' || (c == '\r' && text.size > 1 && text.data[1] == '\n');
+}
+
+static void write_escaped(struct br_blob *out, struct bruit_bytes text, bool keeps_layout)
+{
     while (text.size > 0) {
         size_t size = br_rune_size(text);
-        if (size == 1)
+        if (keeps_layout && begins_with_layout(text))
+            br_blob_add(out, br_bytes(text.data, 1));
+        else if (keeps_layout && text.data[0] == 0x7f) /* JSON allows this character, and has no \x7f */
+            br_blob_text(out, "\\u007f");
+        else if (size == 1)
             write_ascii(out, text.data[0]);
         else if (size == 0)
             br_blob_printf(out, "\\x%02x", text.data[0]);
@@ -34,7 +44,18 @@ void br_quote(struct br_blob *out, struct bruit_bytes text)
         size += size == 0;
         text = br_bytes(text.data + size, text.size - size);
     }
+}
+
+void br_quote(struct br_blob *out, struct bruit_bytes text)
+{
     br_blob_text(out, "\"");
+    write_escaped(out, text, false);
+    br_blob_text(out, "\"");
+}
+
+void br_quote_lines(struct br_blob *out, struct bruit_bytes text)
+{
+    write_escaped(out, text, true);
 }
 
 void br_quote_plain(struct br_blob *out, struct bruit_bytes text)

@@ -13,4 +13,7 @@ void br_quote(struct br_blob *out, struct bruit_bytes text);
 /* Replaces control characters except tabs by blanks, because a name could otherwise overwrite lines on a terminal. */
 void br_quote_plain(struct br_blob *out, struct bruit_bytes text);
 
+/* Escapes as br_quote() does, but leaves tabs, line ends, quotes and backslashes. Valid JSON keeps its meaning. */
+void br_quote_lines(struct br_blob *out, struct bruit_bytes text);
+
 #endif

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "text/blob.h"
 #include "text/json.h"
+#include "text/quote.h"
 #include "text/value.h"
 #include "base/text.h"
 
@@ -33,8 +34,8 @@ static bool is_journal(int fd)
 
 void br_log_init(struct br_log *log, int fd, int level)
 {
-    *log = (struct br_log){
-        .fd = fd, .level = level, .is_held = true, .is_journal = is_journal(fd), .second = -1};
+    *log = (struct br_log){.fd = fd, .level = level, .is_held = true, .is_journal = is_journal(fd),
+                           .is_terminal = isatty(fd), .second = -1};
 }
 
 bool br_log_open_files(struct br_log *log, const char *path, const struct br_log_rotation *rotation)
@@ -226,6 +227,12 @@ static void print(struct br_log *log, int level, const char *prefix, const char 
         br_blob_printf(&out, "==> %llu lines were lost: nobody read the console, or its disk was full\n",
                        (unsigned long long)log->dropped);
     add_marked(&out, log->is_journal ? priorities[level] : "", prefix, br_bytes(text, size));
+    if (log->is_terminal) {
+        struct br_blob raw = out;
+        out = (struct br_blob){.failed = raw.failed};
+        br_quote_lines(&out, br_blob_bytes(&raw));
+        br_blob_release(&raw);
+    }
     size_t written = out.failed ? 0 : write_out(log, br_blob_bytes(&out));
     bool is_whole = !out.failed && written == out.size;
     if (written > 0)

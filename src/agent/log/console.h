@@ -39,6 +39,7 @@ struct br_log {
     uint64_t dropped; /* lines the console did not take, since it was told last */
     bool is_json;     /* each line is an object with Consul's fields */
     bool is_journal;  /* the console is systemd's journal, which takes a priority before each line */
+    bool is_terminal; /* the console is one, and would obey the control characters of a name */
     bool is_cut;      /* the last line on the console is incomplete */
     size_t held;      /* how many of the kept lines wait */
     size_t first;     /* of the kept lines, the place of the oldest */

@@ -4,6 +4,7 @@
 #include "agent/config/changes.h"
 #include "agent/dropin/feature.h"
 #include "agent/dropin/settings.h"
+#include "cli/print.h"
 #include "cli/validation.h"
 #include "text/json.h"
 
@@ -76,7 +77,7 @@ int br_invoke_event(struct br_invocation *call)
     br_blob_text(&call->body, call->word_count > 0 ? call->words[0] : "");
     if (!br_invocation_send(call, "PUT", "Error firing event"))
         return 1;
-    (void)printf("Event ID: %s\n", br_schema_text(call->reply, "ID"));
+    br_print("Event ID: %s\n", br_schema_text(call->reply, "ID"));
     return 0;
 }
 
@@ -90,9 +91,9 @@ int br_invoke_info(struct br_invocation *call)
     for (size_t i = 0; i < groups.count; i++) {
         json_t *group = json_object_get(stats, groups.items[i]);
         struct br_values keys = br_invocation_sorted(group);
-        (void)printf("%s:\n", groups.items[i]);
+        br_print("%s:\n", groups.items[i]);
         for (size_t j = 0; j < keys.count; j++)
-            (void)printf("\t%s = %s\n", keys.items[j], br_schema_text(group, keys.items[j]));
+            br_print("\t%s = %s\n", keys.items[j], br_schema_text(group, keys.items[j]));
         free(keys.items);
     }
     free(groups.items);
@@ -130,10 +131,9 @@ static void print_keyrings(const json_t *pools)
         if (json_is_true(json_object_get(pool, "WAN")))
             (void)printf("\nWAN:\n");
         else
-            (void)printf("\n%s (LAN):\n", br_schema_text(pool, "Datacenter"));
+            br_print("\n%s (LAN):\n", br_schema_text(pool, "Datacenter"));
         json_object_foreach(json_object_get(pool, "Keys"), key, count) {
-            (void)printf("  %s [%lld/%u]\n", key, (long long)json_integer_value(count),
-                         br_schema_number(pool, "NumNodes"));
+            br_print("  %s [%lld/%u]\n", key, (long long)json_integer_value(count), br_schema_number(pool, "NumNodes"));
         }
     }
 }
@@ -155,7 +155,7 @@ int br_invoke_keyring(struct br_invocation *call)
     }
     if (action == NULL || count > 1)
         return br_invocation_fail("Only a single action is allowed: give one of -list, -install, -use and -remove");
-    (void)printf("==> %s...\n", action[2]);
+    br_print("==> %s...\n", action[2]);
     br_invocation_begin(call, "operator/keyring", "");
     br_json_object(&body, NULL);
     br_json_string(&body, "Key", action[0]);

@@ -2,6 +2,7 @@
 #include "cli/consul/invocation.h"
 
 #include "base/pattern.h"
+#include "cli/print.h"
 
 #include <stdlib.h>
 
@@ -12,7 +13,7 @@ static void print_table(struct br_columns *table)
 {
     struct br_blob out = BR_BLOB_EMPTY;
     br_columns_format(table, &out);
-    br_blob_flush(&out, stdout);
+    br_print_blob(&out, stdout);
 }
 
 /* Adds an object as sorted pairs of key=value, or a list as its sorted texts without repeats. */
@@ -140,7 +141,7 @@ int br_invoke_datacenters(struct br_invocation *call)
         return 1;
     struct br_values names = br_invocation_sorted(call->reply);
     for (size_t i = 0; i < names.count; i++)
-        (void)puts(names.items[i]);
+        br_print("%s\n", names.items[i]);
     free(names.items);
     return 0;
 }
@@ -229,7 +230,7 @@ int br_invoke_services(struct br_invocation *call)
         add_sorted(&table, call->tags ? json_object_get(services, names.items[i]) : NULL, ",");
         br_blob_text(&table.rows, "\n");
     }
-    br_blob_flush(&table.rows, stdout);
+    br_print_blob(&table.rows, stdout);
     free(names.items);
     json_decref(services);
     return names.count > 0 ? 0 : report_no_match("services");

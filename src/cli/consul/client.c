@@ -8,6 +8,7 @@
 #include "cli/clock.h"
 #include "cli/consul/proxy.h"
 #include "cli/login.h"
+#include "cli/print.h"
 #include "codec/addr.h"
 
 #include <ctype.h>
@@ -98,7 +99,11 @@ static size_t print_reply_bytes(char *data, size_t size, size_t count, void *rep
     if (status == 403 || is_early || (status != 200 && call->reply_file != NULL))
         return take_reply_bytes(data, size, count, reply);
     FILE *file = call->reply_file != NULL ? call->reply_file : stdout;
-    return fwrite(data, 1, size * count, file) == size * count && fflush(file) == 0 ? size * count : 0;
+    if (call->reply_file != NULL)
+        (void)fwrite(data, 1, size * count, file);
+    else
+        br_print_bytes(file, br_bytes(data, size * count));
+    return fflush(file) == 0 && ferror(file) == 0 ? size * count : 0;
 }
 
 static size_t take_reply_header(char *line, size_t size, size_t count, void *context)

@@ -4,6 +4,7 @@
 #include "agent/agent.h"
 #include "agent/config/consul_keys.h"
 #include "cli/command.h"
+#include "cli/print.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -168,7 +169,7 @@ int br_invocation_fail(const char *format, ...)
     BR_BLOB_FORMAT(&line, format);
     br_blob_text(&line, "\n");
     (void)fflush(stdout);
-    br_blob_flush(&line, stderr);
+    br_print_blob(&line, stderr);
     return 1;
 }
 

@@ -5,6 +5,7 @@
 #include "cli/consul/invocation.h"
 
 #include "agent/definition/set.h"
+#include "cli/print.h"
 
 #define MEMBER_LEFT 3 /* as agent/members numbers it */
 #define SERVICE_FIELDS \
@@ -103,7 +104,7 @@ int br_invoke_catalog_export(struct br_invocation *call)
         br_blob_release(&out);
         return br_invocation_fail("Error reading the catalog: %s", is_read ? "out of memory" : call->why);
     }
-    br_blob_flush(&out, stdout);
+    br_print_blob(&out, stdout);
     return 0;
 }
 

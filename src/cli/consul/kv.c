@@ -4,6 +4,7 @@
 #include "agent/core/caveat.h"
 #include "agent/dropin/watch_config.h"
 #include "cli/clock.h"
+#include "cli/print.h"
 #include "text/json.h"
 
 #include <inttypes.h>
@@ -47,7 +48,7 @@ static bool print_entry(struct br_invocation *call, const json_t *entry)
     br_blob_text(&out, call->base64 ? br_schema_text(entry, "Value") : "");
     bool is_valid = call->base64 || decode_value(br_schema_text(entry, "Value"), &out, call->why);
     br_blob_text(&out, "\n");
-    br_blob_flush(&out, stdout);
+    br_print_blob(&out, stdout);
     return is_valid;
 }
 
@@ -69,7 +70,7 @@ int br_invoke_kv_get(struct br_invocation *call)
         if (i > 0 && call->detailed && !call->keys)
             (void)puts("");
         if (json_is_string(entry))
-            (void)puts(json_string_value(entry));
+            br_print("%s\n", json_string_value(entry));
         else if (!print_entry(call, entry))
             return br_invocation_fail(QUERY_FAILED ": %s", call->why);
     }
@@ -86,9 +87,8 @@ static bool print_export_entry(const struct br_invocation *call, const json_t *e
         return br_invocation_fail("Error! A key is no text, so an export cannot hold it: use \"bruit backup\"") == 0;
     struct br_json key = {.layout = BR_JSON_COMPACT};
     br_json_string(&key, NULL, name);
-    (void)printf("%s\n\t{\n\t\t\"key\": %s,\n\t\t\"flags\": %s,\n\t\t\"value\": \"%s\"\n\t}", is_first ? "[" : ",",
-                 br_blob_string(&key.out), br_invocation_number(entry, "Flags", number),
-                 br_schema_text(entry, "Value"));
+    br_print("%s\n\t{\n\t\t\"key\": %s,\n\t\t\"flags\": %s,\n\t\t\"value\": \"%s\"\n\t}", is_first ? "[" : ",",
+             br_blob_string(&key.out), br_invocation_number(entry, "Flags", number), br_schema_text(entry, "Value"));
     br_blob_release(&key.out);
     return true;
 }
@@ -194,7 +194,7 @@ int br_invoke_kv_put(struct br_invocation *call)
         return 1;
     if (!json_is_true(call->reply))
         return br_invocation_fail("Error! Did not write to %s", key);
-    (void)printf("Success! Data written to: %s\n", key);
+    br_print("Success! Data written to: %s\n", key);
     return 0;
 }
 
@@ -211,7 +211,7 @@ int br_invoke_kv_delete(struct br_invocation *call)
         return 1;
     if (!json_is_true(call->reply))
         return br_invocation_fail("Error! Did not delete key %s", key);
-    (void)printf(call->recurse ? "Success! Deleted keys with prefix: %s\n" : "Success! Deleted key: %s\n", key);
+    br_print(call->recurse ? "Success! Deleted keys with prefix: %s\n" : "Success! Deleted key: %s\n", key);
     return 0;
 }
 
@@ -253,7 +253,7 @@ static bool import_entry(struct br_invocation *call, const json_t *entry)
     bool is_written = read_import_entry(call, entry) &&
                       br_invocation_send(call, "PUT", "Error! Failed writing data for key %s", br_blob_string(&key));
     if (is_written)
-        (void)printf("Imported: %s\n", br_blob_string(&key));
+        br_print("Imported: %s\n", br_blob_string(&key));
     br_blob_release(&key);
     return is_written;
 }

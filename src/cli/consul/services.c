@@ -5,6 +5,7 @@
 #include "agent/definition/set.h"
 #include "agent/dropin/settings.h"
 #include "agent/rpc/error.h"
+#include "cli/print.h"
 
 #include <stdlib.h>
 
@@ -44,7 +45,7 @@ static bool send_service(struct br_invocation *call, const json_t *service)
     br_definitions_print(&call->body, service);
     if (!br_invocation_send(call, "PUT", "Error registering service \"%s\"", name))
         return false;
-    (void)printf("Registered service: %s\n", name);
+    br_print("Registered service: %s\n", name);
     return true;
 }
 
@@ -110,7 +111,7 @@ static bool deregister_service(struct br_invocation *call, const json_t *set, js
         return false;
     if (strstr(br_blob_string(&call->text), BR_RPC_REGISTERED_AT) != NULL)
         (void)br_invocation_fail("Warning: nothing was removed: %s", br_blob_string(&call->text));
-    (void)printf("Deregistered service: %s\n", id);
+    br_print("Deregistered service: %s\n", id);
     return true;
 }
 
@@ -157,12 +158,12 @@ static int list_maintenance(struct br_invocation *call)
     for (size_t i = 0; i < ids.count; i++) {
         const json_t *check = json_object_get(call->reply, ids.items[i]);
         if (strcmp(ids.items[i], BR_CHECK_NODE_MAINTENANCE) == 0)
-            (void)printf("Node:\n  Name:   %s\n", br_schema_text(check, "Node"));
+            br_print("Node:\n  Name:   %s\n", br_schema_text(check, "Node"));
         else if (strncmp(ids.items[i], BR_CHECK_SERVICE_MAINTENANCE, strlen(BR_CHECK_SERVICE_MAINTENANCE)) == 0)
-            (void)printf("Service:\n  ID:     %s\n", br_schema_text(check, "ServiceID"));
+            br_print("Service:\n  ID:     %s\n", br_schema_text(check, "ServiceID"));
         else
             continue;
-        (void)printf("  Reason: %s\n\n", br_schema_text(check, "Notes"));
+        br_print("  Reason: %s\n\n", br_schema_text(check, "Notes"));
     }
     free(ids.items);
     return 0;
@@ -185,9 +186,8 @@ int br_invoke_maint(struct br_invocation *call)
                             is_of_service ? "service" : "node"))
         return 1;
     if (is_of_service)
-        (void)printf("Service maintenance is now %s for \"%s\"\n", call->enable ? "enabled" : "disabled",
-                     call->service);
+        br_print("Service maintenance is now %s for \"%s\"\n", call->enable ? "enabled" : "disabled", call->service);
     else
-        (void)printf("Node maintenance is now %s\n", call->enable ? "enabled" : "disabled");
+        br_print("Node maintenance is now %s\n", call->enable ? "enabled" : "disabled");
     return 0;
 }

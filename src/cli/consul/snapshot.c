@@ -4,6 +4,7 @@
 #include "agent/core/caveat.h"
 #include "cli/backup/output.h"
 #include "cli/kv/entry.h"
+#include "cli/print.h"
 #include "codec/kv.h"
 
 #include <errno.h>
@@ -122,7 +123,7 @@ int br_invoke_snapshot_restore(struct br_invocation *call)
     br_invocation_begin(call, "snapshot", "");
     if (!br_invocation_send(call, "PUT", "Error restoring snapshot"))
         return 1;
-    br_blob_flush(&call->text, stderr); /* what has changed, and the warnings; scripts read Consul's line on stdout */
+    br_print_blob(&call->text, stderr); /* what has changed, and the warnings; scripts read Consul's line on stdout */
     (void)puts("Restored snapshot");
     return 0;
 }

@@ -3,6 +3,7 @@
 
 #include "agent/dropin/watch_config.h"
 #include "agent/dropin/watch_input.h"
+#include "cli/print.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -77,10 +78,12 @@ static bool run_watch_handler(const struct br_invocation *call, struct br_blob *
 static void print_indented(const struct br_blob *input)
 {
     json_t *value = json_loadb((const char *)input->data, input->size, JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
-    if (value == NULL) /* jansson refuses the largest flags of a key */
-        (void)fwrite(input->data, 1, input->size, stdout);
-    else if (json_dumpf(value, stdout, JSON_INDENT(4) | JSON_ENCODE_ANY) == 0)
-        (void)puts("");
+    char *text = value == NULL ? NULL : json_dumps(value, JSON_INDENT(4) | JSON_ENCODE_ANY);
+    if (text == NULL) /* jansson refuses the largest flags of a key */
+        br_print_bytes(stdout, br_blob_bytes(input));
+    else
+        br_print("%s\n", text);
+    free(text);
     json_decref(value);
 }
 

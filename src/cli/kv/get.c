@@ -12,7 +12,7 @@ static const struct br_flag flags[] = {
      "Show all values of the key, the latest first, with their version, times and writers."},
 };
 
-/* Writes the value byte for byte, so that it can go into a file. Only a terminal gets a line break. */
+/* Writes the value byte for byte, so that it can go into a file. Only a terminal gets a line break, and escapes. */
 static void write_raw_value(struct br_cli *cli, const struct br_kv_entry *entry)
 {
     struct bruit_bytes value = entry->value;

@@ -1,5 +1,6 @@
 /* bruit token add, remove and sign. They sign and wait for the members with the steps of `bruit revoke`. */
 #include "cli/authority.h"
+#include "cli/print.h"
 #include "cli/revoke/job.h"
 #include "cli/token/uses.h"
 #include "cli/token_records.h"
@@ -212,7 +213,7 @@ static int add_token(struct br_revoke *job)
                 BR_MARK_TEXT(hash.bytes));
     int code = confirm_record(job);
     if (!cli->is_json) /* stdout has the secret alone */
-        br_blob_flush(&cli->text, stderr);
+        br_print_blob(&cli->text, stderr);
     /* The members may have brought a removal meanwhile. */
     if (is_given && code != 1 &&
         (!br_cli_call(cli, "token-list", &known) || !is_unopposed(cli, known, &record, &exists)))
@@ -414,7 +415,7 @@ static int sign_tokens(struct br_revoke *job)
     br_cli_print_progress(cli);
     br_columns_format(&names, &text);
     if (!cli->is_json) /* scripts read the count on stdout */
-        br_blob_flush(&text, stderr);
+        br_print_blob(&text, stderr);
     br_blob_release(&text);
     br_token_records_release(&records);
     return code;
