@@ -428,7 +428,7 @@ no-effect
 b& bruit agent -rpc-addr=:7373 -rpc-auth=invented -detector=heartbeat > log
 b$ bruit doctor -rpc-auth=invented > report && cat log report | grep -ci warn
 0
-c$ echo 'verify_incoming = true verify_outgoing = true' > a.hcl
+c$ echo 'verify_incoming = true verify_outgoing = true tls_mode = "off"' > a.hcl
 c& consul agent -dev -config-file=a.hcl -encrypt=c2l4dGVlbiBieXRlcyBvaw== > log
 c$ {findings % ""}
 no-effect

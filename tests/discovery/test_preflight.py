@@ -159,6 +159,24 @@ def test_preflight_judges_the_values_of_files_that_the_running_agent_does_not_ha
 
 
 @discovery()
+def test_preflight_asks_for_a_tls_mode_under_verify_incoming(lab: Any) -> None:
+    answers: Any = {"catalog/services": {}, "catalog/datacenters": ["dc1"], "agent/self": {
+        "Config": {"NodeName": "a", "Datacenter": "dc1"}, "Stats": {"serf_lan": {"encrypted": "true"}},
+        "DebugConfig": {"DevMode": True, "ACLsEnabled": False, "VerifyIncoming": True}}}
+
+    def verdict(text: str) -> Any:
+        code, out, _ = lab.command("ours", "consul", "preflight", f"-http-addr={lab.block.address(1)}:8500",
+                                   write_file(lab, "a.hcl", text))
+        return code, 'tls_mode = "require"' in out and 'tls_mode = "off"' in out
+
+    with mock_consul(lab, answers) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        for text in "", "verify_incoming = true\n":
+            same([verdict(text), verdict(text + 'tls_mode = "off"')], [(2, True), (0, False)])
+        server.shutdown()
+
+
+@discovery()
 def test_validate_gives_the_warnings_of_the_start(lab: Any) -> None:
     data = pathlib.Path(folder(lab))
     (data / "serf").mkdir(parents=True)

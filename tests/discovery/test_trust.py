@@ -484,6 +484,8 @@ def test_consuls_files_need_a_key_of_their_own(lab: Any, is_real: bool) -> None:
     Site(lab, real_consul() if is_real else lab.binaries["ours"]).play(f"""
 a$ consul tls ca create >log && for kind in server client cli; do consul tls cert create -$kind >log; done
 a$ echo 'encrypt="{random_key(32)}"' | tee key.hcl >../b/key.hcl
+a$ {agent} {files.format("server")} | grep -c 'needs a tls_mode'; echo 'tls_mode="off"' | tee tls.hcl >../b/tls.hcl
+1
 a& {agent} -server {files.format("server")} >log
 b& {agent} {files.format("client")} >log
 a$ bruit wait -members=2 >out; bruit doctor | grep -c 'ok  *tls'; bruit doctor | grep -c 'Until tls_mode is require'

@@ -119,6 +119,28 @@ static bool asks_for_peer_tls(const json_t *settings, const char *name)
            br_setting_is_on(settings, name) && !is_overridden(settings, name);
 }
 
+/*
+ * Consul keeps its data behind the servers' port, which verify_incoming closes to agents without a certificate. Here
+ * the gossip port carries the data. Demanding certificates there unasked would shut out the clients that have none.
+ */
+static void refuse_undecided_tls(const struct br_settings_reader *reader, const struct br_options *options)
+{
+    char name[BR_CONSUL_NAME_MAX], sentence[BR_WHY_MAX];
+    const char *names =
+        "verify_incoming verify_incoming_rpc tls.defaults.verify_incoming tls.internal_rpc.verify_incoming";
+    while (options->tls_mode == NULL && br_consul_next_name(&names, name)) {
+        if (!asks_for_peer_tls(options->consul, name))
+            continue;
+        (void)br_setting_fail(
+            options->consul, name, sentence,
+            " needs a tls_mode, because the gossip port carries all keys and services here. Write "
+            "tls_mode = \"require\" on all agents, if each has a certificate. Or write tls_mode = "
+            "\"off\": then whoever has the gossip key may read and write everything. Consul itself refuses that key.");
+        br_settings_refuse(reader, sentence);
+        return;
+    }
+}
+
 /* Whoever follows the warning and removes verify_incoming must not open HTTPS to all by that. */
 static void note_peer_tls(struct br_options *options, const char *name)
 {
@@ -164,6 +186,7 @@ void br_dropin_note_needless(struct br_options *options)
 void br_dropin_judge(const struct br_settings_reader *reader, const struct br_options *options)
 {
     refuse_settings(reader, options);
+    refuse_undecided_tls(reader, options);
     refuse_cloud_seeds(reader, "retry_join");
     refuse_cloud_seeds(reader, "start_join");
     refuse_foreign_watches(reader, options);

@@ -22,6 +22,7 @@ struct br_preflight {
     bool uses[BR_USES_COUNT];
     bool may_see_part;                  /* ACLs may hide entries from the checks */
     bool is_protected;                  /* the files give bruit a gossip key, or require TLS between agents */
+    bool has_tls_mode;                  /* they have that key of bruit, which the running Consul cannot show */
     size_t definition_counts[3];        /* the services, checks and watches in the files that were tried */
     json_t *checks, *watches;           /* owned: the definitions with which bruit would start; or NULL */
     uint64_t kv_memory;                 /* with the agent's files */

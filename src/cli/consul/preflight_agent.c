@@ -200,6 +200,8 @@ static void try_start(struct br_preflight *preflight, const json_t *self, struct
     print_running_settings(&hcl, self, paths.count > 0, NULL);
     if (paths.count == 0 && preflight->is_protected && strstr(br_blob_string(&hcl), STAND_IN_KEY) == NULL)
         br_blob_text(&hcl, STAND_IN_KEY); /* or verify_incoming would be refused for what only the files have */
+    if (paths.count == 0 && preflight->has_tls_mode) /* the files' own mode would need their certificates */
+        br_blob_text(&hcl, "tls_mode = \"off\" ");
     struct br_trial_start start = {.paths = paths,
                                    .hcl = br_blob_string(&hcl),
                                    .note = keep_start_error,
@@ -223,6 +225,7 @@ static void try_values_of_files(struct br_preflight *preflight, const json_t *se
     struct br_blob hcl = BR_BLOB_EMPTY;
     struct br_trial_start start = {.paths = paths, .note = br_ignore_warning, .settings = &settings};
     (void)br_invocation_validate(preflight->call, start); /* only to learn what they set */
+    preflight->has_tls_mode = br_setting_text(settings, "tls_mode")[0] != 0;
     print_running_settings(&hcl, self, true, settings);
     start = (struct br_trial_start){
         .paths = paths, .hcl = br_blob_string(&hcl), .note = keep_start_warning, .context = preflight};

@@ -148,6 +148,7 @@ static void test_https_takes_the_most_specific_keys(void **state)
     (void)state;
     assert_string_equal(READ("-https-port=1", "-encrypt=" KEY,
                              "-hcl=cert_file=\"old\" key_file=\"key\" ca_path=\"cas\" verify_incoming=true",
+                             "-hcl=tls_mode=\"off\"",
                              "-hcl=tls { defaults { cert_file=\"new\" tls_min_version=\"TLSv1_3\" } }"),
                         "");
     assert_string_equal(options.https_addr, "127.0.0.1:1");
@@ -280,12 +281,32 @@ static void test_certificates_between_agents_are_never_ignored_in_silence(void *
     assert_has(br_blob_string(&notes), "'verify_incoming_https' in line 1 of '-hcl' has no effect: HTTPS is off");
     assert_int_equal(json_object_size(options.ineffective), 2);
     assert_string_equal(READ("-encrypt=" KEY, "-https-port=1",
-                             "-hcl=verify_incoming=true cert_file=\"a\" key_file=\"b\" ca_file=\"c\"",
+                             "-hcl=verify_incoming=true cert_file=\"a\" key_file=\"b\" ca_file=\"c\" tls_mode=\"off\"",
                              "-hcl=tls { https { verify_outgoing = true } grpc { verify_incoming = true } }"),
                         "");
     assert_has(br_blob_string(&notes), "'verify_incoming' in line 1 of '-hcl', except on HTTPS, has no effect");
     assert_has(json_string_value(json_object_get(options.ineffective, "verify_incoming")), "verify_incoming_https");
     assert_int_equal(json_object_size(options.ineffective), 3);
+}
+
+static void test_verify_incoming_needs_a_decision_on_tls_mode(void **state)
+{
+    static char *const settings[] = {
+        "verify_incoming = true", "verify_incoming_rpc = true", "verify_incoming = true tls_mode = \"\"",
+        "tls { defaults { verify_incoming = true } }", "tls { internal_rpc { verify_incoming = true } }"};
+    (void)state;
+    for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
+        assert_has(READ("-encrypt=" KEY, "-hcl", settings[i]), "tls_mode = \"require\"");
+        assert_has(why, "tls_mode = \"off\"");
+        assert_string_equal(READ("-encrypt=" KEY, "-hcl", settings[i], "-hcl=tls_mode=\"off\""), "");
+        assert_has(READ("-hcl", settings[i], "-hcl=tls_mode=\"off\""), "There is no gossip key");
+        assert_string_equal(
+            READ("-hcl", settings[i], "-hcl=tls_mode=\"require\" ca_file=\"a\" cert_file=\"b\" key_file=\"c\""), "");
+    }
+    assert_string_equal(
+        READ("-encrypt=" KEY,
+             "-hcl=tls { defaults { verify_incoming = true } internal_rpc { verify_incoming = false } }"),
+        "");
 }
 
 static void test_a_template_of_release_3_that_consul_refuses_gets_a_warning(void **state)
@@ -522,6 +543,7 @@ int main(int argc, char **argv)
         TEST(test_each_refusal_names_its_cause),
         TEST(test_no_mistake_hides_another),
         TEST(test_certificates_between_agents_are_never_ignored_in_silence),
+        TEST(test_verify_incoming_needs_a_decision_on_tls_mode),
         TEST(test_a_template_of_release_3_that_consul_refuses_gets_a_warning),
         TEST(test_hcl_has_the_values_that_consul_reads),
         TEST(test_a_watch_becomes_a_route_and_a_command),
