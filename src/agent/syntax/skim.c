@@ -38,7 +38,9 @@ static bool is_at_word(const struct skimmer *s)
 
 static struct bruit_bytes take_skimmed_word(struct skimmer *s)
 {
-    const char quote[] = {is_at_one_of(s, "\"'") ? (char)*s->at++ : 0, '\r', '\n', 0};
+    char quote[] = {0, '\r', '\n', 0}; /* what ends a quoted word */
+    if (is_at_one_of(s, "\"'"))
+        quote[0] = (char)*s->at++;
     const uint8_t *start = s->at;
     while (quote[0] != 0 ? s->at < s->end && !is_at_one_of(s, quote) : is_at_word(s))
         s->at += is_at(s, "\\\"") || is_at(s, "\\\\") ? 2 : 1;
