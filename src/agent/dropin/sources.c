@@ -131,8 +131,12 @@ static int check_consul_flags(struct br_settings_reader *reader, const struct br
 {
     struct consul_flag flag;
     int error = 0, at = 0;
-    while (error == 0 && next_consul_flag(options->consul_flags, options->consul_flag_count, &at, &flag))
+    while (error == 0 && next_consul_flag(options->consul_flags, options->consul_flag_count, &at, &flag)) {
+        /* Other lists skip an empty item. Here the agent would run without its files, and so without their secrets. */
+        if (flag.value[0] == 0 && br_word_is_one_of(flag.name, "config-dir|config-file"))
+            return br_why(reader->why, BRUIT_EINVAL, "-%s is empty: name a path, or leave the flag out", flag.name);
         error = br_ignored_check_flag(reader->files, br_option_of_flag(flag.name), flag.value, reader->why);
+    }
     return error;
 }
 

@@ -93,6 +93,8 @@ static void test_no_flag_of_a_secret_may_be_empty_or_ignored(void **state)
     assert_true(count >= 12);
     assert_has(CONSUL("-encrypt="), "-encrypt is empty");
     assert_has(CONSUL("-encrypt", ""), "-encrypt is empty");
+    assert_has(CONSUL("-config-dir="), "-config-dir is empty");
+    assert_has(CONSUL("-config-file", ""), "-config-file is empty");
     assert_string_equal(OWN("-node=", "-advertise=", "-http-addr="), "");
 }
 
