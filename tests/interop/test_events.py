@@ -179,7 +179,7 @@ def expect(asker, wanted, what, **body):
 
 
 ASKED = {
-    "event": ["event", "deploy", "v2"],
+    "event": ["event", "-coalesce", "deploy", "v2"],
     "event-alone": ["event", "-coalesce=false", "deploy"],
     "event-too-long": ["event", "long", "x" * 600],
     "event-too-long-encoded": ["event", "long", "x" * 490],

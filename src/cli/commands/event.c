@@ -6,9 +6,8 @@ struct options {
 };
 
 static const struct br_flag flags[] = {
-    {"coalesce", BR_FLAG_SWITCH, offsetof(struct options, coalesce), NULL, "true",
-     "If several events of this name come within a short time, deliver only the last one. Default: "
-     "true. Use -coalesce=false to deliver all."},
+    {"coalesce", BR_FLAG_SWITCH, offsetof(struct options, coalesce), NULL, NULL,
+     "If several events of this name come within a short time, deliver only the last one. Serf does that by default."},
 };
 
 static int send_event(struct br_cli *cli)

@@ -33,7 +33,7 @@ static void test_every_command_prints_its_shape(void **state)
          "rpc-cli-event",
          "{\n  \"event\": \"deploy\",\n  \"coalesce\": true\n}\n",
          0,
-         {"deploy", "abc"}},
+         {"-coalesce", "deploy", "abc"}},
         {&br_command_join, "rpc-cli-join", "{\n  \"contacted\": 2\n}\n", 0, {"127.0.1.2", "127.0.1.3:7946"}},
         {&br_command_leave, "rpc-cli-leave", "{\n  \"left\": true\n}\n", 0, {NULL}},
         {&br_command_tags,
