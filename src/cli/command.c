@@ -125,17 +125,6 @@ static int take_late_flags(struct br_cli *cli, const struct br_flags_syntax *syn
     return code;
 }
 
-/* Serf silently ignores the flag in "leave now -rpc-addr=X", and stops the wrong agent. We at least warn. */
-static void find_late_flag(struct br_cli *cli, const struct br_flags_syntax *syntax)
-{
-    for (int i = 0; i < cli->word_count && cli->late_flag == NULL; i++)
-        if (br_flags_has(syntax, cli->words[i]))
-            cli->late_flag = cli->words[i];
-    if (cli->late_flag != NULL && !(cli->command->traits & BR_COMMAND_DATA))
-        (void)fprintf(stderr, "%s: %s is not read as a flag, because it follows \"%s\": write flags first.\n",
-                      syntax->command, cli->late_flag, cli->words[0]);
-}
-
 /* Removes the first word and returns the subcommand that it names. Otherwise prints the error and returns NULL. */
 static const struct br_subcommand *take_subcommand(struct br_cli *cli)
 {
@@ -170,8 +159,9 @@ static int check_and_run(struct br_cli *cli, const struct br_subcommand *subcomm
         return br_cli_error(cli, "Invalid output format \"%s\": write text or json", cli->format);
     if (arity.too_few != NULL && cli->word_count < arity.min)
         return br_cli_usage_error(cli, arity.too_few);
-    if (arity.too_many != NULL && cli->word_count > arity.max)
-        return br_cli_usage_error(cli, arity.too_many);
+    if (cli->word_count > arity.max && (arity.too_many != NULL || arity.min == 0))
+        return br_cli_usage_error(
+            cli, arity.too_many != NULL ? arity.too_many : "Too many command line arguments: it takes only flags.");
     char why[BR_WHY_MAX];
     if (cli->command->traits & BR_COMMAND_RPC && br_login_prepare(&cli->login, why) != 0)
         return br_cli_error(cli, "Error reading the token: %s", why);
@@ -182,7 +172,7 @@ static int check_and_run(struct br_cli *cli, const struct br_subcommand *subcomm
 static int parse_and_run(struct br_cli *cli, const struct br_flags_syntax *syntax)
 {
     const struct br_subcommand *subcommand = NULL;
-    char **start = cli->words;
+    char **start = cli->words, why[BR_WHY_MAX];
     int code = take_flags(cli, syntax);
     bool flags_ended = cli->words > start && strcmp(cli->words[-1], "--") == 0;
     if (code == CONTINUE && cli->command->subcommands != NULL && cli->word_count > 0) {
@@ -195,8 +185,10 @@ static int parse_and_run(struct br_cli *cli, const struct br_flags_syntax *synta
         code = take_late_flags(cli, syntax);
     if (code != CONTINUE)
         return code;
-    if (!flags_ended && !has_late_flags)
-        find_late_flag(cli, syntax);
+    /* Serf silently ignores the flag in "leave now -rpc-addr=X", and stops the wrong agent. */
+    bool may_look_like_flags = flags_ended || has_late_flags || cli->command->traits & BR_COMMAND_RUNS_WORDS;
+    if (!may_look_like_flags && br_flags_find_late(syntax, cli->word_count, cli->words, why))
+        return br_cli_usage_error(cli, why);
     return check_and_run(cli, subcommand);
 }
 

@@ -33,7 +33,6 @@ struct br_cli {
     const void *options;
     char **words; /* the arguments behind the flags */
     int word_count;
-    const char *late_flag; /* the first of `words` that looks like a flag, or NULL */
 
     struct br_session session;
     bruit_time deadline;    /* for connecting and for all replies; at first BRUIT_NEVER */
@@ -55,13 +54,20 @@ enum br_command_trait {
     BR_COMMAND_CLUSTER = 16,      /* its success suggests that other members took part */
     BR_COMMAND_LATE_FLAGS = 32,   /* flags may also follow its words */
     BR_COMMAND_NO_FORMAT = 64,    /* with BR_COMMAND_RPC: has no -format, since it prints no result of its own */
+    BR_COMMAND_RUNS_WORDS = 128,  /* its words are the command line of another program, with that one's flags */
 };
 
-/* The allowed number of words, with the message for each limit. A limit without a message is not checked. */
+/*
+ * The allowed number of words, with the message for each limit. A command that sets nothing takes no word. One that
+ * needs words has no maximum unless it sets `too_many`.
+ */
 struct br_arity {
     int min, max;
     const char *too_few, *too_many;
 };
+
+/* For a command that counts its words itself, or uses any number of them. */
+#define BR_ANY_WORDS {.max = INT32_MAX}
 
 /* A first word that selects what a command does. The command's flags may stand before and behind it. */
 struct br_subcommand {

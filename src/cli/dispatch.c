@@ -118,7 +118,7 @@ static bool has_flag(int argc, char **argv, const char *spellings)
     return false;
 }
 
-/* Handles -version and -help, which count anywhere on the line, or runs the named command. Returns the exit code. */
+/* Handles -version and -help, which may also follow a command, or runs the named command. Returns the exit code. */
 static int dispatch_command(int argc, char **argv)
 {
     const struct br_command *command = NULL;
@@ -137,7 +137,8 @@ static int dispatch_command(int argc, char **argv)
     }
     /* For a data command, "-v" may be a value. bruit-sim has its own help and version. */
     bool owns_words = command != NULL && (command->traits & BR_COMMAND_DATA || command == &br_command_sim);
-    if (has_flag(owns_words ? at : argc, argv, "-v|-version|--version"))
+    /* Beside other words, -v would print the version in place of the command's work, and succeed. */
+    if (has_flag(owns_words || (command != NULL && argc > at + 1) ? at : argc, argv, "-v|-version|--version"))
         return br_command_run(&br_command_version, 0, argv + argc);
     wants_help |= has_flag(owns_words ? at : argc, argv, "-h|-help|--help");
     if (wants_help && (command != NULL || at == argc)) {

@@ -101,9 +101,6 @@ int br_cli_usage_error(struct br_cli *cli, const char *message)
     struct br_blob text = BR_BLOB_EMPTY;
     BR_ASSERT(paragraph_end != NULL);
     br_blob_text(&text, message);
-    if (is_data && cli->late_flag != NULL)
-        br_blob_printf(&text, "%s%s stands too late: flags come before all other words, \"--\" before what is none.",
-                       text.size > 0 ? " " : "", cli->late_flag);
     if (cli->is_json) {
         br_blob_add(&text, br_bytes(usage, text.size > 0 ? 0 : strcspn(usage, "\n")));
     } else if (is_data) {

@@ -258,12 +258,21 @@ static const struct br_flag *find_flag(const struct br_flags_syntax *syntax, con
     return NULL;
 }
 
-bool br_flags_has(const struct br_flags_syntax *syntax, const char *word)
+bool br_flags_find_late(const struct br_flags_syntax *syntax, int count, char *const *words, char why[BR_WHY_MAX])
 {
-    char name[NAME_SIZE_MAX] = "";
-    if (is_flag(word))
-        (void)split_flag(word, name);
-    return br_word_is_one_of(name, "h|help") || find_flag(syntax, name) != NULL;
+    char name[NAME_SIZE_MAX];
+    for (int i = 0; i < count; i++) {
+        if (!is_flag(words[i]))
+            continue;
+        (void)split_flag(words[i], name);
+        if (strcmp(name, "help") != 0 && find_flag(syntax, name) == NULL)
+            continue;
+        (void)snprintf(why, BR_WHY_MAX,
+                       "%.100s stands too late: flags come before all other words, \"--\" before what is none.",
+                       words[i]);
+        return true;
+    }
+    return false;
 }
 
 /* Says that there is no such flag, and suggests the nearest one. */

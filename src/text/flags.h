@@ -92,8 +92,11 @@ void br_flags_defaults(const struct br_flag *flags, size_t count, void *target);
 enum br_flags_result br_flags_parse(const struct br_flags_syntax *syntax, void *target, int argc, char **argv,
                                     int *rest, char why[BR_WHY_MAX]);
 
-/* Whether `word` looks like one of the flags or like -help, with or without a value. */
-bool br_flags_has(const struct br_flags_syntax *syntax, const char *word);
+/*
+ * Whether one of the `words` behind the flags is one of the flags or -help, with or without a value. `why` then says
+ * what to do. Other words with a dash, such as -5 or -h, may be data.
+ */
+bool br_flags_find_late(const struct br_flags_syntax *syntax, int count, char *const *words, char why[BR_WHY_MAX]);
 
 /* Appends the lines that explain each flag. */
 void br_flags_describe(const struct br_flags_syntax *syntax, struct br_blob *out);

@@ -31,7 +31,6 @@ NOBODY_THERE = {
     "rtt-of-nothing": ["rtt"], "rtt-of-three": ["rtt", "a", "b", "c"], "bad-tag-to-set": ["tags", "-set=x"],
     "bad-level": ["monitor", "-log-level=loud"], "bad-format": ["query", "-format=xml", "x"],
     "members-bad-format": ["members", "-format=xml"], "info-bad-format": ["info", "-format=xml"],
-    "members-words": ["members", "too", "many"], "leave-words": ["leave", "too", "many"],
     "role": ["members", "-role=web"], "two-keys": ["keys", "-list", "-use=x"],
     "bad-tag": ["members", "-tag=x"], "query-bad-tag": ["query", "-tag=x", "-relay-factor=300", "y"],
     "relay-too-high": ["query", "-relay-factor=256", "x"], "relay-too-low": ["query", "-relay-factor=-1", "x"],
@@ -74,19 +73,22 @@ def test_commands_without_an_agent_say_the_same(lab):
     step("%d comparisons" % (len(NOBODY_THERE) + len(ADDRESSES) + 1))
 
 
-# Who: somebody writes "leave now -rpc-addr=X", and Serf ends the agent of this host, not X. So does bruit, but it says
-# on stderr that the flag was not read. Behind "--" the word is meant so.
-@interop()
-def test_a_flag_behind_other_words_is_told(lab):
-    late = "-rpc-auth=x"
-    for command in ("leave", "event"):
-        here = [command, "-rpc-addr=" + NOBODY]
-        real, ours = (run(lab, program, [*here, "now", late]) for program in ("real", "ours"))
-        warning = 'bruit %s: -rpc-auth=x is not read as a flag, because it follows "now": write flags first.\n'
-        if ours != (*real[:2], warning % command):
-            raise Failure("%s: %r and %r" % (command, real, ours))
-        if run(lab, "ours", [*here, "--", "now", late])[2] != "":
-            raise Failure("%s warns of a word behind --" % command)
+# Who: somebody writes "leave now -rpc-addr=X", and Serf ends the agent of this host, not X. bruit refuses that before
+# it connects, as it does each word that it would not use. Behind "--" the word is meant so.
+@interop(ours_only=True, needs_serf=False)
+def test_a_word_that_would_be_dropped_is_refused(lab):
+    def expect(says, command, *words):
+        has_rpc = command not in ("keygen", "man", "version")
+        code, out, err = run(lab, "ours", [*command.split(), *["-rpc-addr=" + NOBODY] * has_rpc, *words])
+        if code != 1 or says not in out + err:
+            raise Failure("%s %s: %r" % (command, words, (code, out[:200], err[:200])))
+    for command in "info keygen keys leave man members monitor reachability tags version".split():
+        expect("Too many command line arguments", command, "b")
+    for command in ("leave", "event", "join", "query", "rtt", "kv put", "heartbeat set", "service register"):
+        expect("-rpc-auth=x stands too late", command, "now", "-rpc-auth=x")
+    expect("not defined: -v", "tags", "-set=a=b", "-v")
+    expect("Error connecting", "event", "--", "now", "-rpc-auth=x")
+    expect("Error connecting", "kv put", "n", "-5")
 
 
 def both(lab, case, words, code, says="", environment=None):
@@ -139,7 +141,7 @@ def test_program_itself_ends_as_serf_does(lab):
         commands = set(re.findall(r"^    ([a-z-]+)", real[2], re.MULTILINE))
         if real[:2] != ours[:2] or not commands or not commands <= set(re.findall(r"^    ([a-z-]+)", ours[2], re.M)):
             raise Failure("%s: %r and %r" % (words, real, ours))
-    for words in (["version"], ["-v"], ["--version"], ["members", "-v"], ["version", "more"]):
+    for words in (["version"], ["-v"], ["--version"], ["members", "-v"]):
         both_versions = [run(lab, program, words) for program in ("real", "ours")]
         lines = [(code, re.sub("This static build.*\n", "", out).split("\n")[1:], err)
                  for code, out, err in both_versions]
@@ -234,7 +236,7 @@ def test_questions_are_answered_alike_by_all_four_pairs(lab):
     step("%d refusals" % len(REFUSED))
     compare(pairs, "info", ["info"], 0, no_figures, "encrypted = true")
     compare(pairs, "info as JSON", ["info", "-format", "json"], 0, no_figures, '"encrypted": "true"')
-    compare(pairs, "event", ["event", "deploy", "v2"], 0, says="Coalescing enabled: true")
+    compare(pairs, "event", ["event", "-coalesce", "deploy", "v2"], 0, says="Coalescing enabled: true")
     compare(pairs, "event alone", ["event", "-coalesce=false", "deploy"], 0, says="Coalescing enabled: false")
     until(lambda: all(knows_distance(pair.agent, name) for pair in pairs for name in ("real-1", "ours-1", "real-2")),
           30, "the agents have probed those whose distance is asked for")

@@ -152,6 +152,7 @@ const struct br_command br_command_force_leave = {
              "  on stderr, and the exit code stays 0.\n",
     .example = "bruit force-leave web-3",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_LATE_FLAGS,
+    .arity = BR_ANY_WORDS,
     BR_COMMAND_FLAGS(flags),
     .completes = "member",
     .failure = "Error force leaving",

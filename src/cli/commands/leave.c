@@ -17,6 +17,9 @@ const struct br_command br_command_leave = {
              "  Makes a running agent leave its cluster gracefully and stop.\n",
     .example = "bruit leave",
     .traits = BR_COMMAND_RPC,
+    .arity = {.too_many =
+                  "Too many command line arguments: \"bruit leave\" ends the agent that it asks. Run it on that "
+                  "member's host, or remove a failed member with \"bruit force-leave NAME\"."},
     .failure = "Error leaving",
     .run = leave_cluster,
 };

@@ -126,8 +126,6 @@ static int show_owners(struct br_cli *cli)
         return br_cli_usage_error(cli, "Too many command line arguments: -share takes no keys.");
     if (!options->share && count == 0)
         return br_cli_usage_error(cli, "At least one key must be specified, or -share.");
-    if (cli->late_flag != NULL)
-        return br_cli_usage_error(cli, "");
     if (options->count < 1 || options->count > BRUIT_OWNERS_MAX)
         return br_cli_error(cli, "Invalid number of owners: write -n=1 to -n=%d", BRUIT_OWNERS_MAX);
     if (options->share)
@@ -150,6 +148,7 @@ const struct br_command br_command_owner = {
              "  possible. Needs a bruit agent.\n",
     .example = "bruit owner -n=2 user:42",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
+    .arity = BR_ANY_WORDS,
     BR_COMMAND_FLAGS(flags),
     .failure = "Error asking for owners",
     .run = show_owners,

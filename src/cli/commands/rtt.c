@@ -61,6 +61,7 @@ const struct br_command br_command_rtt = {
              "  member is the asked agent.\n",
     .example = "bruit rtt web-1 web-2",
     .traits = BR_COMMAND_RPC,
+    .arity = BR_ANY_WORDS,
     .completes = "member",
     .failure = "Error querying agent",
     .run = estimate_rtt,

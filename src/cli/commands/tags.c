@@ -39,6 +39,7 @@ const struct br_command br_command_tags = {
              "  Changes the tags of a running agent.\n",
     .example = "bruit tags -set role=web -delete canary",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER,
+    .arity = {.too_many = "Too many command line arguments: repeat -set or -delete for each tag."},
     BR_COMMAND_FLAGS(flags),
     .failure = "Error setting tags",
     .run = change_tags,

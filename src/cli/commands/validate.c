@@ -27,8 +27,6 @@ static int validate_files(struct br_cli *cli)
     char why[BR_WHY_MAX] = "out of memory";
     bool is_valid = true;
     BR_ASSERT(cli->word_count > 0);
-    if (cli->late_flag != NULL)
-        return br_cli_usage_error(cli, "");
     for (int i = 0; i < cli->word_count; i++)
         is_valid &= br_values_add(&options.config_paths, cli->words[i]);
     br_json_array(&cli->json, "warnings");

@@ -247,15 +247,21 @@ static int run_consul_command(const struct consul_command *command, int argc, ch
             flags[count++] = consul_flags[i];
     (void)snprintf(name, sizeof name, "consul %s", command->name);
     br_flags_defaults(consul_flags, CONSUL_FLAG_COUNT, &call);
-    enum br_flags_result result = br_flags_read(flags, count, &call, name, argc, argv, &rest, call.why);
+    struct br_flags_syntax syntax = {flags, count, name, BR_FLAGS_GO};
+    enum br_flags_result result = br_flags_parse(&syntax, &call, argc, argv, &rest, call.why);
     call.words = argv + rest;
     call.word_count = argc - rest;
+    /* The words of "watch" are the command line of another program. */
+    bool may_look_like_flags = command->run == br_invoke_watch || (rest > 0 && strcmp(argv[rest - 1], "--") == 0);
     if (result == BR_FLAGS_HELP) {
         br_blob_printf(&help, "Usage: %s [options] %s\n\n  %s.\n%s", name, command->arguments, command->synopsis,
                        count > 0 ? "\nOptions:\n\n" : "");
         br_flags_help(flags, count, &help);
         br_blob_flush(&help, stdout);
     } else if (result != BR_FLAGS_OK) {
+        code = br_invocation_fail("%s", call.why);
+    } else if (call.word_count <= command->words_max && !may_look_like_flags &&
+               br_flags_find_late(&syntax, call.word_count, call.words, call.why)) {
         code = br_invocation_fail("%s", call.why);
     } else if (call.word_count > command->words_max) {
         code = br_invocation_fail("Too many arguments (expected %d, got %d): write flags before other words",

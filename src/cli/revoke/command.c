@@ -261,6 +261,7 @@ const struct br_command br_command_revoke = {
              "  The revocation record is added to revocations.pem beside the signer's key.\n",
     .example = "bruit revoke -cert=web-3.pem web-3",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    .arity = BR_ANY_WORDS,
     BR_COMMAND_FLAGS(flags),
     .completes = "member",
     .failure = "Error asking the agent",

@@ -72,7 +72,7 @@ static int register_services(struct br_cli *cli)
     json_t *set = NULL;
     if (read_process_flags(&service, options, path, why) != 0)
         return br_cli_error(cli, "%s", why);
-    if (cli->word_count == 0 ? service.name == NULL : br_cli_has_service_flags(&service) || cli->late_flag != NULL)
+    if (cli->word_count == 0 ? service.name == NULL : br_cli_has_service_flags(&service))
         return br_cli_usage_error(cli, "Give either files, or flags such as -name=web -port=8080.");
     int error = cli->word_count == 0 ? br_cli_read_service_flags(&set, &service, why) : 0;
     for (int i = 0; i < cli->word_count && error == 0; i++)
@@ -109,6 +109,7 @@ const struct br_command br_command_service_register = {
              "  The registration survives a restart if the agent has -data-dir.\n",
     .example = "bruit service register -name=web -port=8080 -http=http://localhost:8080/",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
+    .arity = BR_ANY_WORDS,
     BR_COMMAND_FLAGS(flags),
     .completes = "path",
     .failure = "Error registering",

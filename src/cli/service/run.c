@@ -567,7 +567,7 @@ const struct br_command br_command_service_run = {
              "  A token from a file is not passed to the command, and is read again when the\n"
              "  agent drops it.\n",
     .example = "bruit service run -name=files -port=8000 -- python3 -m http.server 8000",
-    .traits = BR_COMMAND_RPC | BR_COMMAND_NO_FORMAT | BR_COMMAND_DATA,
+    .traits = BR_COMMAND_RPC | BR_COMMAND_NO_FORMAT | BR_COMMAND_DATA | BR_COMMAND_RUNS_WORDS,
     BR_COMMAND_FLAGS(flags),
     .arity = {.min = 1, .too_few = "The command is missing: write it behind --."},
     .completes = "path",

@@ -65,6 +65,7 @@ const struct br_command br_command_token_hash = {
              "  token, as from \"bruit keygen\": a password can be guessed from its hash.\n",
     .example = EXAMPLE,
     .traits = BR_COMMAND_FORMAT | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    .arity = BR_ANY_WORDS,
     .completes = "read|write",
     .run = run_token_hash,
 };
