@@ -177,6 +177,7 @@ spec:
             - -http-token-file=/etc/bruit-tokens/tokens
             - -dns-addr=0.0.0.0:8600
           env:
+            - {name: TMPDIR, value: /data}
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}

@@ -175,6 +175,7 @@ spec:
             - -http-token-file=/etc/bruit-tokens/tokens
             - -dns-addr=0.0.0.0:8600
           env:
+            - {name: TMPDIR, value: /data}
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}

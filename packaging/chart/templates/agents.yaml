@@ -174,6 +174,10 @@ spec:
             {{- include "bruit.tlsArguments" . | trim | nindent 12 }}
             {{- end }}
           env:
+            {{- /* "bruit restore -" would otherwise keep its input in memory, within the agent's limit. */}}
+            {{- if not (contains "\"name\":\"TMPDIR\"" (toJson .Values.extraEnv)) }}
+            - {name: TMPDIR, value: /data}
+            {{- end }}
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             {{- if $hasHostPath }}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
