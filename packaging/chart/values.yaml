@@ -66,7 +66,7 @@ zoneLabel: ""
 
 # Keys of docs/reference/options.md. A change rolls the pods.
 # Quote a text that looks like a number or a switch, as in tags: {version: "1.0", canary: "no"}. Without quotes, YAML
-# makes 1 of 1.0, 8 of 010, and false of no or off, and the chart cannot tell.
+# makes 1 of 1.0, 8 of 010, and false of no or off, so the chart refuses such a tag.
 settings:
   # The services of an agent keep their state for this long while its pod is replaced.
   service_grace: 2m

@@ -12,7 +12,7 @@ CONVERTED = {
     "kv_memory: 256Mi": "256MiB",
     "kv_memory: 268435456": "268435456",
     "topic_memory: 1.5Gi": "1.5GiB",
-    "service: {name: a, id: 1, Tags: [1]}": {"name": "a", "id": "1", "Tags": ["1"]},
+    "service: {name: a, id: 1, Tags: ['1']}": {"name": "a", "id": "1", "Tags": ["1"]},
     "watch: off": "off",
     "Watch: on": "on",
     "tls_mode: off": "off",
@@ -21,9 +21,9 @@ CONVERTED = {
     "packet_size: '1280'": 1280,
     "start_empty: 'true'": True,
     "http_allow_hosts: [1, a]": ["1", "a"],
-    "tags: {spot: true, build: 20270102, text: 'a\"<b'}": {"spot": "true", "build": "20270102", "text": 'a"<b'},
+    "tags: {spot: 'true', build: '20270102', text: 'a\"<b'}": {"spot": "true", "build": "20270102", "text": 'a"<b'},
     "dns_config: {service_ttl: {'*': 0}, soa: {min_ttl: '5'}}": {"service_ttl": {"*": "0"}, "soa": {"min_ttl": 5}},
-    "services: [{name: web, port: 80, tags: [1], meta: {v: 2}}]":
+    "services: [{name: web, port: 80, tags: ['1'], meta: {v: '2'}}]":
         [{"name": "web", "port": 80, "tags": ["1"], "meta": {"v": "2"}}],
 }
 REFUSED: list[dict[str, Any]] = [

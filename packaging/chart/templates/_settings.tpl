@@ -15,6 +15,14 @@ the type that the agent wants, and refuse here what would otherwise keep every p
 {{- if kindIs "string" $value }}{{ $value }}{{ else }}{{ toJson $value }}{{ end }}
 {{- end }}
 
+{{/* The same for a tag or metadata. Any text is valid there, so nobody would notice what YAML has made of it. */}}
+{{- define "bruit.tagText" }}
+{{- if not (kindIs "string" (last .)) }}
+{{- fail (printf "settings.%s is %s, which is no text: put it in quotes, or use --set-string, because YAML makes 1 of 1.0 and false of no" (first .) (toJson (last .))) }}
+{{- end }}
+{{- last . }}
+{{- end }}
+
 {{/* Converts the map .in in place. .prefix precedes its keys in .types, which has setting-types.yaml. */}}
 {{- define "bruit.convertSettings" }}
 {{- range $key, $value := .in }}
@@ -43,17 +51,23 @@ the type that the agent wants, and refuse here what would otherwise keep every p
   {{- else if eq $kind "group" }}
     {{- include "bruit.convertSettings" (dict "in" $value "prefix" (print $name ".") "types" $.types) }}
   {{- else }}
-    {{- $itemKind := ternary "duration" "text" (eq $name "dns_config.service_ttl") }}
     {{- range $item, $given := $value }}
-      {{- if not (kindIs "invalid" $given) }}
-        {{- include "bruit.convertSetting" (dict "in" $value "key" $item "name" (print $name "." $item) "kind" $itemKind "types" $.types) }}
+      {{- $itemName := print $name "." $item }}
+      {{- if kindIs "invalid" $given }}
+      {{- else if eq $name "dns_config.service_ttl" }}
+        {{- include "bruit.convertSetting" (dict "in" $value "key" $item "name" $itemName "kind" "duration" "types" $.types) }}
+      {{- else }}
+        {{- $text := include "bruit.tagText" (list $itemName $given) }}
+        {{- if and (eq $itemName "tags.weight") (or (not (regexMatch "^[0-9]+$" $text)) (gt (float64 $text) 65535.0)) }}
+          {{- fail (printf "settings.tags.weight is %q: write a whole number from 0 to 65535, in quotes" $text) }}
+        {{- end }}
       {{- end }}
     {{- end }}
   {{- end }}
 {{- end }}
 {{- end }}
 
-{{/* Makes texts of the names, tags, arguments and metadata of services and checks, in place. The agent checks the rest. */}}
+{{/* Makes texts of the names and arguments of services and checks, in place, and checks their tags and metadata. The agent checks the rest. */}}
 {{- define "bruit.convertDefinitions" }}
 {{- range $key, $value := . }}
   {{- $field := toString $key | lower }}
@@ -61,11 +75,11 @@ the type that the agent wants, and refuse here what would otherwise keep every p
     {{- $_ := set $ $key (include "bruit.settingText" (list $key $value)) }}
   {{- else if and (kindIs "slice" $value) (has $field (list "tags" "args")) }}
     {{- $items := list }}
-    {{- range $value }}{{ $items = append $items (include "bruit.settingText" (list $key .)) }}{{ end }}
+    {{- range $value }}{{ $items = append $items (include (ternary "bruit.tagText" "bruit.settingText" (eq $field "tags")) (list $key .)) }}{{ end }}
     {{- $_ := set $ $key $items }}
   {{- else if and (kindIs "map" $value) (eq $field "meta") }}
     {{- range $item, $given := $value }}
-      {{- if not (kindIs "invalid" $given) }}{{ $_ := set $value $item (include "bruit.settingText" (list $key $given)) }}{{ end }}
+      {{- if not (kindIs "invalid" $given) }}{{ $_ := set $value $item (include "bruit.tagText" (list (print $key "." $item) $given)) }}{{ end }}
     {{- end }}
   {{- else if or (kindIs "map" $value) (kindIs "slice" $value) }}
     {{- include "bruit.convertDefinitions" $value }}
