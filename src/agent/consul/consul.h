@@ -48,7 +48,7 @@ struct br_consul {
 /* ------------------------------------------------------------------ params.c */
 
 /* Those that return a bool have written the error when they return false. */
-bool br_consul_check_scope(struct br_http_request *request); /* ?dc, ?ns and ?partition */
+bool br_consul_check_scope(struct br_http_request *request); /* see agent/http/scope.h */
 bool br_consul_read_wait(struct br_http_request *request, bruit_time *out);
 bool br_consul_read_flag(struct br_http_request *request, const char *name, bool *out); /* `?x` is true */
 bool br_consul_begin_filter(struct br_http_request *request, const struct br_field *schema, struct br_filter **out);

@@ -1,7 +1,7 @@
 /* The query parameters that many of Consul's endpoints share. Errors begin with Consul's words. */
 #include "agent/consul/consul.h"
 
-#include <strings.h>
+#include "agent/http/scope.h"
 
 /* The value of a parameter, or NULL if it is absent or empty. */
 static const char *nonempty_param(const struct br_http_request *request, const char *name)
@@ -12,16 +12,7 @@ static const char *nonempty_param(const struct br_http_request *request, const c
 
 bool br_consul_check_scope(struct br_http_request *request)
 {
-    const char *datacenter = nonempty_param(request, "dc");
-    if (nonempty_param(request, "ns") != NULL)
-        br_http_fail(request, 400, "Invalid query parameter: \"ns\" - bruit has no namespaces");
-    else if (nonempty_param(request, "partition") != NULL)
-        br_http_fail(request, 400, "Invalid query parameter: \"partition\" - bruit has no partitions");
-    else if (datacenter != NULL && strcasecmp(datacenter, request->agent->options.datacenter) != 0)
-        br_http_fail(request, 500, "No path to datacenter");
-    else
-        return true;
-    return false;
+    return br_http_check_scope(request);
 }
 
 bool br_consul_read_wait(struct br_http_request *request, bruit_time *out)

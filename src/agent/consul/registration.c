@@ -6,6 +6,7 @@
 #include "agent/consul/registration.h"
 
 #include "agent/access/rights.h"
+#include "agent/common/scope.h"
 #include "agent/common/text.h"
 #include "agent/service/local.h"
 #include "base/check.h"
@@ -350,6 +351,26 @@ static void plan_removal(struct br_registration *plan, json_t *body)
         plan_delete(plan, path.service, path.check);
 }
 
+/* A body that is meant for another namespace, partition or peer must not change the node of the same name here. */
+static void refuse_other_scope(struct br_registration *plan, json_t *object)
+{
+    if (!br_is_default_scope(text_of(plan, object, "Namespace", BRUIT_NAME_MAX)) ||
+        !br_is_default_scope(text_of(plan, object, "Partition", BRUIT_NAME_MAX)))
+        br_schema_fail(&plan->reader, "bruit has no namespaces or partitions: leave Namespace and Partition out");
+    if (text_of(plan, object, "PeerName", BRUIT_NAME_MAX)[0] != 0)
+        br_schema_fail(&plan->reader, "bruit has no peers: leave PeerName out");
+}
+
+static void refuse_other_scopes(struct br_registration *plan, json_t *body)
+{
+    json_t *checks = field_of(body, "Checks");
+    refuse_other_scope(plan, body);
+    refuse_other_scope(plan, field_of(body, "Service"));
+    refuse_other_scope(plan, field_of(body, "Check"));
+    for (size_t i = 0; i < json_array_size(checks); i++)
+        refuse_other_scope(plan, json_array_get(checks, i));
+}
+
 static bool has_node(const struct br_registration *plan)
 {
     struct br_external_space space;
@@ -368,6 +389,7 @@ int br_registration_plan(struct br_registration *plan, const struct bruit_engine
     plan->datacenter = text_of(plan, plan->file.root, "Datacenter", BRUIT_NAME_MAX);
     if (plan->node[0] == 0)
         br_schema_fail(&plan->reader, "Must provide node");
+    refuse_other_scopes(plan, plan->file.root);
     bool has_room_for_maker = strlen(BR_EXTERNAL_KEY(plan->node, "", BR_EXTERNAL_MAKER)) <= BRUIT_KV_KEY_MAX;
     if (plan->reader.error == 0 && !is_removal && !has_node(plan) && has_room_for_maker)
         plan_maker(plan, token, plan->file.root);

@@ -1,6 +1,7 @@
 /* What happens between the headers of a request and its handler: routing, rights and limits. */
 #include "agent/http/connection.h"
 
+#include "agent/http/scope.h"
 #include "agent/http/target.h"
 #include "codec/addr.h"
 
@@ -311,6 +312,8 @@ bool br_http_admit(struct br_http_connection *connection, const char *method, co
                      "Invalid URL path: this agent has no such endpoint; those of the API begin with /v1/");
     } else if (request->route == NULL) {
         answer_with_methods(request, method, methods);
+    } else if (request->method != BR_HTTP_GET && request->method != BR_HTTP_HEAD) {
+        return br_http_check_scope(request); /* here, so that no route that writes can forget it */
     } else {
         return attempt.right != BR_BROWSE_KEYS || admit_list(connection, &attempt);
     }

@@ -1,6 +1,7 @@
 /* Requests to an agent's HTTP API, with the address, token and certificates of Consul's flags and variables. */
 #include "cli/consul/invocation.h"
 
+#include "agent/common/scope.h"
 #include "agent/check/curl.h"
 #include "agent/config/network.h"
 #include "agent/dropin/watch_config.h"
@@ -22,12 +23,22 @@
 #define REFUSAL_PAUSE (100 * BRUIT_MILLISECOND)
 #define REFUSAL_PATIENCE (60 * BRUIT_SECOND)
 
+/* The agent refuses the parameter, so a command that is meant for another namespace or partition changes nothing. */
+static void add_scope(struct br_invocation *call, const char *key, const char *variable)
+{
+    const char *name = getenv(variable);
+    if (!br_is_default_scope(name))
+        br_invocation_param(call, key, name);
+}
+
 void br_invocation_begin(struct br_invocation *call, const char *path, const char *name)
 {
     call->target.size = 0;
     br_blob_printf(&call->target, "/v1/%s", path);
     br_url_add_escaped(&call->target, name);
     br_invocation_param(call, "dc", call->datacenter);
+    add_scope(call, "ns", "CONSUL_NAMESPACE");
+    add_scope(call, "partition", "CONSUL_PARTITION");
     br_invocation_param(call, "stale", call->stale ? "true" : "");
 }
 
