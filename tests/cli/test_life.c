@@ -592,11 +592,8 @@ static void test_hangup_does_not_end_a_leave(void **state)
     br_session_close(&session);
 }
 
-/*
- * Tags set over RPC are there at once, too large ones are refused, and a hangup brings the configured ones
- * back.
- */
-static void test_tags_change_over_rpc_and_come_back_with_hangup(void **state)
+/* Tags set over RPC are there at once, and too large ones are refused. */
+static void test_tags_change_over_rpc(void **state)
 {
     struct br_session session;
     struct br_blob body = BR_BLOB_EMPTY;
@@ -626,16 +623,6 @@ static void test_tags_change_over_rpc_and_come_back_with_hangup(void **state)
     assert_int_equal(br_session_call(&session, "tags", br_blob_bytes(&body)), BRUIT_EREMOTE);
     assert_string_equal(session.why, "Encoded length of tags exceeds limit of 512 bytes");
     br_blob_release(&body);
-
-    (void)kill(process->pid, SIGHUP);
-    expect(process, "Reloading configuration");
-    /* Another thread reads the configuration, so the tags return a little later. */
-    time_t deadline = time(NULL) + 60;
-    do {
-        assert_true(time(NULL) < deadline);
-        assert_int_equal(br_session_call(&session, "members", br_bytes(NULL, 0)), 0);
-        assert_int_equal(br_session_read(&session, &answer), 0);
-    } while (!memmem(answer.data, answer.size, "\202\241a\2411\241b\2412", 9));
     br_session_close(&session);
     (void)kill(process->pid, SIGTERM);
     expect_end(process, 1);
@@ -725,7 +712,7 @@ int main(void)
         cmocka_unit_test(test_the_newcomer_that_loses_its_name_ends_with_1),
         cmocka_unit_test(test_second_leave_over_rpc_is_refused),
         cmocka_unit_test(test_hangup_does_not_end_a_leave),
-        cmocka_unit_test(test_tags_change_over_rpc_and_come_back_with_hangup),
+        cmocka_unit_test(test_tags_change_over_rpc),
         cmocka_unit_test(test_monitor_streams_old_and_new_lines_until_the_end),
     };
     return cmocka_run_group_tests(tests, share_clock, NULL);

@@ -161,8 +161,6 @@ def test_a_removed_file_is_a_change_and_tags_outlast_automatic_reloads(lab: Any)
     tokens.update(tokens="write new")
     becomes(lambda: node.get("agent/self?token=new").status, 200)
     assert "color=red" in lab.command("ours", "members", "-rpc-addr=" + node.rpc_text)[1]
-    lab.command("ours", "reload", "-rpc-addr=" + node.rpc_text)
-    assert "color=red" not in lab.command("ours", "members", "-rpc-addr=" + node.rpc_text)[1]
 
 
 @discovery()

@@ -3,6 +3,7 @@
 
 #include "agent/disk/saved.h"
 #include "agent/features/reload.h"
+#include "text/why.h"
 
 /* What a call waits for; its `id`. */
 enum { AWAITS_BROADCAST, AWAITS_DISK };
@@ -118,13 +119,45 @@ static int open_tags(struct br_agent *agent)
     return 0;
 }
 
+/* Applies to `set` what has changed from the configured tags `before` to those `after`. Returns 0 or BRUIT_EFULL. */
+static int apply_tag_changes(struct br_tag_set *set, struct bruit_bytes before, struct bruit_bytes after)
+{
+    struct br_serf_tags walk;
+    struct br_serf_tag tag;
+    struct bruit_bytes other;
+    int error = 0;
+    for (br_serf_tags_open(&walk, before); br_serf_tags_next(&walk, &tag);)
+        if (!br_serf_tags_find(after, tag.key, &other))
+            br_tag_set_remove(set, tag.key);
+    for (br_serf_tags_open(&walk, after); error == 0 && br_serf_tags_next(&walk, &tag);)
+        if (!br_serf_tags_find(before, tag.key, &other) || !br_bytes_equal(other, tag.value))
+            error = br_tag_set_put(set, tag.key, tag.value);
+    return error;
+}
+
+static int publish_configured_changes(struct br_agent *agent, const struct br_options *fresh, char why[BR_WHY_MAX])
+{
+    const struct tags *tags = br_feature_state(agent, &br_feature_tags);
+    struct bruit_bytes before = br_bytes(tags->configured, tags->configured_size);
+    struct bruit_bytes after = br_bytes(fresh->meta, fresh->meta_size);
+    struct br_tag_set set;
+    uint8_t meta[BRUIT_META_MAX];
+    size_t size = 0;
+    if (br_bytes_equal(before, after))
+        return 0;
+    br_tag_set_read(&set, br_agent_self(agent).meta);
+    if (apply_tag_changes(&set, before, after) != 0 ||
+        br_tag_set_encode(&set, (unsigned)fresh->protocol, meta, &size) != 0)
+        return br_why(why, BRUIT_ETOOBIG, BR_TAGS_TOO_LONG ", with those that \"bruit tags\" has set: delete some");
+    return bruit_set_meta(agent->engine, br_bytes(meta, size), br_agent_now(agent));
+}
+
 /*
- * Replaces our tags with those of the reloaded configuration, unless a tags file holds them. An automatic reload does
- * that only if they have changed there, so that a renewed certificate does not undo `bruit tags`.
+ * Takes over each tag that the configuration has changed, unless a tags file holds the tags. The others stay as
+ * `bruit tags` has left them, so that a reload for another purpose does not end the draining of a member.
  */
 static void reload_tags(struct br_agent *agent, struct br_options *fresh)
 {
-    const struct tags *tags = br_feature_state(agent, &br_feature_tags);
     char why[BR_WHY_MAX] = "";
     if (agent->options.tags_file != NULL) {
         BR_LOG(agent, INFO, "the tags stay as they are in %s", agent->options.tags_file);
@@ -132,12 +165,8 @@ static void reload_tags(struct br_agent *agent, struct br_options *fresh)
     }
     fresh->protocol = agent->options.protocol; /* it decides the encoding, and a reload cannot change it */
     int error = br_options_encode_tags(fresh, why);
-    struct bruit_bytes meta = br_bytes(fresh->meta, fresh->meta_size);
-    if (error == 0 && br_reload_is_automatic(agent) &&
-        br_bytes_equal(meta, br_bytes(tags->configured, tags->configured_size)))
-        return;
     if (error == 0)
-        error = bruit_set_meta(agent->engine, meta, br_agent_now(agent));
+        error = publish_configured_changes(agent, fresh, why);
     if (error == 0)
         keep_configured_tags(agent, fresh);
     if (error != 0)
