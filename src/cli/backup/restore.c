@@ -211,10 +211,22 @@ static void tell_caveat(struct restoring *r)
     br_json_string(&r->cli->json, "caveat", br_caveat_word(r->source.caveat));
 }
 
+/* The backup of a new or wrong cluster has no keys, and nobody means to delete all keys by restoring it. */
+static int refuse_empty_backup(struct restoring *r)
+{
+    if (r->backup.values > 0 || r->planned[CHANGE_DELETE] == 0)
+        return 0;
+    return br_why(r->source.why, BRUIT_EINVAL,
+                  "the backup has no keys, so its restore would only delete keys (%" PRIu64
+                  "): restore another file, or delete them with \"kv delete -recurse\"",
+                  r->planned[CHANGE_DELETE]);
+}
+
 /* Returns the exit code. */
 static int plan_and_restore(struct restoring *r)
 {
-    if (make_plan(r) != 0 || br_backup_growth_check(&r->growth, &r->source) != 0 || plan_revocations(r) != 0)
+    if (make_plan(r) != 0 || refuse_empty_backup(r) != 0 || br_backup_growth_check(&r->growth, &r->source) != 0 ||
+        plan_revocations(r) != 0)
         return br_cli_error(r->cli, "Nothing was changed: %s", r->source.why);
     tell_plan(r);
     if (r->options->dry_run) {

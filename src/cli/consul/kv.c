@@ -1,6 +1,7 @@
 /* consul kv: get, put, delete, export and import. */
 #include "cli/consul/invocation.h"
 
+#include "agent/common/scope.h"
 #include "agent/core/caveat.h"
 #include "agent/dropin/watch_config.h"
 #include "cli/clock.h"
@@ -203,6 +204,8 @@ int br_invoke_kv_delete(struct br_invocation *call)
     const char *key = key_argument(call);
     if (key[0] == 0 && !call->recurse)
         return br_invocation_fail(MISSING_KEY);
+    if (call->word_count == 0 || call->words[0][0] == 0) /* most likely a variable that the script has not set */
+        return br_invocation_fail(MISSING_KEY ": name a prefix, or write / to delete all keys");
     br_invocation_begin(call, "kv/", key);
     br_invocation_param(call, "recurse", call->recurse ? "true" : "");
     if (!add_conditions(call) ||
@@ -233,6 +236,9 @@ static bool read_import_entry(struct br_invocation *call, const json_t *entry)
         return br_why(call->why, BRUIT_EINVAL, "it has no \"key\"") == 0;
     if (strlen(json_string_value(key)) != json_string_length(key))
         return br_why(call->why, BRUIT_EINVAL, "its \"key\" has a zero byte: rename it") == 0;
+    if (!br_is_default_scope(br_schema_text(entry, import_field(entry, "namespace", "Namespace"))) ||
+        !br_is_default_scope(br_schema_text(entry, import_field(entry, "partition", "Partition"))))
+        return br_why(call->why, BRUIT_EINVAL, "bruit has no namespaces or partitions: remove that field") == 0;
     if (flags[strspn(flags, "0123456789")] != 0 ||
         json_is_real(json_object_get(entry, import_field(entry, "flags", "Flags"))))
         return br_why(call->why, BRUIT_EINVAL, "its \"flags\" are not written as a whole number") == 0;
