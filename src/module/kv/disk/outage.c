@@ -20,7 +20,7 @@
  * A disk may take the test operation and refuse the whole store. The interval then doubles up to so many times, to
  * 80 s. With more, an operator who has made room would wait too long.
  */
-#define DOUBLINGS_MAX 3
+#define RECOVERY_DOUBLINGS_MAX 3
 
 /* Bytes that recovery writes at a time. The rest of the queue is for new changes. */
 #define PORTION_SIZE (BRUIT_STORE_QUEUE_MAX / 4)
@@ -62,7 +62,7 @@ static void settle_ops(struct br_kv_disk *disk, uint64_t token)
 
 bruit_time br_kv_disk_test_interval(const struct br_kv_disk *disk)
 {
-    BR_ASSERT(disk->failed_recoveries <= DOUBLINGS_MAX + 1);
+    BR_ASSERT(disk->failed_recoveries <= RECOVERY_DOUBLINGS_MAX + 1);
     return TRY_EVERY << (disk->failed_recoveries > 0 ? disk->failed_recoveries - 1 : 0);
 }
 
@@ -71,7 +71,7 @@ static void count_failed_recovery(struct br_kv_disk *disk)
 {
     if (disk->state == BR_KV_DISK_WORKING && disk->stored >= disk->recovery_end)
         disk->failed_recoveries = 0;
-    else if (disk->state != BR_KV_DISK_FAILED && disk->failed_recoveries <= DOUBLINGS_MAX)
+    else if (disk->state != BR_KV_DISK_FAILED && disk->failed_recoveries <= RECOVERY_DOUBLINGS_MAX)
         disk->failed_recoveries++;
 }
 
