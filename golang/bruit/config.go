@@ -56,7 +56,11 @@ type Config struct {
 	Datacenter string         // members that were given different ones refuse each other; "": joins any
 	Keys       [][]byte       // of 16, 24 or 32 bytes; the first one encrypts. None: no encryption
 	TLS        *TLS           // our own certificate, which "bruit revoke" can revoke; nil: none
-	Networks   []netip.Prefix // admits only members and packets from these; none: from all
+	Networks   []netip.Prefix // admits only members from these; without Keys and TLS, they replace the private ranges
+
+	// Without Keys or required TLS, the member talks only with private addresses, and [Start] refuses to advertise a
+	// public one. OpenTo adds ranges, and so does the variable BRUIT_OPEN_TO. Whoever is in them can join.
+	OpenTo []netip.Prefix
 
 	Inbox      bool       // takes direct messages and requests, which the program must [Member.Receive]
 	Validators Validators // check the messages of topics
@@ -175,6 +179,11 @@ func (c *Config) complete() (err error) {
 	if err := c.limits().Check(); err != nil {
 		return err
 	}
+	for i, prefix := range c.OpenTo {
+		if !prefix.IsValid() {
+			return fail(ErrInvalid, "OpenTo[%d] is not a valid prefix", i)
+		}
+	}
 	for _, key := range c.Keys {
 		if err := checkKey(key); err != nil {
 			return err
@@ -184,6 +193,11 @@ func (c *Config) complete() (err error) {
 		c.Meta, err = encodeTags(c.Tags)
 	}
 	return err
+}
+
+// requiresTLS is also true without a mode, since the member then requires TLS or does not start.
+func (c *Config) requiresTLS() bool {
+	return c.TLS != nil && (c.TLS.Mode == 0 || c.TLS.Mode == TLSRequire)
 }
 
 func (c *Config) limits() core.Limits {

@@ -24,6 +24,7 @@ type Member struct {
 	bound      netip.AddrPort
 	advertised atomic.Value // netip.AddrPort
 	address    *core.AddressWatch
+	sources    core.Sources
 	isPlain    bool // Config.Memberlist
 	hasInbox   bool
 	eventSize  int
@@ -137,12 +138,12 @@ func (m *Member) open(ctx context.Context, config *Config, hasName bool) error {
 		m.name += "-" + strconv.Itoa(int(m.bound.Port()))
 		config.Name = m.name
 	}
-	wanted := advertise
-	if advertise, err = core.Advertise(m.bound, advertise, len(config.Keys) > 0); err != nil {
+	wanted, hasSecret := advertise, len(config.Keys) > 0 || config.requiresTLS()
+	if advertise, err = core.Advertise(m.bound, advertise, hasSecret); err != nil {
 		return err
 	}
 	m.advertised.Store(unmapped(advertise))
-	m.address = core.WatchAddress(m.bound, wanted, advertise, len(config.Keys) > 0)
+	m.address = core.WatchAddress(m.bound, wanted, advertise, hasSecret)
 	return m.openEngine(config, advertise)
 }
 
@@ -160,6 +161,9 @@ func (m *Member) openEngine(config *Config, advertise netip.AddrPort) error {
 		}
 	}
 	if m.engine, err = newEngine(settings, m.log, m.now()); err != nil {
+		return err
+	}
+	if err := m.sources.Limit(unsafe.Pointer(m.engine), config.OpenTo, config.requiresTLS()); err != nil {
 		return err
 	}
 	m.datagrams = newDatagrams(int(settings.packet_size_max))

@@ -156,6 +156,7 @@ func (m *Member) Close() {
 		m.workers.Wait()
 		m.closeDisk(m.ending.engine)
 		C.bruit_engine_free(m.ending.engine)
+		m.sources.Free()
 		if m.trust != nil {
 			m.trust.Free()
 		}

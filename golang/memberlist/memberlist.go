@@ -80,11 +80,16 @@ func (m *Memberlist) start() (err error) {
 	m.joins, m.pings = map[int32]chan error{}, map[uint16]chan struct{}{}
 	m.engine, err = engine.New(m.settings, engine.Hooks{
 		Trace: m.onTrace, Changed: m.onChanged, Conflict: m.onConflict, Admits: m.admits,
+		IsOwn:           new(ownAddresses).has,
 		WantsStreamPing: m.wantsStreamPing, AckPayload: m.ackPayload, Acked: m.onAck, Pong: m.onPong,
 		Message: m.onMessage, Sync: m.onSync, Looked: m.onLooked, MergeState: m.onState, Joined: m.onJoined,
 		Spread: m.onSpread, Datagram: m.onDatagram, Open: m.onOpen, Send: m.onSend, Close: m.onClose})
 	if err != nil {
 		return fmt.Errorf("memberlist: invalid Config: %w", err)
+	}
+	if err = m.limitSources(); err != nil {
+		m.engine.Free()
+		return err
 	}
 	m.timer = time.AfterFunc(engine.Year, m.tick)
 	return m.turn(func() {})

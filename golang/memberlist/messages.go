@@ -76,14 +76,23 @@ func (m *Memberlist) sendPacked(addr netip.AddrPort, to Address, messages [][]by
 	if to.Name == "" && m.config.RequireNodeNames {
 		return errNameRequired
 	}
+	if !addr.IsValid() {
+		to.Addr, err = m.checkTarget(cmp.Or(to.Addr, addr.String()))
+	}
 	for len(messages) > 0 && err == nil {
 		var datagram []byte
 		var taken int32
+		var refusal error
 		err = m.request(func() engine.Code {
+			if addr.IsValid() {
+				refusal = m.engine.CheckTarget(addr)
+			}
 			datagram, taken = m.engine.Pack(addr, m.view.names[addr], messages) // only turns change the map
 			return taken
 		})
 		switch {
+		case refusal != nil:
+			return refusal
 		case taken == engine.TooBig && m.sockets == nil && addr.IsValid():
 			taken, err = 1, m.sendOverStream(addr, to.Name, messages[0])
 		case err != nil:

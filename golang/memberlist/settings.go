@@ -79,9 +79,6 @@ func (m *Memberlist) translateSettings() error {
 	if c.DNSConfigPath != "" && c.DNSConfigPath != "/etc/resolv.conf" {
 		m.cannotHonour("DNSConfigPath", "Join uses the resolver of the system")
 	}
-	if ip.IsGlobalUnicast() && !ip.IsPrivate() && !c.EncryptionEnabled() {
-		m.logf("WARN", "%v may be a public address, and this member has no key", ip)
-	}
 	choice := os.Getenv(rejoinVariable)
 	if m.mayRejoin = choice != "off"; !m.mayRejoin {
 		m.logf("INFO", "%s=off: this member rejoins nobody, and nobody rejoins it", rejoinVariable)

@@ -30,6 +30,9 @@ func (m *Memberlist) dial(to Address) (conn net.Conn, err error) {
 	if m.hasEnded() {
 		return nil, errShutdown
 	}
+	if to.Addr, err = m.checkTarget(to.Addr); err != nil {
+		return nil, err
+	}
 	if aware, ok := m.transport.(NodeAwareTransport); ok {
 		conn, err = aware.DialAddressTimeout(to, m.streamTimeout())
 	} else {

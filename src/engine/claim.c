@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "codec/addr.h"
+#include "codec/network/ranges.h"
 #include "engine/engine.h"
 #include "member/large_cluster.h"
 #include "engine/veto.h"
@@ -20,37 +21,22 @@
 
 /* ---- who belongs ---- */
 
-static bool is_in_cidr(const struct bruit_cidr *cidr, const struct bruit_addr *addr)
+/*
+ * May the source of the packet and the address in the alive be in this cluster? (Section 6.3, steps 0, 4 and 5.) If we
+ * listed a member that we may not dial, we would accuse it at each probe.
+ */
+static bool is_welcome(struct bruit_engine *engine, const struct br_alive *alive)
 {
-    if (cidr->size != addr->size)
-        return false;
-    uint32_t whole = cidr->bits / 8u;
-    uint32_t rest = cidr->bits % 8u;
-    if (memcmp(cidr->ip, addr->ip, whole) != 0)
-        return false;
-    uint8_t mask = (uint8_t)(0xff00u >> rest);
-    return rest == 0 || ((cidr->ip[whole] ^ addr->ip[whole]) & mask) == 0;
-}
-
-static bool is_allowed(const struct br_core *core, const struct bruit_addr *addr)
-{
-    BR_ASSERT(core->config.cidr_count > 0);
-    struct bruit_addr plain = br_addr_unmapped(addr);
-    for (size_t i = 0; i < core->config.cidr_count; i++)
-        if (is_in_cidr(&core->config.cidrs[i], &plain))
-            return true;
-    return false;
-}
-
-/* May the source of the packet and the address in the alive be in this cluster? (Section 6.3, steps 0, 4 and 5.) */
-static bool is_welcome(const struct bruit_engine *engine, const struct br_alive *alive)
-{
+    const struct bruit_config *config = &engine->core.config;
     struct bruit_addr addr;
-    if (engine->core.config.cidr_count == 0)
+    if (config->cidr_count == 0 && !engine->sources.is_limited)
         return true;
-    if (engine->packet_from != NULL && !is_allowed(&engine->core, engine->packet_from))
+    if (br_addr_make(&addr, alive->addr, alive->port) != 0)
         return false;
-    return br_addr_make(&addr, alive->addr, alive->port) == 0 && is_allowed(&engine->core, &addr);
+    if (config->cidr_count == 0)
+        return bruit_sources_admit(engine, &addr);
+    return br_ranges_have(config->cidrs, config->cidr_count, &addr) &&
+           (engine->packet_from == NULL || br_ranges_have(config->cidrs, config->cidr_count, engine->packet_from));
 }
 
 static bool is_vetoed(struct bruit_engine *engine, const struct br_alive *alive)

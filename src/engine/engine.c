@@ -291,6 +291,7 @@ void bruit_engine_free(struct bruit_engine *engine)
     if (engine->tls != NULL)
         br_tls_free(engine->tls);
     br_seeds_fini(engine);
+    br_sources_fini(engine);
     br_obstacles_fini(engine);
     br_unheard_fini(engine);
     br_census_fini(engine);

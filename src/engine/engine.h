@@ -214,6 +214,7 @@ struct bruit_engine {
     struct bruit_env env;
     struct br_keyring keyring;
     struct br_wire wire;
+    struct br_sources sources;
     struct br_scratch scratch;
     struct br_rng rng; /* for the places of new members in the probe round */
     uint8_t *strings;  /* copies of what the configuration points to */

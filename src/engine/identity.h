@@ -5,6 +5,7 @@
  *     identity/look.c        asks an address for its members without telling ours; screens the states that others send
  *     identity/datacenter.c  refuses the states of another datacenter
  *     identity/name.c        waits while the cluster holds our name for another address
+ *     identity/sources.c     keeps a member without a secret among private addresses
  *
  * A *look* is a push/pull with an empty state. Every peer answers it with its own state, and merges and logs nothing.
  */
@@ -15,6 +16,7 @@
 #include "codec/pushpull.h"
 
 #include <bruit/config.h>
+#include <bruit/sources.h>
 
 struct bruit_engine;
 struct br_stream;
@@ -151,5 +153,24 @@ void br_name_tick(struct bruit_engine *engine);
 void br_look_note_sender(struct bruit_engine *engine, const struct br_stream *stream,
                          const struct br_their_state *state);
 void br_name_note_ping(struct bruit_engine *engine, struct bruit_bytes target);
+
+/* ---- sources.c: whom a member without a secret talks with ---- */
+
+struct br_sources {
+    bool is_limited; /* the driver has switched the rule on */
+    uint32_t opened_count;
+    struct bruit_cidr *opened; /* owned; NULL if there are none */
+    bruit_is_own_fn is_own;
+    void *context;
+    bruit_time quiet_until; /* a scanner must not fill the log, so refusals before this time are only counted */
+};
+
+/* bruit_sources_admit() for the packet path, where an engine without the rule makes no call. */
+#define BR_SOURCES_ADMIT(engine, addr) (!(engine)->sources.is_limited || bruit_sources_admit(engine, addr))
+
+/* Under which reason the engine counts an address that the rule has refused. */
+enum bruit_drop br_sources_reason(const struct bruit_engine *engine);
+
+void br_sources_fini(struct bruit_engine *engine);
 
 #endif

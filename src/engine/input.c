@@ -147,7 +147,9 @@ int bruit_recv_datagram(struct bruit_engine *engine, const struct bruit_addr *fr
     engine->core.stats.datagrams_in++;
     engine->core.stats.bytes_in += packet.size;
     engine->packet_from = from;
-    const struct br_wire *wire = engine->tls == NULL ? &engine->wire : br_tls_unwrap(engine->tls, from, &packet);
+    const struct br_wire *wire = BR_SOURCES_ADMIT(engine, from) ? &engine->wire : NULL;
+    if (wire != NULL && engine->tls != NULL)
+        wire = br_tls_unwrap(engine->tls, from, &packet);
     if (wire != NULL && br_search_is_shut_out(engine)) {
         br_engine_drop(engine, from, false, BRUIT_DROP_NOT_FOR_US);
         wire = NULL;

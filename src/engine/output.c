@@ -235,7 +235,7 @@ static size_t finish_packet(struct bruit_engine *engine, struct br_packet_builde
     struct bruit_bytes name = recipient_name(engine, send);
     if (needs_addressee(builder, send))
         br_packet_address(builder, name);
-    if (builder->count == 0 || br_packet_finish(builder, &size) != 0)
+    if (builder->count == 0 || !BR_SOURCES_ADMIT(engine, &send->to) || br_packet_finish(builder, &size) != 0)
         return 0;
     if (engine->wire.wrapping != 0 && br_tls_wrap(engine->tls, send, builder->buffer, &size) != 0)
         return 0;

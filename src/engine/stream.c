@@ -313,7 +313,8 @@ int bruit_stream_accepted(struct bruit_engine *engine, const struct bruit_addr *
                           bruit_time now)
 {
     br_engine_input(engine, now);
-    if (engine->streams.theirs >= engine->core.config.streams_max && !make_stream_room(engine)) {
+    bool is_admitted = BR_SOURCES_ADMIT(engine, from); /* a stranger must not push a member's stream out */
+    if (engine->streams.theirs >= engine->core.config.streams_max && !(is_admitted && make_stream_room(engine))) {
         br_core_drop(&engine->core, BRUIT_DROP_STREAMS_FULL);
         return BRUIT_EFULL;
     }
@@ -323,6 +324,7 @@ int bruit_stream_accepted(struct bruit_engine *engine, const struct bruit_addr *
     engine->streams.theirs++;
     engine->core.stats.streams_in++;
     *number = stream->number;
+    stream->is_refused = !is_admitted;
     return 0;
 }
 
@@ -366,6 +368,10 @@ int br_streams_received(struct bruit_engine *engine, uint32_t number, struct bru
         return 0; /* bytes after the message mean nothing */
     if (stream->sender != NULL && bytes.size > 0) { /* memberlist answers a user message only to refuse it */
         br_stream_end(engine, stream, BRUIT_ERESET);
+        return 0;
+    }
+    if (stream->is_refused) { /* not before it speaks: it would fail to write, and miss the reason */
+        br_stream_send_error(engine, stream, br_sources_reason(engine));
         return 0;
     }
     stream->heard_at = engine->core.now;
@@ -640,7 +646,7 @@ bool bruit_next_stream_op(struct bruit_engine *engine, struct bruit_stream_op *o
     return has_op;
 }
 
-bool br_streams_next_op(struct bruit_engine *engine, struct bruit_stream_op *out)
+static bool next_owed_op(struct bruit_engine *engine, struct bruit_stream_op *out)
 {
     open_probe_stream(engine);
     br_carry_open_streams(engine);
@@ -653,4 +659,16 @@ bool br_streams_next_op(struct bruit_engine *engine, struct bruit_stream_op *out
             i++;
     }
     return engine->links.may_owe && br_links_next_op(&engine->links, out);
+}
+
+/* Every dial of a stream or link passes here. One that the rule of sources forbids ends as if there were no route. */
+bool br_streams_next_op(struct bruit_engine *engine, struct bruit_stream_op *out)
+{
+    while (next_owed_op(engine, out)) {
+        if (out->type != BRUIT_STREAM_OPEN || BR_SOURCES_ADMIT(engine, &out->to))
+            return true;
+        br_streams_closed(engine, out->stream, BRUIT_EUNREACHABLE,
+                          br_bytes_string(bruit_drop_text(br_sources_reason(engine))));
+    }
+    return false;
 }

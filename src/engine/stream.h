@@ -85,6 +85,7 @@ struct br_stream {
     bool is_for_list;  /* SYNC: its answer meets br_host_require_list() */
     bool is_to_suspect; /* SYNC: the first of br_carry_suspicion() */
     bool has_offer;    /* the peer's state has the offer of TLS */
+    bool is_refused;   /* THEIRS: from an address that <bruit/sources.h> keeps out */
     bool is_syncing;   /* THEIRS: counted as a push/pull */
 };
 
@@ -138,6 +139,8 @@ int br_stream_send_request(struct bruit_engine *engine, struct br_stream *stream
 /* More bytes have come: once the message is complete, carries it out or answers it. */
 void br_stream_receive(struct bruit_engine *engine, struct br_stream *stream);
 
+/* Refuses a stream that they have opened: answers with the sentence of `reason`, and reads no more of it. */
+void br_stream_send_error(struct bruit_engine *engine, struct br_stream *stream, enum bruit_drop reason);
 /* Answers a stream that they have begun without TLS, which we require. */
 void br_stream_refuse_plain(struct bruit_engine *engine, struct br_stream *stream);
 

@@ -141,8 +141,7 @@ static int send_user(struct bruit_engine *engine, struct br_stream *stream)
     return status;
 }
 
-/* The answer to what we refuse: an err message with the sentence of `reason`. */
-static void send_error(struct bruit_engine *engine, struct br_stream *stream, enum bruit_drop reason)
+void br_stream_send_error(struct bruit_engine *engine, struct br_stream *stream, enum bruit_drop reason)
 {
     BR_ASSERT(stream->purpose == BR_STREAM_THEIRS);
     br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
@@ -547,7 +546,7 @@ static void refuse_detector(struct bruit_engine *engine, struct br_stream *strea
                            br_bytes_string(bruit_drop_text(BRUIT_DROP_OTHER_DETECTOR)));
         return;
     }
-    send_error(engine, stream, BRUIT_DROP_OTHER_DETECTOR);
+    br_stream_send_error(engine, stream, BRUIT_DROP_OTHER_DETECTOR);
 }
 
 /* ---- reading: answers to ours ---- */
@@ -639,7 +638,7 @@ static void refuse_stream(struct bruit_engine *engine, struct br_stream *stream)
         return;
     }
     br_engine_drop(engine, &stream->peer, true, reason);
-    send_error(engine, stream, reason);
+    br_stream_send_error(engine, stream, reason);
 }
 
 /*

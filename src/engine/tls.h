@@ -18,6 +18,7 @@ void br_tls_tick(struct br_tls *tls);
 /* At each look of a stop. Returns how many notes and tokens of the program no peer is known to have. */
 uint32_t br_tls_hand_over(struct br_tls *tls);
 const char *br_tls_word_for_notes(const struct br_tls *tls); /* for the log; `tls` may be NULL */
+bool br_tls_is_required(const struct br_tls *tls);           /* `tls` may be NULL */
 bool br_tls_are_notes_on_disk(const struct br_tls *tls);
 bool br_tls_has_notes(const struct br_tls *tls); /* in force; signed tokens count too */
 /* The member at this address has answered our join or sync. `peer_has_notes`: it has said so. */

@@ -25,6 +25,7 @@ package engine
 // #include "engine/identity/datacenter.c"
 // #include "engine/identity/look.c"
 // #include "engine/identity/name.c"
+// #include "engine/identity/sources.c"
 // #include "engine/input.c"
 // #include "engine/joins.c"
 // #include "engine/life.c"

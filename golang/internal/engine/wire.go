@@ -39,6 +39,7 @@ package engine
 // #include "codec/lzw.c"
 // #include "codec/memberlist.c"
 // #include "codec/msgpack.c"
+// #include "codec/network/ranges.c"
 // #include "codec/packet.c"
 // #include "codec/pushpull.c"
 // #include "codec/seal.c"

@@ -25,5 +25,5 @@ target_compile_options(engine.wasm PRIVATE -std=c17 -Os -mbulk-memory -msign-ext
 # With the stack first, an overflow panics instead of overwriting data. Go's compiler names a function that Go lacks.
 target_link_options(engine.wasm PRIVATE -mexec-model=reactor ${exports}
     LINKER:--export=start,--export=join,--export=look,--export=pull,--export=pack,--export=frame,--export=count
-    LINKER:--export=malloc,--export=release
+    LINKER:--export=limit_sources,--export=refusal,--export=malloc,--export=release
     LINKER:--import-undefined,--stack-first,-z,stack-size=262144,--max-memory=2147418112)

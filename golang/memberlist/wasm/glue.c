@@ -204,6 +204,18 @@ const char *start(struct bruit_bytes name, const struct bruit_addr *addr, struct
     return NULL;
 }
 
+const char *limit_sources(const char *variable)
+{
+    static char why[320];
+    const struct bruit_sources sources = {.variable = variable, .is_own = go_is_own};
+    return bruit_sources_limit(engine, &sources, why, sizeof why) == 0 ? NULL : why;
+}
+
+const char *refusal(const struct bruit_addr *addr)
+{
+    return bruit_sources_admit(engine, addr) ? NULL : bruit_drop_text(br_sources_reason(engine));
+}
+
 int64_t join(const struct bruit_addr *addr, bruit_time now)
 {
     uint32_t request;

@@ -7,6 +7,10 @@
 /* Returns NULL, or why there is no engine. */
 const char *start(struct bruit_bytes name, const struct bruit_addr *addr, struct bruit_bytes meta,
                   struct bruit_bytes label, const struct bruit_cidr *cidrs, size_t cidr_count, bruit_time now);
+/* bruit_sources_limit() with the value of the variable. Returns NULL, or why the member must not start. */
+const char *limit_sources(const char *variable);
+/* Returns NULL if the member may talk with this address, and else the reason. */
+const char *refusal(const struct bruit_addr *addr);
 /* Returns the number of the request, or an error. */
 int64_t join(const struct bruit_addr *addr, bruit_time now);
 /* Asks for the members of `name` without telling ours. go_looked() follows if it answers. Returns 0, or an error. */
@@ -53,6 +57,7 @@ struct bruit_bytes go_export_state(void *self);
 void go_merge_state(void *self, struct bruit_bytes state, bool join);
 struct bruit_bytes go_ack_payload(void *self, size_t room);
 void go_pong(void *self, uint16_t number);
+bool go_is_own(void *self, const struct bruit_addr *addr);
 int go_entropy(void *self, uint8_t *out, size_t size);
 void *go_key_new(void *self, const uint8_t *key, size_t size);
 void go_key_free(void *self, void *key);

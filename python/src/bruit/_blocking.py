@@ -204,12 +204,12 @@ class BlockingMember(LocalMember):
                  config: Settings | None = None, backlog: int = 10_000, datacenter: str = "", watch: Watching = True,
                  data_dir: str | os.PathLike[str] | None = None, service_grace: float | None = None,
                  memberlist: bool = False, meta: Data | None = None, start_empty: bool = False,
-                 tls: TLS | None = None) -> None:
+                 tls: TLS | None = None, open_to: str | Iterable[str] = ()) -> None:
         self._member = Member(name, bind=bind, advertise=advertise, join=join, join_timeout=join_timeout,
                               join_in_background=join_in_background, tags=tags, key=key, label=label, profile=profile,
                               config=config, backlog=backlog, datacenter=datacenter, watch=watch, data_dir=data_dir,
                               service_grace=service_grace, memberlist=memberlist, meta=meta, start_empty=start_empty,
-                              tls=tls)
+                              tls=tls, open_to=open_to)
         self._engine = self._member._engine
         self.name = self._member.name
         self.kv = BlockingStore(self._member.kv)

@@ -52,6 +52,8 @@ class Member(LocalMember):
     key         encrypts the gossip: 16, 24 or 32 bytes, or base64 from `bruit keygen`; in a list, all decrypt and the
                 first encrypts
     tls         our own certificate, which `bruit revoke` can revoke, instead of a key that all share
+    open_to     without a key or required TLS, a member talks only with private addresses; this adds ranges such as
+                "203.0.113.0/24", and so does the variable BRUIT_OPEN_TO
     label       keeps clusters apart that share a network
     datacenter  members that were given different ones refuse each other; without one, a member joins any
     profile     the timing of the cluster: "lan", "wan" or "local"
@@ -77,7 +79,7 @@ class Member(LocalMember):
                  config: Settings | None = None, backlog: int = 10_000, datacenter: str = "", watch: Watching = True,
                  data_dir: str | os.PathLike[str] | None = None, service_grace: float | None = None,
                  memberlist: bool = False, meta: Data | None = None, start_empty: bool = False,
-                 tls: TLS | None = None) -> None:
+                 tls: TLS | None = None, open_to: str | Iterable[str] = ()) -> None:
         self.name = socket.gethostname() if name is None else name
         if not self.name:
             raise Invalid("the name is empty: pass None for the host's name")
@@ -113,6 +115,10 @@ class Member(LocalMember):
                 raise Invalid("the list of keys is empty: pass None for gossip without encryption")
             self._config.keys = arena.new("struct bruit_bytes[]", [arena.borrow(decode_key(each)) for each in keys])
             self._config.key_count = len(keys)
+        ranges = ",".join(to_list(open_to))
+        if "\0" in ranges:
+            raise Invalid(f"open_to has a zero byte: {ranges!r}")
+        self._options.open_to = arena.new("char[]", to_bytes(ranges))
         self._options.expects_join = bool(self._seeds)
         self._options.tls = to_struct(tls, arena)
         self._engine = EngineThread(self.name, data_dir is not None, self._config)

@@ -181,6 +181,10 @@ static int open_driver(struct bruit_thread *thread, const struct setup *setup)
     options.on_event = br_thread_on_event;
     options.context = thread;
     options.bind_port_last = setup->bind_port_last;
+    options.open_to = setup->options.open_to;
+    /* Without a mode, open_tls() requires TLS or fails. */
+    const struct bruit_thread_tls *tls = setup->options.tls;
+    options.expects_tls = tls != NULL && (tls->mode == BRUIT_TLS_OFF || tls->mode == BRUIT_TLS_REQUIRE);
     options.store = thread->disk == NULL ? NULL : write_to_disk;
     options.store_context = thread->disk;
     if (setup->options.bind != NULL)

@@ -8,6 +8,7 @@
  *   advertise.c  our address, with advertise/         sock.c     conversion of addresses and errors
  *   lookup/      from seeds to addresses              seeds/     looks up the kept seeds, in rounds and at a stop
  *   store.c      batches for the disk                 listener.c accepts TCP connections
+ *   own.c        the public addresses of this host
  *
  * In one turn the driver reads the sockets, calls the tick if the deadline has come, and pulls until there is no more
  * output. Callbacks of the program run inside a turn; their requests extend it (`again`). After bruit_uv_close() the
@@ -20,6 +21,7 @@
 
 #include "driver/uv/advertise.h"
 #include "driver/uv/fork.h"
+#include "driver/uv/own.h"
 #include "driver/uv/post.h"
 #include "driver/uv/refusal.h"
 #include "driver/uv/resolve.h"
@@ -55,6 +57,7 @@ struct bruit_uv {
     uint16_t seed_port, seed_last_port; /* for seeds without a port; the last is 0 without a range */
     struct br_udp udp;
     struct br_address_watch address;
+    struct br_own_addrs own_addrs;
     const struct bruit_addr *first_seeds; /* valid only during br_uv_new_with_seeds() */
     size_t first_seed_count;
     bruit_time address_checked_at;

@@ -93,9 +93,10 @@ static int system_entropy(void *context, uint8_t *out, size_t size)
 }
 
 /* The copies in which what the caller left empty is filled in. */
-static int complete(struct bruit_config *config, struct bruit_env *env, struct bruit_uv *uv, char *why, size_t why_size)
+static int complete(struct bruit_config *config, struct bruit_env *env, struct bruit_uv *uv, bool expects_tls,
+                    char *why, size_t why_size)
 {
-    bool is_sealed = config->key_count > 0 && config->verify_incoming;
+    bool is_sealed = expects_tls || (config->key_count > 0 && config->verify_incoming);
     bool is_given = config->advertise.size != 0;
     int error = br_advertise_find(&uv->bound, &config->advertise, is_sealed, uv->first_seeds, uv->first_seed_count,
                                   &config->advertise, why, why_size);
@@ -126,12 +127,13 @@ static int make_engine(struct bruit_uv *uv, const struct bruit_uv_options *optio
         (void)snprintf(name, sizeof name, "%.240s-%u", host, uv->bound.port); /* fits */
         config.name = bruit_text(name);
     }
-    int error = complete(&config, &env, uv, why, why_size);
+    int error = complete(&config, &env, uv, options->expects_tls != 0, why, why_size);
     if (error != 0)
         return error;
     error = bruit_engine_new(&uv->engine, &config, &env, bruit_uv_now(uv));
+    struct bruit_sources sources = br_own_sources(&uv->own_addrs, options->open_to, options->expects_tls != 0);
     if (error == 0)
-        return 0;
+        return bruit_sources_limit(uv->engine, &sources, why, why_size);
     const char *wrong = error == BRUIT_EINVAL ? bruit_config_check(&config) : NULL;
     return say(why, why_size, error, wrong != NULL ? wrong : bruit_strerror(error), NULL, "");
 }

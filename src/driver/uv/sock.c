@@ -174,6 +174,14 @@ int br_socket_refuse_self(int fd)
     return ECONNREFUSED;
 }
 
+struct bruit_addr br_socket_peer(int fd)
+{
+    union br_sockaddr name = {0};
+    struct bruit_addr peer;
+    bool is_known = getpeername(fd, &name.any, &(socklen_t){sizeof name}) == 0 && br_sockaddr_read(&peer, &name);
+    return is_known ? peer : (struct bruit_addr){.size = 0};
+}
+
 void br_socket_keep_alive(int fd)
 {
     keep_alive_every(fd, 15); /* Go's default */

@@ -47,6 +47,9 @@ int br_socket_refuse_self(int fd);
 int br_socket_new(int family, int type);
 int br_socket_accept(int listener);
 
+/* The other end of a connection. Its size is 0 if that has no IP address, or has reset the connection. */
+struct bruit_addr br_socket_peer(int fd);
+
 /* Lets the kernel probe an idle connection and end it if the peer is gone. Accepted connections inherit this. */
 void br_socket_keep_alive(int fd);
 /* The same after 5 s of silence, for a connection that carries little. */

@@ -233,6 +233,11 @@ static void put_stored_notes_in_force(struct br_tls *tls)
     br_notes_settle(tls, arrivals);
 }
 
+bool br_tls_is_required(const struct br_tls *tls)
+{
+    return tls != NULL && tls->mode == BRUIT_TLS_REQUIRE;
+}
+
 int bruit_tls_load(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value)
 {
     struct br_tls *tls = tls_of(engine);

@@ -75,6 +75,23 @@ func New(c Config, hooks Hooks) (*Engine, error) {
 	return e, nil
 }
 
+// LimitSources switches the rule of <bruit/sources.h> on, with the value of its variable.
+func (e *Engine) LimitSources(variable string) error {
+	return e.errorAt(e.code.Xlimit_sources(e.put([]byte(variable + "\x00"))))
+}
+
+// CheckTarget returns an error if that rule forbids the address.
+func (e *Engine) CheckTarget(to netip.AddrPort) error {
+	return e.errorAt(e.code.Xrefusal(e.putAddr(to)))
+}
+
+func (e *Engine) errorAt(why pointer) error {
+	if why == 0 {
+		return nil
+	}
+	return errors.New(e.stringAt(why))
+}
+
 // Free gives the memory back. No call may follow.
 func (e *Engine) Free() {
 	*e.memory = nil

@@ -17,6 +17,7 @@ type Hooks struct {
 	Changed         func(member Member, isForgotten bool)
 	Conflict        func(holder Identity, claimant netip.AddrPort)
 	Admits          func(Member) bool
+	IsOwn           func(netip.Addr) bool
 	WantsStreamPing func(name string) bool
 	AckPayload      func() []byte
 	Acked           func(by Identity, roundTrip time.Duration, payload []byte)
@@ -103,6 +104,7 @@ func (e imports) Xgo_started(engine, host pointer) { e.engine, e.host = engine, 
 func (e imports) Xgo_changed(isForgotten int32)    { e.hooks.Changed(e.members()[0], isForgotten != 0) }
 func (e imports) Xgo_conflict(claimant pointer)    { e.hooks.Conflict(e.identity(), e.addrAt(claimant)) }
 func (e imports) Xgo_admits() int32                { return Bit(e.hooks.Admits(e.members()[0])) }
+func (e imports) Xgo_is_own(_, addr pointer) int32 { return Bit(e.hooks.IsOwn(e.addrAt(addr).Addr())) }
 func (e imports) Xgo_looked(stream, runID int32)   { e.hooks.Looked(stream, runID, e.members()) }
 func (e imports) Xgo_frame(chunk pointer)          { e.frame = append(e.frame, e.bytesAt(chunk)...) }
 func (e imports) Xgo_spread(isLeave int32)         { e.hooks.Spread(isLeave != 0) }
