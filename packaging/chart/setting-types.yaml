@@ -5,7 +5,7 @@ kinds:
     dns_config.node_ttl, dns_config.recursor_timeout, handler_timeout, reconnect_interval, reconnect_timeout,
     retry_interval, service_grace, stop_timeout, tombstone_timeout, topic_keep, watch_window]
   group: [dns_config, dns_config.soa, mdns]
-  list: [decrypt_keys, event_handlers, http_allow_hosts, http_writers, recursors, retry_join, start_join]
+  list: [decrypt_keys, event_handlers, http_allow_hosts, http_writers, open_to, recursors, retry_join, start_join]
   map: [dns_config.service_ttl, heartbeat, node_meta, tags]
   number: [dns_config.a_record_limit, dns_config.soa.min_ttl, dns_config.srv_record_limit, dns_config.udp_answer_limit,
     packet_size, protocol, query_response_size_limit, query_size_limit, retry_max_attempts, topic_feeds,

@@ -4,6 +4,7 @@
 #include "agent/config/cautions.h"
 #include "agent/config/listen.h"
 #include "agent/config/network.h"
+#include "agent/config/open_to.h"
 #include "agent/disk/saved.h"
 #include "agent/dns/zone.h"
 #include "agent/http/tls.h"
@@ -205,6 +206,8 @@ int br_validate_options(struct br_options *options, br_options_note_fn note, voi
     if (error != 0)
         return error;
     warn_of_exposed_http(options);
+    if (br_options_check_advertised(options, why) != 0) /* the agent may get its key from another file, or as a flag */
+        BR_CONFIG_WARN(options->files, "Warning: with these settings alone, an agent will not start: %s", why);
     br_note_unreadable_files(options, note, context);
     note_missing_file(options, note, context);
     if (br_local_validate_options(&nothing, options, why) == 0)

@@ -184,6 +184,10 @@ spec:
             {{- end }}
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            {{- if not (hasKey .Values.settings "open_to") }}
+            # Pods often have global IPv6 addresses. This opens only DNS, because gossip and HTTP have their secrets.
+            - {name: BRUIT_OPEN_TO, value: "2000::/3"}
+            {{- end }}
             {{- with .Values.zoneLabel }}
             - {name: POD_ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ . }}']"}}}
             {{- end }}

@@ -7,6 +7,7 @@
 #ifndef BR_AGENT_ACCESS_RIGHTS_H
 #define BR_AGENT_ACCESS_RIGHTS_H
 
+#include "agent/access/sources.h"
 #include "agent/access/tokens.h"
 #include "agent/log/console.h"
 #include "base/token_bucket.h"
@@ -41,8 +42,9 @@ struct br_rule {
     const char *name;
 };
 
-/* The tokens of an agent, which its servers borrow. */
+/* The tokens of an agent, and whom it serves without any. Its servers borrow them. */
 struct br_access {
+    struct br_client_sources sources;
     struct br_tokens tokens;      /* of the file */
     struct br_blob signed_tokens; /* a struct br_tokens for each, in the order of their hashes */
     struct br_blob removed;       /* the hashes of signed removals, in order. If `failed`, no token counts */

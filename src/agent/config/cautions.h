@@ -20,14 +20,14 @@ void br_options_note_ineffective(struct br_options *options);
 bool br_options_is_rpc_open(const struct br_options *options);
 
 /* The format of the warning, for the address. */
-#define BR_OPEN_RPC_WARNING                                                                                 \
-    "Every host that reaches the RPC at %s may read the gossip keys, change all data and stop this agent: " \
-    "set rpc_auth, or listen on 127.0.0.1"
+#define BR_OPEN_RPC_WARNING                                                                                \
+    "Every host that reaches the RPC at %s from a private or opened network may change all data and stop " \
+    "this agent: set rpc_auth, or listen on 127.0.0.1"
 
 /* For an address of HTTP that other hosts reach without a token or certificate: with -http-open, and without. */
-#define BR_OPEN_HTTP_WARNING                                                                                   \
-    "Every host that reaches %s may read and change services and keys, without a token: set http_token_file, " \
-    "or keep strangers out with a firewall"
+#define BR_OPEN_HTTP_WARNING                                                                                        \
+    "Every host that reaches %s from a private or opened network may read and change services and keys, without a " \
+    "token: set http_token_file, or keep strangers out with a firewall"
 #define BR_CLOSED_HTTP_WARNING "HTTP serves only clients on loopback until you set -http-token-file"
 
 #endif

@@ -10,6 +10,7 @@
 #include "agent/config/heartbeat.h"
 #include "agent/config/ignored.h"
 #include "agent/config/network.h"
+#include "agent/config/open_to.h"
 #include "agent/config/repeats.h"
 #include "agent/definition/set.h"
 #include "agent/log/syslog.h"
@@ -210,6 +211,8 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
         error = check_discovery(options, why);
     if (error == 0)
         error = check_http_writers(options, why);
+    if (error == 0)
+        error = br_options_check_open_to(options, why);
     if (error == 0)
         error = br_options_check_trust(options, why);
     if (error == 0)

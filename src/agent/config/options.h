@@ -61,6 +61,7 @@ struct br_options {
         *tags_file, *keyring_file, *snapshot, *data_dir, *syslog_facility, *discover, *mdns_iface, *statsite_addr,
         *statsd_addr, *detector, *watch, *generation_file, *log_file, *kv_memory, *kv_rate;
     struct br_values join, retry_join, tags, event_handlers, config_paths, heartbeat, decrypt_keys;
+    struct br_values open_to; /* see open_to.h */
     struct br_config_files files;
     int64_t packet_size;
     const char *topic_memory;

@@ -93,7 +93,7 @@ const struct br_option br_option_table[] = {
          "With -http-addr: a host name by which clients reach this agent, besides localhost and IP "
          "addresses; may be repeated."),
     FLAG("http-open", BR_FLAG_SWITCH, http_open, NULL, NULL, "http_open",
-         "Without a token file, let every host read and write over HTTP, as Consul does. Scripts and the "
+         "Without a token file, let private hosts read and write over HTTP, as Consul does. Scripts and the "
          "keyring stay with loopback, and browsers need an address or -http-allow-host."),
     SECRET(HTTP, "http-token-file", http_token_file, "path", "http_token_file",
            "Like -token-file, but only HTTP asks for a token. RPC takes those with scopes, and asks for one only with "
@@ -150,6 +150,9 @@ const struct br_option br_option_table[] = {
          "The name of this member, unique in the cluster. Default: the host name."),
     PAIRS("node-meta", node_meta, "key=value", "node_meta",
           "Metadata of this node in the catalogue of services; may be repeated. key:value works too."),
+    FLAG("open-to", BR_FLAG_LIST, open_to, "range,...", NULL, "open_to",
+         "Without a key, token or certificate, a listener serves only private addresses. This adds ranges, such as "
+         "203.0.113.0/24, and so does $BRUIT_OPEN_TO. Every host in them is trusted. May be repeated."),
     FLAG("packet-size", BR_FLAG_INT, packet_size, "bytes", "1400", "packet_size",
          "The largest datagram to send, from 1152: the network's MTU less 60. The agent lowers it by itself "
          "when large datagrams vanish."),

@@ -113,6 +113,7 @@ void br_agent_fini(struct br_agent *agent)
     for (size_t i = 0; i < agent->feature_count; i++)
         free(agent->feature_states[i]);
     br_tokens_release(&agent->access.tokens);
+    br_client_sources_fini(&agent->access.sources);
     br_options_release(&agent->options);
     br_syslog_close(&agent->syslog);
     br_log_fini(&agent->log);

@@ -3,6 +3,7 @@
 #include "agent/core/agent.h"
 
 #include "agent/config/cautions.h"
+#include "agent/config/open_to.h"
 #include "agent/disk/saved.h"
 #include "base/list.h"
 #include "codec/addr.h"
@@ -57,13 +58,23 @@ static void on_engine_event(struct bruit_uv *uv, void *context, const struct bru
 }
 
 /* The start waits for no lookup. If a name leads to a local bridge, the join moves the agent there. */
-static int open_driver(struct br_agent *agent, const struct bruit_uv_options *options, struct bruit_uv **out)
+static int open_driver(struct br_agent *agent, struct bruit_uv_options *options, struct bruit_uv **out)
 {
+    struct br_blob open_to = BR_BLOB_EMPTY;
     const struct br_values *join = &agent->options.join, *retry = &agent->options.retry_join;
     struct bruit_addr seeds[BR_JOIN_ADDRESSES_MAX];
     size_t count = br_uv_literal_seeds(join->items, join->count, seeds, BR_JOIN_ADDRESSES_MAX);
     count += br_uv_literal_seeds(retry->items, retry->count, seeds + count, BR_JOIN_ADDRESSES_MAX - count);
-    return br_uv_new_with_seeds(out, &agent->loop, options, seeds, count, agent->why, sizeof agent->why);
+    br_options_join_open_to(&agent->options, &open_to);
+    options->open_to = br_blob_string(&open_to);
+    options->expects_tls = agent->options.tls_step == BRUIT_TLS_REQUIRE;
+    int error = open_to.failed
+                    ? BRUIT_ENOMEM
+                    : br_client_sources_init(&agent->access.sources, &agent->log, options->open_to, agent->why);
+    if (error == 0)
+        error = br_uv_new_with_seeds(out, &agent->loop, options, seeds, count, agent->why, sizeof agent->why);
+    br_blob_release(&open_to);
+    return error;
 }
 
 /* Creates the engine with the modules and settings of all features, and opens its sockets. */

@@ -12,6 +12,10 @@
 #define OPT_SIZE 11
 #define OPT_DNSSEC_OK 0x8000u
 
+/* The option of an extended error, and its code "Prohibited" (RFC 8914). */
+#define OPTION_EXTENDED_ERROR 15
+#define ERROR_PROHIBITED 18
+
 /* What a query says besides its question. */
 struct query {
     uint16_t id, flags;
@@ -91,6 +95,23 @@ static struct br_dns_result finish_reply(struct br_dns_reply *reply, const struc
     return (struct br_dns_result){BR_DNS_REPLY, br_writer_bytes(w)};
 }
 
+/* dig shows the text of an extended error. Only a client that has sent EDNS may get an option (RFC 6891, section 7). */
+static struct br_dns_result refuse_client(struct br_dns_reply *reply, const struct query *query)
+{
+    struct br_writer *w = &reply->w;
+    struct bruit_bytes text = br_bytes_string(reply->request->refusal);
+    struct br_dns_result result = finish_reply(reply, query, BR_DNS_REFUSED, 0);
+    if (!query->has_edns)
+        return result;
+    br_write_u16_at(w, br_writer_size(w) - 2, (uint16_t)(6 + text.size)); /* the size of the OPT record's data */
+    br_write_u16(w, OPTION_EXTENDED_ERROR);
+    br_write_u16(w, (uint16_t)(2 + text.size));
+    br_write_u16(w, ERROR_PROHIBITED);
+    br_write_bytes(w, text);
+    BR_ASSERT(!w->failed); /* the longest question leaves 224 of 512 bytes */
+    return (struct br_dns_result){BR_DNS_REPLY, br_writer_bytes(w)};
+}
+
 /* Passes the query to the recursors, and their response back. */
 static struct br_dns_result forward_query(struct br_dns_reply *reply, const struct query *query)
 {
@@ -164,7 +185,7 @@ struct br_dns_result br_dns_answer(const struct br_dns_request *request, uint8_t
         return (struct br_dns_result){BR_DNS_REPLY, br_writer_bytes(&reply.w)};
     }
     begin_reply(&reply, &query, out);
-    return answer_question(&reply, &query);
+    return request->refusal != NULL ? refuse_client(&reply, &query) : answer_question(&reply, &query);
 }
 
 /* Reads only the question, so that records which we do not understand pass. */

@@ -85,6 +85,7 @@ static int listen_for_dns(struct br_agent *agent, struct dns *dns, struct bruit_
         .bind = bind,
         .zone = dns->zone,
         .stats = &dns->stats,
+        .sources = &agent->access.sources,
         .catalog = read_catalog,
         .is_ready = prepare_catalog,
         .context = agent,

@@ -14,14 +14,14 @@
 
 #include "agent/dns/server.h"
 
-#include "agent/config/network.h"
 #include "agent/dns/exchange.h"
 #include "agent/dns/stream.h"
 #include "agent/files/shares.h"
 #include "base/check.h"
 #include "base/list.h"
+#include "base/token_bucket.h"
 #include "codec/addr.h"
-#include "driver/uv/advertise.h"
+#include "codec/network/ranges.h"
 #include "driver/uv/listener.h"
 #include "driver/uv/sock.h"
 
@@ -45,11 +45,15 @@
 /* Datagrams in one turn of the loop, so that a flood does not delay gossip. */
 #define BATCH_MAX 32
 
+#define REFUSALS_A_SECOND 5
+#define REFUSALS_AT_ONCE 20
+
 #define RECEIVE_BUFFER_SIZE (1024 * 1024)
 
 struct br_dns_server {
     struct br_dns_server_options options;
     struct br_rng rng;
+    struct br_token_bucket refusals;
     int udp_fd;
     uv_poll_t udp;
     struct br_uv_listener listener;
@@ -67,6 +71,7 @@ struct connection {
     struct br_list link;
     struct br_dns_server *server;
     enum connection_state state;
+    bool is_stranger;
     int fd;
     uv_poll_t poll;
     uint64_t deadline_ms;
@@ -77,6 +82,7 @@ struct connection {
 /* Where a reply goes. */
 struct client {
     enum br_dns_transport transport;
+    bool is_stranger;
     struct connection *connection; /* of TCP */
     union br_sockaddr addr;        /* of UDP, like the rest */
     socklen_t addr_size, control_size;
@@ -110,6 +116,7 @@ static struct br_dns_result answer_client(struct br_dns_server *server, const st
         .now_s = (uint32_t)time(NULL),
         .transport = client->transport,
         .query = query,
+        .refusal = client->is_stranger ? br_listener_refusal(BR_LISTENER_DNS) : NULL,
         .recursion = response,
     };
     if (response != NULL && response->size == 0)
@@ -295,12 +302,19 @@ static void send_reply(struct br_dns_server *server, struct client *client, stru
     (void)sendmsg(server->udp_fd, &datagram, 0); /* the client repeats a query whose reply is lost */
 }
 
-static bool is_public(const union br_sockaddr *source)
+static bool admit_source(struct br_dns_server *server, const struct bruit_addr *addr)
 {
-    struct bruit_addr addr;
-    if (!br_sockaddr_read(&addr, source))
-        return true;
-    return !br_network_is_loopback(&addr) && !br_address_is_private(&addr);
+    return br_client_sources_admit(server->options.sources, BR_LISTENER_DNS, addr);
+}
+
+/* A refusal is longer than its query, and the source may be forged. So only a few strangers a second get one. */
+static bool may_tell_stranger(struct br_dns_server *server)
+{
+    br_token_bucket_fill(&server->refusals, uv_hrtime());
+    if (server->refusals.level <= 0)
+        return false;
+    br_token_bucket_take(&server->refusals, 1);
+    return true;
 }
 
 static void on_udp_readable(uv_poll_t *poll, int status, int events)
@@ -321,8 +335,13 @@ static void on_udp_readable(uv_poll_t *poll, int status, int events)
             return;
         client.addr_size = datagram.msg_namelen;
         client.control_size = (socklen_t)datagram.msg_controllen;
-        client.transport = is_public(&client.addr) ? BR_DNS_UDP_PUBLIC : BR_DNS_UDP;
-        (void)serve_query(server, &client, br_bytes(query, (size_t)size), true);
+        struct bruit_addr source;
+        if (!br_sockaddr_read(&source, &client.addr))
+            continue;
+        client.transport = br_ranges_is_private(&source) ? BR_DNS_UDP : BR_DNS_UDP_PUBLIC;
+        client.is_stranger = client.transport == BR_DNS_UDP_PUBLIC && !admit_source(server, &source);
+        if (!client.is_stranger || may_tell_stranger(server))
+            (void)serve_query(server, &client, br_bytes(query, (size_t)size), true);
     }
 }
 
@@ -376,11 +395,12 @@ static void close_idle_connections(uv_timer_t *timer)
 
 static enum br_dns_progress read_connection(struct connection *connection)
 {
-    struct client client = {.transport = BR_DNS_TCP, .connection = connection};
+    struct client client = {.transport = BR_DNS_TCP, .is_stranger = connection->is_stranger, .connection = connection};
     enum br_dns_progress progress = br_dns_stream_read(connection->fd, &connection->buffer, BR_DNS_QUERY_MAX);
     if (progress != BR_DNS_COMPLETE)
         return progress;
-    renew_deadline(connection);
+    if (!connection->is_stranger) /* or strangers could fill the table, one after the other */
+        renew_deadline(connection);
     return serve_query(connection->server, &client, br_blob_bytes(&connection->buffer), true) ? progress
                                                                                               : BR_DNS_BROKEN;
 }
@@ -413,7 +433,14 @@ static void on_connection_accepted(void *context, int fd)
     if (fd < 0)
         return;
     bool is_reserved = br_files_is_reserved(fd);
-    if (server->connection_count >= (is_reserved ? 1 : br_files_share(BR_FILES_DNS, CONNECTIONS_MAX))) {
+    bool is_full = server->connection_count >= (is_reserved ? 1 : br_files_share(BR_FILES_DNS, CONNECTIONS_MAX));
+    struct bruit_addr peer = br_socket_peer(fd);
+    bool is_stranger = !admit_source(server, &peer);
+    if (is_stranger && (is_full || !may_tell_stranger(server))) {
+        (void)close(fd);
+        return;
+    }
+    if (is_full) {
         server->options.stats->evicted_connections++;
         close_connection(oldest_connection(server));
     }
@@ -428,6 +455,7 @@ static void on_connection_accepted(void *context, int fd)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on); /* or a second reply waits for an ACK */
     connection->server = server;
     connection->fd = fd;
+    connection->is_stranger = is_stranger;
     connection->poll.data = connection;
     br_list_init(&connection->link);
     renew_deadline(connection);
@@ -486,6 +514,7 @@ int br_dns_server_open(struct br_dns_server **out, const struct br_dns_server_op
         return UV_ENOMEM;
     *server = (struct br_dns_server){.options = *options, .handle_count = 1};
     br_rng_init(&server->rng, uv_hrtime(), "dns");
+    br_token_bucket_init(&server->refusals, REFUSALS_A_SECOND, REFUSALS_AT_ONCE, uv_hrtime());
     br_list_init(&server->connections);
     br_list_init(&server->recursions);
     (void)uv_timer_init(options->loop, &server->idle_timer);

@@ -2,6 +2,7 @@
 #ifndef BR_AGENT_DNS_SERVER_H
 #define BR_AGENT_DNS_SERVER_H
 
+#include "agent/access/sources.h"
 #include "agent/dns/answer.h"
 
 #include <uv.h>
@@ -17,8 +18,9 @@ struct br_dns_stats {
 struct br_dns_server_options {
     uv_loop_t *loop;
     struct bruit_addr bind;
-    const struct br_dns_zone *zone; /* borrowed; it may change between turns of the loop */
-    struct br_dns_stats *stats;     /* borrowed */
+    const struct br_dns_zone *zone;    /* borrowed; it may change between turns of the loop */
+    struct br_dns_stats *stats;        /* borrowed */
+    struct br_client_sources *sources; /* borrowed */
     const struct br_catalog *(*catalog)(void *context);
     bool (*is_ready)(void *context); /* while it is false, queries stay in the kernel, and each turn asks again */
     void *context;

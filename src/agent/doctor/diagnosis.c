@@ -167,6 +167,7 @@ void br_diagnose_setup(struct br_diagnosis *diagnosis, struct br_reply stats)
     if (rpc_addr.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_OPEN_RPC, "%.*s", BR_PRINT_BYTES(rpc_addr));
     add_unsupported(diagnosis, stats);
+    add_map_of_texts(diagnosis, BR_FAULT_PUBLIC_SOURCE, stats, "refused_sources");
     add_map_of_texts(diagnosis, BR_FAULT_LOOPBACK_ONLY, stats, "loopback_only");
     add_map_of_texts(diagnosis, BR_FAULT_NO_RECURSOR, stats, "no_recursor");
     add_map_of_texts(diagnosis, BR_FAULT_NO_EFFECT, stats, "no_effect");

@@ -307,12 +307,17 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "Each keeps the status of its last catalog/register, also if its target is down. consul-esm does not work.",
          "Define the service at an agent, with its address and check. Or let a monitor register each new status, and "
          "leave the Definition out."},
+    [BR_FAULT_PUBLIC_SOURCE] =
+        {"public-source", "this agent has refused this public address in the last two minutes",
+         "Without a secret, a listener serves only private addresses, and gossip dials no others.",
+         "For a stranger, nothing is to do. For a member, give all members a gossip key or certificates. For a client "
+         "of RPC or HTTP, set token_file. Otherwise trust its range with -open-to or BRUIT_OPEN_TO, and restart."},
     [BR_FAULT_OPEN_RPC] = {"open-rpc", "the RPC needs no token at this address",
-                           "Every host that reaches it may read and change all data, and stop this agent.",
+                           "Every private host that reaches it may read and change all data, and stop this agent.",
                            "Set rpc_auth, or listen on 127.0.0.1: an empty host in rpc_addr means all addresses."},
     [BR_FAULT_OPEN_HTTP] =
         {"open-http", "the HTTP API needs no token at this address",
-         "Every host that reaches it may read and change services and keys, send events, and stop this agent.",
+         "Every private host that reaches it may read and change services and keys, send events, and stop this agent.",
          "Set http_token_file, or listen on loopback only. If a firewall keeps strangers out, nothing is to do."},
     [BR_FAULT_STRANGERS] =
         {"strangers", "this agent refuses these messages",

@@ -44,6 +44,16 @@ static void add_refusal(struct br_diagnosis *diagnosis, struct bruit_bytes text)
         br_diagnosis_add(diagnosis, BR_FAULT_STRANGERS, "%.*s", BR_PRINT_BYTES(text));
 }
 
+/* The finding gives the reason itself, so it takes only the address from "Refused the address IP: reason". */
+static void add_public_source(struct br_diagnosis *diagnosis, struct bruit_bytes text)
+{
+    _Static_assert(BRUIT_ADDR_TEXT_MAX == 56, "the width below");
+    char line[128], ip[BRUIT_ADDR_TEXT_MAX];
+    (void)snprintf(line, sizeof line, "%.*s", BR_PRINT_BYTES(text)); /* the address is at its front */
+    if (sscanf(line, "Refused the address %55s", ip) == 1)
+        br_diagnosis_add(diagnosis, BR_FAULT_PUBLIC_SOURCE, "gossip (%.*s)", (int)strlen(ip) - 1, ip);
+}
+
 /* A conflict ends with the rival's address. If a live member has that now, the claim was old, as after a swap. */
 static bool is_rival_replaced(const struct br_diagnosis *diagnosis, const struct br_doctor_peer *subject,
                               struct bruit_bytes conflict)
@@ -95,6 +105,8 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
         peer->has_conflict |= !is_rival_replaced(diagnosis, peer, text);
     else if (is_refusal && age < STRANGER_MS)
         add_refusal(diagnosis, text);
+    else if (br_reply_is(line, "Kind", "source_refused") && age < STRANGER_MS)
+        add_public_source(diagnosis, text);
     else if (br_reply_is(line, "Kind", "foreign_stream") && age < STRANGER_MS)
         (void)snprintf(diagnosis->tls_caller, sizeof diagnosis->tls_caller, "%.*s", BR_PRINT_BYTES(text));
     else if (br_reply_is(line, "Kind", "link_stalled") && age < FAILURE_MS && br_doctor_peer_is(peer, "alive"))

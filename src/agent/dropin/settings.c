@@ -252,7 +252,7 @@ int br_settings_add_flag(struct br_settings_reader *reader, const char *flag, co
     (void)snprintf(path, sizeof path, "-%s", flag);
     flags.path = path;
     const char *keys = row->keys;
-    bool has_key = row->answer == BR_CONSUL_SAME && br_consul_next_name(&keys, key);
+    bool has_key = (row->answer == BR_CONSUL_SAME || row->answer == BR_CONSUL_OWN) && br_consul_next_name(&keys, key);
     return add_text(&flags, has_key ? key : path, text);
 }
 

@@ -4,6 +4,8 @@
 #include "agent/mdns/socket.h"
 #include "codec/addr.h"
 
+#include <bruit/sources.h>
+
 #include <net/if.h>
 #include <unistd.h>
 
@@ -63,6 +65,12 @@ static void on_agents_found(void *agent, const struct bruit_addr *addrs, size_t 
     join_discovered(agent, addrs, count);
 }
 
+/* Discovery has the secret of gossip: with one, a stranger who learns our address still cannot join. */
+static bool admits_mdns_source(void *agent, const struct bruit_addr *source)
+{
+    return bruit_sources_admit(((struct br_agent *)agent)->engine, source);
+}
+
 /* Opens the multicast sockets on -mdns-iface or, as older Serf does, on -iface. */
 static int open_discovery(struct br_agent *agent)
 {
@@ -79,6 +87,7 @@ static int open_discovery(struct br_agent *agent)
         .interface = interface != NULL ? if_nametoindex(interface) : 0,
         .no_ipv4 = options->mdns_disable_ipv4,
         .no_ipv6 = options->mdns_disable_ipv6,
+        .admits = admits_mdns_source,
         .found = on_agents_found,
         .context = agent,
     };

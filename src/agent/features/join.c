@@ -81,7 +81,12 @@ static void describe_failure(struct br_blob *out, const struct bruit_uv_join_res
     br_blob_printf(out, "Failed to join %s: ", BR_IP_TEXT(result->addr));
     switch (result->error) {
     case BRUIT_EREFUSED: br_blob_printf(out, "dial tcp %s: connect: connection refused", addr); break;
-    case BRUIT_EUNREACHABLE: br_blob_printf(out, "dial tcp %s: connect: no route to host", addr); break;
+    case BRUIT_EUNREACHABLE:
+        if (strcmp(failure_detail(result), bruit_strerror(result->error)) == 0)
+            br_blob_printf(out, "dial tcp %s: connect: no route to host", addr);
+        else /* the engine has not dialled, and says why */
+            br_blob_text(out, failure_detail(result));
+        break;
     case BRUIT_ETIMEOUT: br_blob_printf(out, "dial tcp %s: i/o timeout", addr); break;
     case BRUIT_ERESET: br_blob_printf(out, "read tcp %s: read: connection reset by peer", addr); break;
     case BRUIT_EREMOTE: br_blob_printf(out, "remote error: %s", failure_detail(result)); break;

@@ -216,6 +216,7 @@ static const char *execute_stats(struct br_request *request)
     br_dns_write_stats(request->agent, out);
     write_open_rpc(out, &agent->options);
     write_placeholder(out, &agent->access.tokens);
+    br_client_sources_write_stats(&agent->access.sources, out);
     br_reload_write_stats(agent, out);
     write_rpc_stats(out, agent->rpc);
     write_runtime_stats(out);

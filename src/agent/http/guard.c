@@ -155,6 +155,12 @@ static bool may_write_from(const struct br_http_guard *guard, const struct bruit
     return guard->writer_count == 0;
 }
 
+/* Is the client on another host, and without a certificate? */
+static bool is_anonymous_host(const struct br_http_attempt *attempt)
+{
+    return !br_network_is_loopback(&attempt->peer) && !attempt->is_certified;
+}
+
 struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard, const struct br_http_attempt *attempt)
 {
     struct br_http_refusal refusal = {.status = 403};
@@ -175,8 +181,11 @@ struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard, co
             !attempt->is_public &&
             !br_token_allows(token, right_of(attempt), br_bytes_string(attempt->name == NULL ? "" : attempt->name),
                              refusal.reason);
-    else if (!br_network_is_loopback(&attempt->peer) && !guard->is_open && !attempt->is_certified)
+    else if (is_anonymous_host(attempt) && !guard->is_open)
         reason = "Permission denied: without -http-token-file, this agent serves only clients on loopback";
+    else if (is_anonymous_host(attempt) &&
+             !br_client_sources_admit(&guard->access->sources, BR_LISTENER_HTTP, &attempt->peer))
+        reason = br_listener_refusal(BR_LISTENER_HTTP);
     else
         reason = check_host(guard, attempt);
     if (reason != NULL)

@@ -13,12 +13,12 @@
 
 /* A zeroed guard has no tokens, and so admits only loopback. */
 struct br_http_guard {
-    struct br_access *access; /* borrowed; may be NULL without a token file */
+    struct br_access *access; /* borrowed; may be NULL without a token file and `is_open` */
     const char *const *hosts; /* of -http-allow-host; borrowed */
     size_t host_count;
     const char *const *writers; /* networks of -http-writer; borrowed */
     size_t writer_count;
-    bool is_open; /* -http-open: without tokens it admits other hosts too */
+    bool is_open; /* -http-open: without tokens it admits private sources too */
     struct br_http_peer {
         struct bruit_addr addr;
         struct br_token_bucket budget;

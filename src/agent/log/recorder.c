@@ -55,6 +55,7 @@ static const struct {
     {br_trace_id_name_conflict, NULL},
     {br_trace_id_name_lost, NULL},
     {br_trace_id_name_free, NULL},
+    {br_trace_id_source_refused, NULL},
 };
 
 /* What comes from somebody of another cluster, or without the right key: which nobody who belongs here sends. */

@@ -4,6 +4,7 @@
 #include "agent/mdns/find.h"
 #include "base/check.h"
 #include "codec/addr.h"
+#include "driver/uv/sock.h"
 #include "text/why.h"
 
 #include <bruit/error.h>
@@ -161,6 +162,7 @@ static void init_timer(struct br_mdns *mdns, uv_timer_t *timer)
 
 int br_mdns_new(struct br_mdns **out, const struct br_mdns_options *options, char why[BR_WHY_MAX])
 {
+    BR_ASSERT(options->admits != NULL);
     BR_ASSERT(options->found != NULL);
     int errors[SOCKETS];
     struct br_mdns *mdns = calloc(1, sizeof *mdns);
@@ -340,6 +342,9 @@ static void on_message(uv_udp_t *socket, ssize_t size, const uv_buf_t *buffer, c
     struct br_mdns *mdns = socket->data;
     bool is_listener = socket == &mdns->sockets[LISTEN4] || socket == &mdns->sockets[LISTEN6];
     if (size <= 0 || from == NULL || (flags & UV_UDP_PARTIAL) != 0 || !is_on_link(from))
+        return;
+    struct bruit_addr source;
+    if (!br_sockaddr_read(&source, (const void *)from) || !mdns->options.admits(mdns->options.context, &source))
         return;
     struct bruit_bytes message = br_bytes(buffer->base, (size_t)size);
     if (is_listener)

@@ -38,6 +38,8 @@ struct br_mdns_options {
     struct br_mdns_service service;
     unsigned interface;    /* its index; 0: the system's choice */
     bool no_ipv4, no_ipv6; /* do not ask there */
+    /* Whether the agent answers and believes a host. */
+    bool (*admits)(void *context, const struct bruit_addr *source);
     /* New addresses, never our own; borrowed for the call. */
     void (*found)(void *context, const struct bruit_addr *addrs, size_t count);
     void *context;

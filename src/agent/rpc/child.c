@@ -57,7 +57,7 @@ bool br_rpc_accept_child(struct br_rpc *rpc, int fd)
         return true; /* we may open no more files, so the kernel has closed the connection */
     memcpy(&connection, CMSG_DATA(head), sizeof connection);
     (void)fcntl(connection, F_SETFD, FD_CLOEXEC);
-    struct br_client *client = br_client_new(rpc, connection, false);
+    struct br_client *client = br_client_new(rpc, connection, &(struct bruit_addr){.size = 0}, false);
     if (client == NULL)
         (void)close(connection);
     else

@@ -63,10 +63,8 @@ static void set_client_state(struct br_client *client, enum br_client_state stat
         (void)uv_timer_start(&client->rpc->turn_timer, on_turn_timer, 1, 1);
 }
 
-struct br_client *br_client_new(struct br_rpc *rpc, int fd, bool is_surplus)
+struct br_client *br_client_new(struct br_rpc *rpc, int fd, const struct bruit_addr *peer, bool is_surplus)
 {
-    union br_sockaddr name;
-    struct bruit_addr peer;
     struct br_client *client = calloc(1, sizeof *client);
     if (client == NULL || uv_tcp_init(rpc->turn_timer.loop, &client->tcp) != 0) {
         free(client);
@@ -90,8 +88,8 @@ struct br_client *br_client_new(struct br_rpc *rpc, int fd, bool is_surplus)
     (void)uv_tcp_nodelay(&client->tcp, 1);
     (void)uv_send_buffer_size((uv_handle_t *)&client->tcp, &(int){KERNEL_BUFFER});
     (void)uv_read_start((uv_stream_t *)&client->tcp, on_allocate, on_read);
-    if (getpeername(fd, &name.any, &(socklen_t){sizeof name}) == 0 && br_sockaddr_read(&peer, &name))
-        br_addr_format(&peer, client->caller.peer);
+    if (peer->size != 0)
+        br_addr_format(peer, client->caller.peer);
     else
         (void)snprintf(client->caller.peer, sizeof client->caller.peer, "local");
     if (is_surplus)

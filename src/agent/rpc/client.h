@@ -59,6 +59,7 @@ struct br_client {
     struct br_list link, turn_link, flush_link;
     enum br_client_state state;
     bool is_surplus;         /* its first request is answered with the limit of clients */
+    bool is_stranger;        /* surplus because of its public address, and told that instead */
     bool is_postponed;       /* its next command waits for br_rpc_resume_postponed() */
     bruit_time postponed_at; /* when that command began to wait, or 0 */
     struct br_rpc_decoder decoder;
@@ -98,7 +99,7 @@ void br_client_refuse(struct br_client *client, uint64_t seq, const char *error)
 void br_rpc_end_batch(struct br_rpc *rpc);
 
 /* client.c: serves a new connection and takes over `fd`. Returns NULL without memory; the caller then keeps `fd`. */
-struct br_client *br_client_new(struct br_rpc *rpc, int fd, bool is_surplus);
+struct br_client *br_client_new(struct br_rpc *rpc, int fd, const struct bruit_addr *peer, bool is_surplus);
 
 /* client.c: closes the connection of a client at fault, increments `counter` and logs `reason`. */
 void br_client_cut_off(struct br_client *client, uint64_t *counter, const char *reason);

@@ -21,23 +21,31 @@ static void count_refusal(struct br_rpc *rpc, const char *reason)
 
 /*
  * Serves or refuses a new connection. A few beyond the limit stay open, so that they can be told the limit. `fd` is -1
- * if the listener had no descriptor for the connection.
+ * if the listener had no descriptor for the connection. Strangers share those few places, and so take none of a client.
  */
 static void on_connection(void *owner, int fd)
 {
     struct br_rpc *rpc = owner;
     char reason[48] = "no memory is left";
-    bool is_reserved = br_files_is_reserved(fd), is_surplus = is_reserved || rpc->stats.clients >= rpc->clients_max;
+    struct bruit_addr peer = br_socket_peer(fd);
+    bool is_stranger = fd >= 0 && !rpc->options.needs_token &&
+                       !br_client_sources_admit(&rpc->options.access->sources, BR_LISTENER_RPC, &peer);
+    bool is_reserved = br_files_is_reserved(fd);
+    bool is_surplus = is_stranger || is_reserved || rpc->stats.clients >= rpc->clients_max;
     bool has_place = fd >= 0 && (!is_surplus || rpc->surplus_count <= (is_reserved ? 1 : rpc->clients_max / 16));
-    bool is_open = has_place && br_client_new(rpc, fd, is_surplus) != NULL;
+    struct br_client *client = has_place ? br_client_new(rpc, fd, &peer, is_surplus) : NULL;
+    if (client != NULL)
+        client->is_stranger = is_stranger;
+    else if (fd >= 0)
+        (void)close(fd);
+    if (is_stranger)
+        return;
     if (is_surplus) {
         rpc->clients_at_refusal = rpc->stats.clients;
         (void)snprintf(reason, sizeof reason, "%zu are connected", rpc->stats.clients);
     }
-    if (is_surplus || !is_open)
+    if (is_surplus || client == NULL)
         count_refusal(rpc, fd < 0 || is_reserved ? "no more files may be open (ulimit -n)" : reason);
-    if (fd >= 0 && !is_open)
-        (void)close(fd);
 }
 
 /* Go's words for a failed bind, with advice. */

@@ -198,7 +198,9 @@ void br_client_execute(struct br_client *client, struct br_request *request)
     bool is_auth = request->command != NULL && request->command->execute == execute_auth;
     BR_ASSERT(client->state == BR_CLIENT_READING);
     client->rpc->stats.commands++;
-    if (client->is_surplus) {
+    if (client->is_stranger) {
+        br_client_refuse(client, request->seq, br_listener_refusal(BR_LISTENER_RPC));
+    } else if (client->is_surplus) {
         size_t max = client->rpc->clients_at_refusal;
         br_request_error(request, "Too many clients: this agent serves %zu at once; close some%s", max,
                          max < BR_RPC_CLIENTS_MAX ? ", or raise its limit of open files (ulimit -Hn)" : "");

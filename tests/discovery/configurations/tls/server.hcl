@@ -9,6 +9,7 @@ verify_server_hostname = true
 ca_file                = "cert.pem"
 cert_file              = "cert.pem"
 key_file               = "key.pem"
+tls_mode               = "off"
 tls_min_version        = "tls12"
 
 addresses {
