@@ -34,9 +34,10 @@ class Commands(Case):
 
 class Routes(Case):
     def test_released_routes_answer(self):
-        a = Agent(self, self.build / "bruit", "a", 17001, "-http-addr", address(17201),
+        # The routes install b's key and remove a's. Without a data directory, a reports that the removal will not last.
+        a = Agent(self, self.build / "bruit", "a", 17001, "-http-addr", address(17201), "-data-dir=a",
                   "-encrypt=" + "AgIC" * 5 + "Ag==")
-        Agent(self, self.build / "bruit", "b", 17002, "-encrypt=" + "AQEB" * 5 + "AQ==")  # the routes install this key
+        Agent(self, self.build / "bruit", "b", 17002, "-encrypt=" + "AQEB" * 5 + "AQ==")
         for line in (self.record / "routes.txt").read_text().replace("{b}", address(17002)).splitlines():
             # Only the head is read, because the body of a stream has no end.
             with self.subTest(request=line), closing(a.send(*line.split(" ", 2)).connection) as connection:
