@@ -142,6 +142,15 @@ def test_a_reload_of_unchanged_files_keeps_what_bruit_keys_did(lab: Any) -> None
 
 
 @discovery()
+def test_a_reload_that_would_ignore_the_key_applies_nothing(lab: Any) -> None:
+    volume = Volume(lab, key_json=settings_of(OLD))
+    node = Node(lab, flags=["-config-dir=" + volume.path])
+    volume.update(key_json='{"service": {"name": "late"}}\n' + settings_of(OLD))
+    assert "'encrypt_key' in line 2" in refusal_of_reload(node)
+    same((listed_keys(node), node.instances("late")), ({OLD: 1}, []))
+
+
+@discovery()
 def test_an_agent_with_a_wrong_key_joins_once_its_file_is_right(lab: Any) -> None:
     seed, volume = Node(lab, "seed", flags=["-encrypt=" + OLD]), Volume(lab, key_json=settings_of(NEW))
     node = Node(lab, flags=["-config-dir=" + volume.path, "-retry-join=" + seed.gossip_address, "-retry-interval=1s"])
