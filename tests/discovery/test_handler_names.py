@@ -5,6 +5,7 @@ from typing import Any
 
 from harness import SECONDS, Node, discovery, same, write_file
 from support import until
+from test_tokens import ADMIN, Guarded, login
 
 
 @discovery()
@@ -20,3 +21,10 @@ def test_the_arguments_of_a_handler_stay_out_of_log_and_metrics(lab: Any) -> Non
     until(lambda: node.log_since(0, "Invalid event script"), SECONDS, "the error of the reload")
     same(node.log_since(0, "tulip"), [])
     assert "tulip" not in node.get("agent/metrics").text + node.get("/metrics").text
+
+
+@discovery()
+def test_info_shows_the_arguments_only_to_a_write_token(lab: Any) -> None:
+    node = Guarded(lab, ADMIN + "read look\n", ("-event-handler=user:a=notify tulip",))
+    same([login(node, token).call("stats", None, True)["event_handlers"] for token in ("adm1n", "look")],
+         [{"user:a": "notify tulip"}, {"user:a": "notify"}])

@@ -14,6 +14,7 @@
 #include "agent/service/feature.h"
 #include "agent/topic/feature.h"
 #include "agent/trust/feature.h"
+#include "agent/rpc/caller.h"
 #include "driver/uv/driver.h"
 
 #include <dirent.h>
@@ -72,7 +73,7 @@ static void write_serf_stats(struct br_blob *out, const struct br_agent *agent, 
 }
 
 /* Writes the map "event_handlers", from EVENT:NAME to script. As in Serf, the last script of a filter wins. */
-static void write_handler_stats(struct br_blob *out, const struct br_handlers *handlers)
+static void write_handler_stats(struct br_blob *out, const struct br_handlers *handlers, bool shows_arguments)
 {
     size_t map = br_rpc_begin(out, "event_handlers");
     for (const struct br_script *script = NULL; (script = br_handlers_next(handlers, script)) != NULL;) {
@@ -86,7 +87,7 @@ static void write_handler_stats(struct br_blob *out, const struct br_handlers *h
         br_blob_text(&filter, ":");
         br_blob_add(&filter, script->name);
         br_pack_text(out, NULL, br_blob_bytes(&filter));
-        br_pack_string(out, NULL, script->command);
+        br_pack_text(out, NULL, shows_arguments ? br_bytes_string(script->command) : br_script_name(script->command));
         br_blob_release(&filter);
     }
     br_rpc_end_map(out, map);
@@ -206,7 +207,7 @@ static const char *execute_stats(struct br_request *request)
     br_pack_map(out, "agent", 1);
     br_pack_string(out, "name", agent->options.name);
     write_drop_stats(out, &stats);
-    write_handler_stats(out, br_feature_state(agent, &br_feature_handlers));
+    write_handler_stats(out, br_feature_state(agent, &br_feature_handlers), br_caller_writes_all(request->client));
     write_http_stats(out, agent);
     br_https_write_stats(agent, out);
     br_join_write_stats(agent, out);

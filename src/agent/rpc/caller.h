@@ -30,6 +30,7 @@ struct br_caller {
     struct br_sha256 login; /* the hash of the secret with which an RPC client got `token` */
     char peer[BRUIT_ADDR_TEXT_MAX];
     bool is_expelled;      /* a reload has taken its token or a scope; it may come back with another token */
+    bool only_reads;       /* it acts for an HTTP client that may not write, whatever `token` allows */
     bool was_too_early;    /* the agent has answered "try again" to a token of this client */
     uint64_t deleted_keys; /* for the log */
     struct br_list calls;
@@ -37,6 +38,12 @@ struct br_caller {
 };
 
 void br_caller_init(struct br_caller *caller, const struct br_caller_ops *ops, struct br_agent *agent);
+
+/* Whether the caller may change everything, and so may see the secrets in settings. NULL may not. */
+static inline bool br_caller_writes_all(const struct br_caller *caller)
+{
+    return caller != NULL && caller->token != NULL && caller->token->writes_all && !caller->only_reads;
+}
 
 /* Logs how many keys the caller has deleted so far. */
 void br_caller_log_deletes(const struct br_caller *caller, struct br_log *log);
