@@ -1,6 +1,7 @@
 /* The decision about a request; see rights.h. */
 #include "agent/access/rights.h"
 
+#include "agent/access/writable.h"
 #include "base/check.h"
 
 #include <strings.h>
@@ -44,8 +45,7 @@ static bool covers(const struct br_grant *grant, const struct need *need, struct
     if (need->kind != BR_SCOPE_SERVICE)
         return br_bytes_has_prefix(name, grant->scope) ||
                (need == &needs[BR_BROWSE_KEYS] && br_bytes_has_prefix(grant->scope, name));
-    struct bruit_bytes stem = br_bytes(grant->scope.data, grant->scope.size - 1);
-    return grant->scope.data[stem.size] == '*' ? br_bytes_has_prefix(name, stem) : br_bytes_equal(name, grant->scope);
+    return br_service_scope_covers(grant->scope, name);
 }
 
 static void explain_refusal(const struct br_token *token, const struct need *need, struct bruit_bytes name, char *why)

@@ -160,6 +160,7 @@ void br_api_call(struct br_http_request *request, const struct br_api_command *c
     struct bruit_addr peer = br_http_peer(request);
     br_addr_format(&peer, http->caller.peer);
     http->caller.token = br_http_token(request); /* the rule of the route has admitted it */
+    http->caller.only_reads = !br_http_takes_writes(request);
     const char *error = call.command->execute(&call);
     http->caller.token = NULL; /* a reload may free it */
     if (!call.has_call)

@@ -133,6 +133,16 @@ const char *br_external_definition(struct bruit_bytes value)
     return has_one ? check.service.addresses[0].address : "";
 }
 
+void br_external_redefine(struct br_blob *out, struct bruit_bytes value, const char *definition)
+{
+    struct br_decoded_service check;
+    bool has_one = decode_external(value, "", 1, &check) && check.service.address_count > 0;
+    BR_ASSERT(has_one);
+    check.service.addresses = &(struct bruit_service_address){check.service.addresses[0].tag, definition, 0};
+    check.service.address_count = 1;
+    br_external_encode(out, &check.service);
+}
+
 const char *br_tagged_address(const struct bruit_service_address *addresses, size_t count, const char *tag)
 {
     for (size_t i = 0; i < count; i++)

@@ -80,6 +80,9 @@ const struct bruit_service *br_external_read(const struct bruit_engine *engine, 
 /* The JSON of the definition in the record of a check, or "". It points into `value`. */
 const char *br_external_definition(struct bruit_bytes value);
 
+/* Encodes the record `value`, which has a definition, with another one. */
+void br_external_redefine(struct br_blob *out, struct bruit_bytes value, const char *definition);
+
 /* The address with this tag, or "". */
 const char *br_tagged_address(const struct bruit_service_address *addresses, size_t count, const char *tag);
 

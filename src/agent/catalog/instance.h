@@ -16,6 +16,7 @@ struct br_catalog_memo {
     uint64_t node_index; /* the newer of the node's modify_index and checks_index */
     size_t size;
     struct br_catalog_service *service; /* private: the instance has room for one pointer only */
+    uint8_t audience;                   /* which credentials the reader may see */
     uint8_t bytes[];
 };
 

@@ -7,6 +7,7 @@
  */
 #include "agent/consul/consul.h"
 
+#include "agent/access/writable.h"
 #include "agent/catalog/feature.h"
 #include "agent/catalog/snapshot.h"
 #include "agent/catalog/sorted.h"
@@ -97,6 +98,7 @@ static struct br_row make_row(struct view *view, const struct br_catalog_instanc
 {
     struct br_row row = {.datacenter = view->snapshot.catalog->datacenter,
                          .node = br_catalog_node_in(&view->snapshot, item),
+                         .writable = &view->request->writable_services,
                          .is_last_known = is_last_known};
     if (item != row.node->own) {
         row.instance = item;
@@ -138,6 +140,16 @@ static bool offer_row(struct view *view, const struct br_catalog_instance *item,
     return true;
 }
 
+/* Whose credentials the row of an instance shows: nobody's, its service's, or also its node's. */
+static uint8_t audience_of(const struct view *view, const struct br_catalog_node *node,
+                           const struct br_catalog_instance *instance)
+{
+    const struct br_blob *writable = &view->request->writable_services;
+    if (!node->is_external || !br_writable_has(writable, br_instance_name(instance)))
+        return 0;
+    return br_writable_has(writable, "") ? 2 : 1;
+}
+
 /*
  * Writing 10,000 instances takes a tenth of a second, and after a change all but one are as before. So the instances of
  * a large service keep their text. A small service is quick, and does not pay the memory.
@@ -149,7 +161,8 @@ static void write_memoized_row(struct view *view, const struct br_catalog_instan
     const struct br_catalog_node *node = br_catalog_node_in(&view->snapshot, instance);
     uint64_t node_index = node->modify_index > node->checks_index ? node->modify_index : node->checks_index;
     struct br_catalog_memo *memo = br_instance_memo(instance);
-    if (memo != NULL && memo->kind == schema && memo->node_index == node_index) {
+    uint8_t audience = audience_of(view, node, instance);
+    if (memo != NULL && memo->kind == schema && memo->node_index == node_index && memo->audience == audience) {
         br_json_printf(json, NULL, "{");
         br_blob_add(&json->out, br_bytes(memo->bytes + 1, memo->size - 1));
         return;
@@ -163,7 +176,8 @@ static void write_memoized_row(struct view *view, const struct br_catalog_instan
     memo = malloc(sizeof *memo + json->out.size - start);
     if (memo == NULL)
         return;
-    *memo = (struct br_catalog_memo){.kind = schema, .node_index = node_index, .size = json->out.size - start};
+    *memo = (struct br_catalog_memo){
+        .kind = schema, .node_index = node_index, .size = json->out.size - start, .audience = audience};
     memcpy(memo->bytes, json->out.data + start, memo->size);
     br_instance_set_memo(instance, memo);
 }
@@ -580,6 +594,16 @@ static bool is_misspelt(const struct br_http_request *request)
     return br_http_has_unclean_path(request) && !br_http_is_local(request) && !br_consul_names_catalogued(request);
 }
 
+/* Drops the scopes that cannot change this view, so that clients with different tokens still share its answer. */
+static void narrow_writable_services(struct br_http_request *request)
+{
+    unsigned variant = request->route->variant;
+    if (variant == BR_VIEW_HEALTH_SERVICE || variant == BR_VIEW_HEALTH_CHECKS || variant == BR_VIEW_NEAREST)
+        br_writable_narrow(&request->writable_services, SUBJECT(request));
+    else if (variant != BR_VIEW_HEALTH_NODE && variant != BR_VIEW_HEALTH_STATE)
+        request->writable_services.size = 0;
+}
+
 void br_consul_get_view(struct br_http_request *request)
 {
     static const struct br_source source = {.update_mark = update_view_mark, .step = step_view, .free_work = free_view};
@@ -593,6 +617,7 @@ void br_consul_get_view(struct br_http_request *request)
         return;
     if (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request))
         return;
+    narrow_writable_services(request);
     if (is_misspelt(request))
         br_http_redirect_to_clean_path(request);
     else

@@ -117,8 +117,10 @@ static struct result *acquire_result(struct br_results *results, const struct br
 {
     struct br_blob key = BR_BLOB_EMPTY;
     struct bruit_bytes filter = br_http_key_filter(request);
-    br_blob_add(&key, br_bytes(&filter.size, sizeof filter.size)); /* so no URL can pass for another's filter */
+    const size_t sizes[] = {filter.size, request->writable_services.size};
+    br_blob_add(&key, br_bytes(sizes, sizeof sizes)); /* so no URL can pass for another's scopes */
     br_blob_add(&key, filter);
+    br_blob_add(&key, br_blob_bytes(&request->writable_services));
     br_http_describe(request, "index|wait|token|consistent|dc", &key);
     struct result **place = key.failed ? NULL : find_place(results, &key);
     struct result *result = place == NULL ? NULL : *place;

@@ -5,6 +5,7 @@
  */
 #include "agent/consul/registration.h"
 
+#include "agent/catalog/credentials.h"
 #include "agent/access/rights.h"
 #include "agent/common/scope.h"
 #include "agent/common/text.h"
@@ -195,6 +196,9 @@ static void print_check_definition(struct br_registration *plan, json_t *given, 
                                          "Interval", "Timeout",   "DeregisterCriticalServiceAfter"};
     /* clang-format on */
     json_t *definition = json_object();
+    if (json_is_true(field_of(given, BR_CREDENTIALS_HIDDEN)))
+        br_schema_fail(&plan->reader, "This copy of a check has lost its credentials: read it again with a token that "
+                                      "may write its service, or leave " BR_CREDENTIALS_HIDDEN " out");
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++)
         move_field(plan, definition, fields[i], read_as(plan, BR_SCHEMA_CHECK, fields[i], field_of(given, fields[i])));
     br_definitions_print(out, definition);

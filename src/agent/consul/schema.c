@@ -1,6 +1,8 @@
 /* The tables of fields, and how each field gets its value; see schema.h. */
 #include "agent/consul/schema.h"
 
+#include "agent/access/writable.h"
+#include "agent/catalog/credentials.h"
 #include "agent/catalog/external.h"
 #include "agent/definition/set.h"
 #include "base/check.h"
@@ -296,7 +298,7 @@ static bool select_check(struct br_row *row, size_t index)
     if (index >= row->node->check_count)
         row->check = &row->service->checks[index - row->node->check_count];
     else
-        *row = (struct br_row){.node = row->node, .check = br_row_node_check(row, index)};
+        *row = (struct br_row){.node = row->node, .check = br_row_node_check(row, index), .writable = row->writable};
     return true;
 }
 
@@ -344,6 +346,8 @@ static void write_check_definition(struct br_json *json, const char *key, const 
     const char *stored = row->service != NULL ? reserved_address(row->service, tag)
                                               : br_tagged_address(row->node->addresses, row->node->address_count, tag);
     json_t *definition = json_loads(stored, 0, NULL);
+    if (row->writable == NULL || !br_writable_has(row->writable, row->service != NULL ? row->service->name : ""))
+        (void)br_credentials_hide(definition); /* the definition itself says whether it had any */
     if (json_is_object(definition))
         br_definitions_print(&text, definition);
     br_json_printf(json, key, "%s", text.size > 0 ? br_blob_string(&text) : "{}");

@@ -15,6 +15,8 @@ struct br_row {
     const struct bruit_service *service;        /* NULL for a check of the node */
     const struct br_catalog_instance *instance; /* gives the indexes; without it they are the node's */
     const struct bruit_check *check;
+    /* The client sees the credentials of these services (agent/access/writable.h). NULL: of none. */
+    const struct br_blob *writable;
     bool is_last_known;                /* a node that is out of reach is shown as alive */
     struct bruit_service_address item; /* an item of a list or map: its key, text and port */
 };

@@ -1,6 +1,7 @@
 /* What happens between the headers of a request and its handler: routing, rights and limits. */
 #include "agent/http/connection.h"
 
+#include "agent/access/writable.h"
 #include "agent/http/scope.h"
 #include "agent/http/target.h"
 #include "codec/addr.h"
@@ -30,8 +31,10 @@ static unsigned parse_method(const char *name)
 static size_t match_path(const char *pattern, const char *path)
 {
     size_t size = 0;
-    while (pattern[size] != 0 && pattern[size] != '*' && pattern[size] == path[size])
+    while (pattern[size] == path[size] && path[size] != 0)
         size++;
+    if (pattern[size] == 0 && size > 0 && pattern[size - 1] == '*') /* the path has a '*' in that place too */
+        size--;
     return pattern[size] == '*' ? size + 1 : pattern[size] == path[size] ? SIZE_MAX : 0;
 }
 
@@ -315,6 +318,8 @@ bool br_http_admit(struct br_http_connection *connection, const char *method, co
     } else if (request->method != BR_HTTP_GET && request->method != BR_HTTP_HEAD) {
         return br_http_check_scope(request); /* here, so that no route that writes can forget it */
     } else {
+        if (attempt.right == BR_READ_SERVICES && br_http_guard_takes_writes(guard, &attempt.peer))
+            br_writable_of_token(&request->writable_services, refusal.token);
         return attempt.right != BR_BROWSE_KEYS || admit_list(connection, &attempt);
     }
     return false;
@@ -373,12 +378,32 @@ bool br_http_is_trusted(const struct br_http_request *request)
     return br_http_guard_trusts(&connection->http->guard, &attempt);
 }
 
+bool br_http_takes_writes(const struct br_http_request *request)
+{
+    const struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
+    return br_http_guard_takes_writes(&connection->http->guard, &connection->peer);
+}
+
 void br_http_limit_answer(struct br_http_request *request)
 {
     bool is_read = request->method == BR_HTTP_GET || request->method == BR_HTTP_HEAD;
     /* The request has been served by now, and 503 would promise that it has changed nothing. */
     if (!admit_to_memory(BR_HTTP_CONNECTION_OF(request), request->json.out.size) && !is_read)
         br_http_fail(request, 500, "The request has taken effect, but slow clients hold the memory for its answer");
+}
+
+/* The answer that the request waits for has the credentials of the services that its token could write at first. */
+static struct br_http_refusal readmit_writer(const struct br_http_request *request, struct br_http_refusal refusal)
+{
+    const struct br_blob *writable = &request->writable_services;
+    struct bruit_bytes scope;
+    for (size_t at = 0; at < writable->size && refusal.status == 0; at += scope.size + 1) {
+        scope = br_bytes_string((const char *)writable->data + at);
+        if (!br_token_allows(refusal.token, BR_WRITE_SERVICE, scope, (char[BR_WHY_MAX]){0}))
+            return (struct br_http_refusal){.status = 503,
+                                            .reason = "The scopes of this token have changed: ask again"};
+    }
+    return refusal;
 }
 
 struct br_http_refusal br_http_readmit(struct br_http_connection *connection)
@@ -391,7 +416,7 @@ struct br_http_refusal br_http_readmit(struct br_http_connection *connection)
     if (attempt.right == BR_BROWSE_KEYS) /* the token must still read all that the answer will show */
         attempt.right = BR_READ_KEY;
     if (connection->key_filter.size == 0)
-        return br_http_guard_check(&connection->http->guard, &attempt);
+        return readmit_writer(&connection->request, br_http_guard_check(&connection->http->guard, &attempt));
     for (size_t at = 0; at < connection->key_filter.size && refusal.status == 0; at += strlen(attempt.name) + 1) {
         attempt.name = (const char *)connection->key_filter.data + at;
         refusal = br_http_guard_check(&connection->http->guard, &attempt);

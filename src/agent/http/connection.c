@@ -128,6 +128,7 @@ static void reset_request(struct br_http_connection *connection)
     call_on_close(&connection->request);
     br_blob_release(&connection->target);
     br_blob_release(&connection->key_filter);
+    br_blob_release(&connection->request.writable_services);
     br_blob_release(&connection->body);
     br_blob_release(&connection->headers);
     br_blob_release(&connection->backlog);

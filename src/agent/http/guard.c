@@ -146,7 +146,7 @@ static bool could_be_form(const struct br_http_attempt *attempt)
 
 /* ------------------------------------------------------------------ decisions */
 
-static bool may_write_from(const struct br_http_guard *guard, const struct bruit_addr *peer)
+bool br_http_guard_takes_writes(const struct br_http_guard *guard, const struct bruit_addr *peer)
 {
     struct bruit_addr addr = br_addr_unmapped(peer);
     for (size_t i = 0; i < guard->writer_count; i++)
@@ -170,7 +170,7 @@ struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard, co
     BR_ASSERT(!attempt->is_public || (attempt->method & WRITES) == 0);
     if (!attempt->is_public && is_from_foreign_page(attempt))
         reason = "Permission denied: the request comes from a page of another origin";
-    else if ((attempt->method & WRITES) != 0 && !may_write_from(guard, &attempt->peer))
+    else if ((attempt->method & WRITES) != 0 && !br_http_guard_takes_writes(guard, &attempt->peer))
         reason = "Access is restricted: this agent takes no writes from your address";
     else if (token == NULL && !attempt->is_public && is_early && !is_from_old_command(attempt))
         return (struct br_http_refusal){.status = 503, .reason = BR_TOKEN_TOO_EARLY};
@@ -196,6 +196,7 @@ struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard, co
         return (struct br_http_refusal){
             .status = 415, .reason = "POST needs the Content-Type application/json or application/octet-stream"};
     refusal.status = 0;
+    refusal.token = token;
     return refusal;
 }
 

@@ -41,7 +41,8 @@ struct br_http_attempt {
 struct br_http_refusal {
     unsigned status; /* 0 if the request is admitted */
     char reason[BR_WHY_MAX];
-    bool lacks_right; /* the token is valid, but not for this */
+    bool lacks_right;             /* the token is valid, but not for this */
+    const struct br_token *token; /* of an admitted request to a route that is not public */
 };
 
 /* The client's token: br_token_unasked without a token file, and NULL if it sent no valid one. */
@@ -52,6 +53,9 @@ const struct br_token *br_http_guard_token(const struct br_http_guard *guard, co
 
 /* Checks the rights of the client. */
 struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard, const struct br_http_attempt *attempt);
+
+/* Whether `writers` lets this address write. */
+bool br_http_guard_takes_writes(const struct br_http_guard *guard, const struct bruit_addr *peer);
 
 /* br_http_is_trusted() for an admitted request. */
 bool br_http_guard_trusts(const struct br_http_guard *guard, const struct br_http_attempt *attempt);

@@ -1,6 +1,7 @@
 /* Requests of the agent to itself; see local.h. */
 #include "agent/http/local.h"
 
+#include "agent/access/writable.h"
 #include "agent/core/agent.h"
 #include "agent/http/connection.h"
 #include "agent/http/target.h"
@@ -35,6 +36,7 @@ unsigned br_http_get_local(struct br_agent *agent, const char *target, void *con
                                         .content_type = BR_HTTP_JSON,
                                         .json.layout = BR_JSON_COMPACT,
                                         .context = context};
+    br_writable_of_token(&request->writable_services, &br_token_unasked);
     if (br_http_target_parse(&connection.target, target))
         find_local_route(request, (const char *)connection.target.data);
     if (request->route != NULL)
@@ -42,6 +44,7 @@ unsigned br_http_get_local(struct br_agent *agent, const char *target, void *con
     BR_ASSERT(connection.state == BR_HTTP_HANDLING && connection.answer == NULL);
     br_json_close_all(&request->json);
     *body = request->json.out;
+    br_blob_release(&request->writable_services);
     br_blob_release(&connection.target);
     br_blob_release(&connection.headers);
     return request->route == NULL || body->failed ? 500 : request->status;

@@ -64,6 +64,11 @@ struct br_http_request {
     enum br_http_method method;
     const char *rest;        /* what '*' matched, percent-decoded; else "" */
     struct bruit_bytes body; /* valid until the handler returns */
+    /*
+     * With BR_READ_SERVICES: the services that the client could write at admission (agent/access/writable.h).
+     * The handler may narrow the list. A reload that takes one of them away ends the request.
+     */
+    struct br_blob writable_services;
 
     unsigned status;          /* 200 at first */
     const char *content_type; /* a constant; application/json at first */
@@ -98,6 +103,9 @@ struct bruit_addr br_http_peer(const struct br_http_request *request);
 
 /* The token of an admitted request to a route that is not public. It is valid until the handler returns. */
 const struct br_token *br_http_token(const struct br_http_request *request);
+
+/* Whether -http-writer lets the client's address write. Its token may still forbid that. */
+bool br_http_takes_writes(const struct br_http_request *request);
 
 /* On a route with BR_BROWSE_KEYS: whether the request asks for a list, and not for one key. */
 bool br_http_lists_keys(const struct br_http_request *request);

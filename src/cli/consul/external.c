@@ -4,7 +4,9 @@
  */
 #include "cli/consul/invocation.h"
 
+#include "agent/catalog/credentials.h"
 #include "agent/definition/set.h"
+#include "agent/log/console.h"
 #include "cli/print.h"
 
 #define MEMBER_LEFT 3 /* as agent/members numbers it */
@@ -72,11 +74,29 @@ static void add_registration(struct br_blob *out, json_t *node, json_t *service,
     json_decref(body);
 }
 
+/* Returns false, with a sentence in call->why, if an import would lose the credentials of a check. */
+static bool has_all_credentials(struct br_invocation *call, const char *name, json_t *checks)
+{
+    json_t *check;
+    size_t i;
+    json_array_foreach(checks, i, check) {
+        const char *service = br_schema_text(check, "ServiceName");
+        if (!br_schema_has(json_object_get(check, "Definition"), BR_CREDENTIALS_HIDDEN))
+            continue;
+        (void)br_why(call->why, BRUIT_EINVAL,
+                     "a check of the node %s has credentials: set CONSUL_HTTP_TOKEN to a token that may write "
+                     "service:%s",
+                     BR_ESCAPED(br_bytes_string(name)), service[0] != 0 ? BR_ESCAPED(br_bytes_string(service)) : "*");
+        return false;
+    }
+    return true;
+}
+
 static bool export_node(struct br_invocation *call, const char *name, json_t *node, struct br_blob *out)
 {
     json_t *checks = ask_catalog(call, "health/node/", name), *service;
     json_t *about = checks == NULL ? NULL : ask_catalog(call, "catalog/node/", name);
-    bool is_read = about != NULL;
+    bool is_read = about != NULL && has_all_credentials(call, name, checks);
     const char *id;
     add_registration(out, node, NULL, checks);
     json_object_foreach(json_object_get(about, "Services"), id, service) {
