@@ -17,8 +17,8 @@ func checkKey(key []byte) error {
 	return nil
 }
 
-// Keys returns this member's keys, the one that encrypts first. The member does not save keys that were changed
-// while it runs: pass these to the next Start.
+// Keys returns this member's keys, the one that encrypts first. A member with Config.DataDir keeps a change of
+// the cluster's keys over a restart. Without it, and in a memberlist cluster, pass these to the next Start.
 func (m *Member) Keys() (keys [][]byte, err error) {
 	err = m.read(func() error {
 		for key := C.bruit_key_get(m.engine, 0); key.size > 0; key = C.bruit_key_get(m.engine, C.size_t(len(keys))) {

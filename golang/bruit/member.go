@@ -181,6 +181,11 @@ func (m *Member) openEngine(config *Config, advertise netip.AddrPort) error {
 	if err := m.openTrust(config); err != nil {
 		return err
 	}
+	if settings.has_store {
+		if err := m.disk.file.KeepKeys(unsafe.Pointer(m.engine)); err != nil {
+			return err
+		}
+	}
 	if config.State != nil {
 		if err := m.setState(config.State); err != nil {
 			return err

@@ -267,6 +267,21 @@ func TestAllMembersChangeTheirKey(t *testing.T) {
 	expectError(t, stranger.Join(ctx, a.Addr().String()), bruit.ErrKey, "another key")
 }
 
+func TestADiskKeepsAChangedKeyAndDemandsOne(t *testing.T) {
+	ctx, fresh := begin(t), bytes.Repeat([]byte{7}, 32)
+	config := bruit.Config{Name: "a", Bind: bind, Logger: quiet, Keys: [][]byte{key}, DataDir: t.TempDir()}
+	a := start(t, config)
+	expect(t, a.InstallKey(ctx, fresh), nil)
+	expect(t, a.UseKey(ctx, fresh), nil)
+	expect(t, a.RemoveKey(ctx, key), nil)
+	a.Close()
+	a = start(t, config)
+	expect(t, must(a.Keys()), [][]byte{fresh})
+	a.Close()
+	config.Keys = nil
+	expectError(t, errorOf(bruit.Start(ctx, config)), bruit.ErrKey, "has run with a gossip key")
+}
+
 func TestAMemberThatHasLostItsNameAnswersForNoKey(t *testing.T) {
 	ctx := begin(t)
 	_, b := pair(ctx, t)

@@ -11,8 +11,8 @@ from ._inbox import Inbox
 class Keyring:
     """`Member.keyring`. To replace a key: install the new one, use it, and remove the old one.
 
-    Each step raises unless all live members have done it, and can be repeated. Members in Python keep their keys only
-    in memory: pass the new key at the next start.
+    Each step raises unless all live members have done it, and can be repeated. A member with `data_dir` keeps the
+    change over a restart. Without it, pass the new key at the next start.
     """
 
     def __init__(self, inbox: Inbox) -> None:

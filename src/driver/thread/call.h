@@ -8,6 +8,7 @@
 #ifndef BR_DRIVER_THREAD_CALL_H
 #define BR_DRIVER_THREAD_CALL_H
 
+#include "driver/disk/key_record.h"
 #include "driver/thread/background.h"
 #include "driver/thread/loop.h"
 #include "driver/thread/modules.h"
@@ -39,6 +40,7 @@ struct bruit_thread {
     uv_timer_t wall_timer;
     struct bruit_uv *uv;
     struct br_sqlite *disk;         /* NULL without options.data_dir */
+    struct br_key_record keys;      /* unused without it */
     struct br_thread_call *waiting; /* a list */
     bool has_left;
     bool expects_join; /* by the options, until a join has ended or runs in the background */

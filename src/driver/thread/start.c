@@ -170,6 +170,17 @@ static int open_tls(struct bruit_thread *thread, const struct setup *setup)
     return refuse_start(setup, error, why, "");
 }
 
+/* Required certificates may stand in for a key, so TLS comes first. An error closes as in load_disk(). */
+static int keep_gossip_keys(struct bruit_thread *thread, const struct setup *setup)
+{
+    char why[BR_WHY_MAX];
+    int error = br_key_record_keep(&thread->keys, setup->options.data_dir, bruit_uv_engine(thread->uv), why);
+    if (error == 0)
+        return 0;
+    bruit_uv_close(thread->uv, NULL, NULL);
+    return refuse_start(setup, error, why, "");
+}
+
 static int open_driver(struct bruit_thread *thread, const struct setup *setup)
 {
     struct bruit_uv_options options;
@@ -285,6 +296,8 @@ static int start_member(struct bruit_thread *thread, const struct setup *setup)
     }
     if (error == 0)
         error = open_tls(thread, setup);
+    if (error == 0 && thread->disk != NULL)
+        error = keep_gossip_keys(thread, setup);
     if (error == 0 && thread->expects_join) /* it fails without a store */
         (void)bruit_kv_expect_join(bruit_uv_engine(thread->uv), true, bruit_uv_now(thread->uv));
     if (error == 0 && thread->disk != NULL) /* this ends the values of a crashed process, before any read */

@@ -1,6 +1,7 @@
 /* Members with their own threads, over loopback, used as a program would use them. */
 #include <bruit/cipher.h>
 #include <bruit/conflict.h>
+#include <bruit/keys.h>
 #include <bruit/thread.h>
 
 #include <setjmp.h>
@@ -365,6 +366,50 @@ static void test_state_on_a_disk_outlives_its_member(void **state)
     bruit_thread_free(member);
     assert_int_equal(bruit_thread_start(&member, &options, NULL, 0), 0);
     assert_int_equal(bruit_thread_get(member, KEY, NULL, 0), 3);
+    bruit_thread_free(member);
+    remove_disk(folder);
+}
+
+#define OLD_GOSSIP_KEY "0123456789abcdef"
+#define NEW_GOSSIP_KEY "fedcba9876543210"
+
+static int change_gossip_key(void *command, struct bruit_engine *engine, bruit_time now)
+{
+    enum bruit_keys_command step = *(enum bruit_keys_command *)command;
+    return bruit_keys_ask(engine, step, bruit_text(step == BRUIT_KEYS_REMOVE ? OLD_GOSSIP_KEY : NEW_GOSSIP_KEY),
+                          &(uint32_t){0}, now);
+}
+
+static int has_only_the_new_gossip_key(void *unused, struct bruit_engine *engine, bruit_time now)
+{
+    (void)unused;
+    (void)now;
+    return memcmp(bruit_key_get(engine, 0).data, NEW_GOSSIP_KEY, 16) == 0 && bruit_key_get(engine, 1).size == 0;
+}
+
+static void test_a_disk_keeps_a_changed_gossip_key_and_demands_one(void **state)
+{
+    char folder[] = "/tmp/bruit-test-thread-XXXXXX", why[600], record[64];
+    struct bruit_thread_options options = {
+        .bind = ANY_PORT, .data_dir = mkdtemp(folder), .gossip_key = "MDEyMzQ1Njc4OWFiY2RlZg=="};
+    struct bruit_thread *member;
+    uint64_t start = uv_hrtime();
+    (void)state;
+    assert_int_equal(bruit_thread_start(&member, &options, NULL, 0), 0);
+    for (enum bruit_keys_command step = BRUIT_KEYS_INSTALL; step <= BRUIT_KEYS_LIST; step++)
+        for (; bruit_thread_call(member, change_gossip_key, &step) != 0; uv_sleep(2)) /* until the last has ended */
+            assert_true(uv_hrtime() - start < PATIENCE);
+    bruit_thread_free(member);
+    assert_int_equal(bruit_thread_start(&member, &options, NULL, 0), 0);
+    assert_int_equal(bruit_thread_call(member, has_only_the_new_gossip_key, NULL), 1);
+    bruit_thread_free(member);
+
+    options.gossip_key = NULL;
+    assert_int_equal(bruit_thread_start(&member, &options, why, sizeof why), BRUIT_EKEY);
+    (void)snprintf(record, sizeof record, "%s/key-in-use", folder);
+    assert_non_null(strstr(why, record));
+    assert_int_equal(unlink(record), 0);
+    assert_int_equal(bruit_thread_start(&member, &options, NULL, 0), 0);
     bruit_thread_free(member);
     remove_disk(folder);
 }
@@ -829,6 +874,7 @@ int main(void)
         cmocka_unit_test(test_defaults_are_those_of_the_agent),
         cmocka_unit_test(test_a_standard_module_may_be_added_again),
         cmocka_unit_test(test_state_on_a_disk_outlives_its_member),
+        cmocka_unit_test(test_a_disk_keeps_a_changed_gossip_key_and_demands_one),
         cmocka_unit_test(test_stop_logs_a_removed_database),
         cmocka_unit_test(test_a_member_that_has_lost_its_name_answers_for_no_key),
         cmocka_unit_test(test_large_values_on_a_disk_show_with_their_option),
