@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 	"unsafe"
+
+	"bruit/golang/internal/core"
 )
 
 // Peer is a member of the cluster as this member saw it at one moment.
@@ -170,7 +172,17 @@ func (m *Member) SetMeta(ctx context.Context, meta []byte) error {
 	return inOp("set meta", m.setMeta(ctx, meta))
 }
 
+func checkWeight(meta []byte) error {
+	if core.HasValidWeight(meta) {
+		return nil
+	}
+	return fail(ErrInvalid, "%s", core.InvalidWeight)
+}
+
 func (m *Member) setMeta(ctx context.Context, meta []byte) error {
+	if err := checkWeight(meta); err != nil {
+		return err
+	}
 	return m.call(ctx, func(now C.bruit_time) error {
 		return check(C.bruit_set_meta(m.engine, borrow(meta), now),
 			whys{ErrTooBig: fmt.Sprintf("the metadata has %d bytes: keep to %d", len(meta), C.BRUIT_META_MAX)})

@@ -2,6 +2,7 @@
 #include "operations.h"
 
 #include "base/check.h"
+#include "text/weight.h"
 
 #include <bruit/wire.h>
 
@@ -107,7 +108,10 @@ static int find_owners(struct br_py_context *c)
 
 static int set_meta(struct br_py_context *c)
 {
-    return bruit_set_meta(c->engine, c->call->value, c->now);
+    if (br_weight_is_valid_in(c->call->value))
+        return bruit_set_meta(c->engine, c->call->value, c->now);
+    (void)snprintf(c->why, sizeof c->why, BR_WEIGHT_INVALID);
+    return BRUIT_EINVAL;
 }
 
 static int start_flush(struct br_py_context *c)

@@ -7,6 +7,7 @@
 #include "codec/keyring.h"
 #include "text/json.h"
 #include "text/libc.h"
+#include "text/weight.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -100,6 +101,8 @@ int br_tags_file_read(const char *path, unsigned protocol, uint8_t meta[BRUIT_ME
         error = decode_tags(&file, path, &set, why);
     if (error == 0 && br_tag_set_encode(&set, protocol, meta, meta_size) != 0)
         error = br_why(why, BRUIT_ETOOBIG, BR_TAGS_TOO_LONG ": shorten them in '%.300s'", path);
+    if (error == 0 && !br_weight_is_valid_in(br_bytes(meta, *meta_size)))
+        error = br_why(why, BRUIT_EINVAL, BR_WEIGHT_INVALID ": mend it in '%.300s'", path);
     *count = set.count;
     br_json_file_release(&file);
     return error;

@@ -3,6 +3,7 @@
 
 #include "agent/disk/saved.h"
 #include "agent/features/reload.h"
+#include "text/weight.h"
 #include "text/why.h"
 
 /* What a call waits for; its `id`. */
@@ -89,6 +90,8 @@ static const char *execute_tags(struct br_request *request)
     if (error != 0 || br_tag_set_encode(&set, (unsigned)agent->options.protocol, meta, &size) != 0)
         return BR_TAGS_TOO_LONG;
     BR_ASSERT(size <= sizeof meta);
+    if (!br_weight_is_valid_in(br_bytes(meta, size)))
+        return BR_WEIGHT_INVALID;
     if (path != NULL) {
         br_saver_save(&tags->saver, (struct br_save){&agent->disk, path, br_tags_file_text(&set), br_tags_file_write,
                                                      on_tags_saved, agent});
