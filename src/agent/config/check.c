@@ -84,11 +84,6 @@ static int check_http_writers(const struct br_options *options, char *why)
 /* Warns about options that have no effect, and raises intervals that would flood the network. */
 static void warn_about_options(struct br_options *options, br_options_note_fn note, void *context)
 {
-    if (options->stray != NULL)
-        br_tell(note, context,
-                "Warning: '%.100s' is not a flag; it and everything after it are ignored: "
-                "repeat a flag for each value, and write switches as -name=true",
-                options->stray);
     if (options->role != NULL)
         note(context, "Deprecation warning: 'Role' has been replaced with 'Tags'");
     if (options->retry_interval < BRUIT_SECOND) {
@@ -217,6 +212,11 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
         error = br_options_check_trust(options, why);
     if (error == 0)
         error = br_ignored_judge(options, why);
+    if (error == 0 && options->stray != NULL) /* second, because the error above names a secret that was dropped */
+        error = br_why(why, BRUIT_EINVAL,
+                       "'%.100s' is not a flag, and would end the flags: repeat a flag for each value, and write "
+                       "switches as -name=true",
+                       options->stray);
     if (error != 0)
         return error;
     lower_datacenter(options);

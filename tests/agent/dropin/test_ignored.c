@@ -115,7 +115,7 @@ static void test_a_flag_that_is_not_taken_drops_no_secret(void **state)
     put_file("key.json", "{`encrypt_key`: `" KEY "`}");
     assert_has(OWN("-replay", "true", "-config-file", "key.json"), "'encrypt_key' in line 1 of 'key.json'");
     assert_has(OWN("-replay", "true", "-config-dir=."), "the flag that names the file is ignored");
-    assert_string_equal(OWN("-retry-join", "a", "encrypt", "-node=a"), "");
+    assert_has(OWN("-retry-join", "a", "encrypt", "-node=a"), "'encrypt' is not a flag");
     assert_string_equal(OWN("-tag", "encrypt=yes", "-event-handler=user=bruit members -rpc-auth=other"), "");
 }
 
