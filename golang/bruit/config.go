@@ -192,6 +192,9 @@ func (c *Config) complete() (err error) {
 	if c.Tags != nil || c.Meta == nil && !c.Memberlist { // agents show empty metadata as "role="
 		c.Meta, err = encodeTags(c.Tags)
 	}
+	if err == nil {
+		err = checkWeight(c.Meta)
+	}
 	return err
 }
 

@@ -2,6 +2,7 @@ package bruit_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -191,6 +192,7 @@ func TestAMemberOfWeightZeroOwnsNothing(t *testing.T) {
 	ctx := begin(t)
 	a, b := pair(ctx, t)
 	expect(t, must(a.Owners(ctx, "key", 3)), must(b.Owners(ctx, "key", 2)))
+	expect(t, errors.Is(b.SetTags(ctx, map[string]string{"weight": "0.0"}), bruit.ErrInvalid), true)
 	expect(t, b.SetTags(ctx, map[string]string{"weight": "0"}), nil)
 	owners := must(b.Owners(ctx, "key", 2))
 	expect(t, []any{len(owners), owners[0].Name}, []any{1, "a"})

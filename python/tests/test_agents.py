@@ -78,6 +78,8 @@ def test_state_owners_and_aggregates_are_those_of_the_agent():
         owners = [line.split()[1] for line in command("owner", *keys).splitlines()]
         assert owners == [member.owners(key)[0].name for key in keys]
         assert member.owners("job", tags={"pool": "mail"}) == []
+        with pytest.raises(bruit.Invalid, match="whole number"):
+            member.set_tags({"weight": "0.0"})
         member.set_tags({"pool": "mail"})
         assert [peer.name for peer in member.owners("job", 2, tags={"pool": "mail"})] == [member.name]
 

@@ -5,8 +5,8 @@ import pathlib
 import subprocess
 from typing import Any
 
-from harness import Node, discovery, folder, same, write_file
-from support import Lab
+from harness import Node, becomes, discovery, folder, same, write_file
+from support import Lab, Skip
 
 
 def bruit(lab: Lab, node: Node, command: str, *words: str, **variables: str) -> tuple[int, str]:
@@ -76,3 +76,28 @@ def test_a_reload_changes_only_the_tags_that_the_file_has_changed(lab: Lab) -> N
     path.write_text(json.dumps({"tags": {"weight": "2", "a": "2", "b": "1", "d": "1"}}), encoding="utf-8")
     same(bruit(lab, node, "reload")[0], 0)
     same(tags_of(node), {"weight": "0", "own": "1", "a": "2", "d": "1"})
+    path.write_text(json.dumps({"tags": {"weight": "2.5"}}), encoding="utf-8")
+    expect_refusal(bruit(lab, node, "reload"), "whole number")
+    same(tags_of(node)["weight"], "0")
+
+
+@discovery()
+def test_a_weight_that_is_no_whole_number_is_refused(lab: Lab) -> None:
+    node = Node(lab)
+    for weight in ("0.0", "", "-1", "65536", " 2"):
+        expect_refusal(bruit(lab, node, "tags", "-set", "weight=" + weight), "whole number")
+    same(bruit(lab, node, "tags", "-set", "weight=65535")[0], 0)
+    address = lab.block.address(9)
+    for flag in ("-tag=weight=2.5", "-tags-file=" + write_file(lab, "tags", {"weight": "2.5"})):
+        code, out, err = lab.command("ours", "agent", f"-bind={address}", f"-rpc-addr={address}:7373", flag)
+        expect_refusal((code, out + err), "whole number")
+
+
+@discovery()
+def test_the_doctor_names_such_a_weight_of_another_member(lab: Lab) -> None:
+    if lab.binaries["real"] is None:
+        raise Skip("only Serf lets such a weight be set")
+    node = Node(lab)
+    lab.agent("real", name="drained", tags={"weight": "0.0"}, join=node.agent)
+    becomes(lambda: "drained (weight=0.0)" in json.dumps(node.read("bruit/doctor")), True)
+    assert "drained (weight=0.0)" in bruit(lab, node, "doctor")[1]

@@ -5,6 +5,7 @@
 #include "agent/doctor/diagnosis.h"
 #include "codec/addr.h"
 #include "member/cause.h"
+#include "text/weight.h"
 
 #include <stdlib.h>
 
@@ -117,6 +118,10 @@ static bool list_peers(struct br_diagnosis *diagnosis, const struct br_agent *ag
         peers[count].name = member.name;
         peers[count].status = br_bytes_string(bruit_status_text(member.status));
         br_addr_format(&member.addr, peers[count].address);
+        struct bruit_bytes weight;
+        if (member.status == BRUIT_STATUS_ALIVE &&
+            br_serf_tags_find(member.meta, br_bytes_text(BR_WEIGHT_TAG), &weight))
+            br_diagnose_weight(diagnosis, member.name, weight);
     }
     br_diagnosis_set_peers(diagnosis, peers, count);
     diagnosis->self = br_diagnosis_find_peer(diagnosis, br_agent_self(agent).name);

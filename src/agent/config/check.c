@@ -20,6 +20,7 @@
 #include "driver/uv/lookup.h"
 #include "driver/uv/memory.h"
 #include "driver/uv/sock.h"
+#include "text/weight.h"
 #include "text/why.h"
 
 #include <bruit/event.h>
@@ -253,6 +254,8 @@ int br_options_encode_tags(struct br_options *options, char why[BR_WHY_MAX])
         if (origin != NULL) /* a value from a file may contain zero bytes */
             value.size = origin->size - key.size - 1;
         error = br_tag_set_put(&set, key, value);
+        if (br_bytes_equal(key, br_bytes_text(BR_WEIGHT_TAG)) && !br_weight_is_valid(value))
+            return REFUSE(options->tags.items[i], BRUIT_EINVAL, BR_WEIGHT_INVALID);
     }
     if (error == 0 && options->role != NULL)
         error = br_tag_set_put(&set, br_bytes_text("role"), br_bytes_string(options->role));

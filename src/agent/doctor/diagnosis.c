@@ -3,6 +3,7 @@
 
 #include "base/phrases.h"
 #include "text/quote.h"
+#include "text/weight.h"
 
 #include <stdlib.h>
 
@@ -66,6 +67,13 @@ static bool is_explained_by_nat(enum br_fault fault, const struct br_doctor_peer
 {
     return peer->changed_ports > 1 && ((fault >= BR_FAULT_OWN_ADDRESS && fault <= BR_FAULT_NO_LINK) ||
                                        fault == BR_FAULT_FAILED || fault == BR_FAULT_FLAPPING);
+}
+
+void br_diagnose_weight(struct br_diagnosis *diagnosis, struct bruit_bytes member, struct bruit_bytes weight)
+{
+    if (!br_weight_is_valid(weight))
+        br_diagnosis_add(diagnosis, BR_FAULT_WEIGHT, "%.*s (weight=%.*s)", BR_PRINT_BYTES(member),
+                         BR_PRINT_BYTES(weight));
 }
 
 void br_diagnosis_add_peer(struct br_diagnosis *diagnosis, enum br_fault fault, struct br_doctor_peer *peer)

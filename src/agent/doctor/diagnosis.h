@@ -87,6 +87,7 @@ enum br_fault {
     BR_FAULT_UNAPPLIED,
     BR_FAULT_NO_EFFECT,
     BR_FAULT_UNRUN_CHECK,
+    BR_FAULT_WEIGHT,
     BR_FAULT_COUNT
 };
 
@@ -144,6 +145,9 @@ void br_diagnosis_set_peers(struct br_diagnosis *diagnosis, struct br_doctor_pee
 struct br_doctor_peer *br_diagnosis_find_peer(const struct br_diagnosis *diagnosis, struct bruit_bytes name);
 
 bool br_doctor_peer_is(const struct br_doctor_peer *peer, const char *status);
+
+/* Looks at the tag "weight" of a live member. Serf and release 0.7 let any text be set. */
+void br_diagnose_weight(struct br_diagnosis *diagnosis, struct bruit_bytes member, struct bruit_bytes weight);
 
 /* Record that a fault affects a formatted subject, or a member. A member counts once for each fault. */
 void br_diagnosis_add(struct br_diagnosis *diagnosis, enum br_fault fault, const char *format, ...)

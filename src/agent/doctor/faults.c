@@ -302,6 +302,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"no-effect", "these settings have no effect",
          "The agent runs as if they were not there, so it may be slower or less protected than its files suggest.",
          "Add what they need, or remove them."},
+    [BR_FAULT_WEIGHT] =
+        {"weight", "the tag `weight` is no whole number from 0 to 65535",
+         "For sharding it counts as 1, or as 65535 if it is a larger whole number. So such a member is not drained.",
+         "Run \"bruit tags -set weight=NUMBER\" on that member, and mend its configuration."},
     [BR_FAULT_UNRUN_CHECK] =
         {"unrun-check", "nobody runs these checks of external nodes",
          "Each keeps the status of its last catalog/register, also if its target is down. consul-esm does not work.",

@@ -7,6 +7,8 @@
  */
 #include "cli/doctor/checks.h"
 
+#include "text/weight.h"
+
 #include <stdlib.h>
 
 /* Scripts can tell findings from an agent that does not answer. */
@@ -71,6 +73,20 @@ static bool check_agent(struct br_doctor *doctor)
                                   self->address, doctor->is_bruit ? "a bruit agent" : "a Serf agent: fewer checks");
 }
 
+static void check_weights(struct br_doctor *doctor)
+{
+    struct br_decoder decoder = {.is_invalid = false};
+    struct br_reply reply = {.decoder = &decoder, .encoded = br_blob_bytes(&doctor->members.reply)};
+    struct br_replies list = br_reply_list(reply, "Members");
+    for (size_t i = 0; i < list.count; i++) {
+        struct br_reply tags = br_reply_field(list.items[i], "Tags");
+        if (br_reply_is(list.items[i], "Status", "alive") && br_reply_type(tags, BR_WEIGHT_TAG) != BR_MP_INVALID)
+            br_diagnose_weight(doctor->diagnosis, br_reply_text(list.items[i], "Name"),
+                               br_reply_text(tags, BR_WEIGHT_TAG));
+    }
+    br_decoder_release(&decoder);
+}
+
 /* Counts the members by status. A leaving member is a finding only if it does not finish in time. */
 static bool check_members(struct br_doctor *doctor)
 {
@@ -83,6 +99,7 @@ static bool check_members(struct br_doctor *doctor)
     for (size_t i = 0; i < members->count; i++)
         if (br_member_is(&members->items[i], "leaving"))
             br_diagnosis_add_peer(doctor->diagnosis, BR_FAULT_LEAVING, &doctor->diagnosis->peers[i]);
+    check_weights(doctor);
     size_t failed = br_members_count(members, "failed"), leaving = br_members_count(members, "leaving");
     bool is_ok = failed + leaving + doctor->diagnosis->findings[BR_FAULT_ALONE].count == 0;
     return br_doctor_report_check(doctor, "members", is_ok ? BR_CHECK_OK : BR_CHECK_WRONG,
