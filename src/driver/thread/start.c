@@ -8,6 +8,7 @@
 #include "driver/uv/fork.h"
 #include "driver/uv/lookup.h"
 #include "text/value.h"
+#include "text/weight.h"
 
 #include <bruit/cipher.h>
 
@@ -89,7 +90,10 @@ static int complete_config(struct setup *setup)
     }
     if (config->meta.size == 0 && config->delegate_max != 0)
         config->meta = bruit_text("\xff\x80"); /* no tags; agents show empty metadata as "role=" */
-    return setup->options.tags == NULL ? 0 : encode_tags(setup);
+    int error = setup->options.tags == NULL ? 0 : encode_tags(setup);
+    if (error == 0 && !br_weight_is_valid_in(config->meta))
+        return refuse_start(setup, BRUIT_EINVAL, BR_WEIGHT_INVALID, "");
+    return error;
 }
 
 /* bruit_uv_resolve() refuses a written port 0, but takes it as the default. */

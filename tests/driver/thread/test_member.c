@@ -255,6 +255,7 @@ static void test_failed_start_says_why(void **state)
     expect_refused("b", bruit_thread_address(a.member), NULL, "in use");
     expect_refused("", ANY_PORT, NULL, "name must");
     expect_refused("b", ANY_PORT, "web", "key=value: web");
+    expect_refused("b", ANY_PORT, "weight=0.0", "whole number");
     expect_refused("b", ANY_PORT, long_tag, "512 bytes");
     bruit_thread_free(a.member);
 }
