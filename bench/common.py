@@ -23,6 +23,8 @@ sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "
 from rig.linux import become_root_of_own_namespace, die_with_parent
 from rig.waiting import Skip
 
+os.environ["BRUIT_IN_MEMORY"] = "1"  # most agents here have no data directory
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 TICKS = os.sysconf("SC_CLK_TCK")
 

@@ -14,9 +14,9 @@ kinds:
   switch: [auto_reload_config, disable_compression, disable_coordinates, disable_name_resolution,
     dns_config.allow_stale, dns_config.enable_truncate, dns_config.only_passing, dns_config.prefer_zone,
     dns_config.serve_stale,
-    enable_compression, enable_local_script_checks, enable_script_checks, enable_syslog, http_open, leave_on_terminate,
-    mdns.disable_ipv4, mdns.disable_ipv6, msgpackusenewtimeformat, rejoin_after_leave, replay_on_join,
-    require_encryption, retry_join_once, skip_leave_on_interrupt, start_empty, validate_node_names]
+    enable_compression, enable_local_script_checks, enable_script_checks, enable_syslog, http_open, in_memory,
+    leave_on_terminate, mdns.disable_ipv4, mdns.disable_ipv6, msgpackusenewtimeformat, rejoin_after_leave,
+    replay_on_join, require_encryption, retry_join_once, skip_leave_on_interrupt, start_empty, validate_node_names]
   text: [advertise, alt_domain, bind, data_dir, datacenter, detector, discover, dns_addr, domain, encrypt_key,
     generation_file, http_addr, http_token_file, https_addr, https_cert_file, https_client_ca_file, https_key_file,
     interface, keyring_file, label, log_file, log_level, mdns.interface, node_name, profile, role, rpc_addr, rpc_auth,

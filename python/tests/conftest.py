@@ -1,8 +1,11 @@
 """Runs coroutines as tests, each on a new loop."""
 import asyncio
 import inspect
+import os
 
 from support import PATIENCE
+
+os.environ["BRUIT_IN_MEMORY"] = "1"  # most agents here have no data directory
 
 
 def pytest_pyfunc_call(pyfuncitem):

@@ -101,6 +101,7 @@ static struct process *start(char **words)
         (void)close(ends[1]);
         for (int i = 0; i < argc; i++) /* the agent overwrites secrets, which a literal would not survive */
             argv[i] = strdup(argv[i]);
+        (void)setenv("BRUIT_IN_MEMORY", "1", 1);
         exit(br_agent_main(argc, argv));
     }
     close(ends[1]);

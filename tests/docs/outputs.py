@@ -146,6 +146,7 @@ def run_section(section: Section) -> str:
 
 
 def main() -> int:
+    os.environ.pop("BRUIT_IN_MEMORY", None)  # a reader has not set it
     os.environ["PATH"] = f"{Path(sys.argv[1]).resolve().parent}:{os.environ['PATH']}:/usr/sbin:/sbin"
     if subprocess.run([*ISOLATED, "ip", "link", "set", "lo", "up"], check=False).returncode != 0:
         print("[  SKIPPED ] test_outputs: this system allows no namespaces")

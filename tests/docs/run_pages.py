@@ -101,6 +101,7 @@ def run_pages(bruit: Path, top: Path) -> int:
 
 
 def main() -> int:
+    os.environ.pop("BRUIT_IN_MEMORY", None)  # a reader has not set it
     if os.getpid() == 1:
         with tempfile.TemporaryDirectory() as top:
             return run_pages(Path(sys.argv[1]).resolve(), Path(top))

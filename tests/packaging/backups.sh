@@ -19,7 +19,7 @@ expect_refusal() {
 use_backups() {
     mkdir 'my backups'
     mount -t tmpfs -o size=64k tmpfs 'my backups'
-    bruit agent -bind=127.0.0.1 >agent.log &
+    bruit agent -in-memory -bind=127.0.0.1 >agent.log &
     await bruit kv put color red
     # The dates are those of a clock that was ahead.
     for name in 29990101T000000Z 29990102T000000Z 29990103T000000Z 1-mine; do

@@ -152,7 +152,8 @@ use_bundles_of_hosts() {
     for bundle in ssl/certs/ca-certificates.crt pki/tls/certs/ca-bundle.crt ssl/cert.pem; do
         rm -rf lone/etc/ssl lone/etc/pki
         install -D lone/1/ca.pem lone/etc/$bundle
-        chroot lone /bin/bruit agent -node=checker -bind=127.0.0.4 -rpc-addr=127.0.0.4:7373 >checker.log &
+        chroot lone /bin/bruit agent -node=checker -in-memory -bind=127.0.0.4 -rpc-addr=127.0.0.4:7373 \
+            >checker.log &
         set -- env BRUIT_RPC_ADDR=127.0.0.4:7373 chroot lone /bin/bruit
         await "$@" service register -name=shop -port=80 -http=https://web1:8501/v1/bruit/ready -interval=1s
         "$@" wait -service=shop -timeout=120s >>init.log || fail "the agent does not find /etc/$bundle"

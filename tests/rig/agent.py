@@ -1,6 +1,7 @@
 """An agent of bruit or Serf as a child process."""
 import contextlib
 import glob
+import os
 import signal
 import subprocess
 from collections.abc import Iterable
@@ -14,6 +15,9 @@ from .waiting import PATIENCE, Failure, Late, Skip, until
 GOSSIP_PORT = 7946
 RPC_PORT = 7373
 HTTP_PORT = 8500
+
+# Most agents of tests have no data directory, and not all are started by this class.
+os.environ["BRUIT_IN_MEMORY"] = "1"
 
 
 def skip_if_static(program: str) -> None:

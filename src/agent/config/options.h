@@ -72,6 +72,7 @@ struct br_options {
         handler_timeout, cut_off_timeout, stop_timeout;
     bool disable_compression, rejoin, replay, leave_on_terminate, skip_leave_on_interrupt, syslog,
         disable_name_resolution, mdns_disable_ipv4, mdns_disable_ipv6, retry_join_once, start_empty;
+    bool in_memory; /* the user accepts that a restart loses keys and registrations */
     bool auto_reload_config, require_encryption;
     bool has_datacenter; /* it was given, and is not the default */
 

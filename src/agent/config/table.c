@@ -114,6 +114,9 @@ const struct br_option br_option_table[] = {
     FLAG("iface", BR_FLAG_TEXT, iface, "name", NULL, "interface",
          "Bind to the address of this network interface. With -bind, check that the interface has "
          "that address."),
+    FLAG("in-memory", BR_FLAG_SWITCH, in_memory, NULL, NULL, "in_memory",
+         "Without -data-dir, accept keys and registrations although restarts lose them. So does "
+         "BRUIT_IN_MEMORY=1."),
     FLAG("join", BR_FLAG_LIST, join, "addr", NULL, "start_join",
          "Join the cluster through this seed: host[:port], srv://NAME, file://PATH or exec://COMMAND. May "
          "be repeated. The agent exits if it can reach none of them."),

@@ -62,6 +62,7 @@ static inline void start(const char *auth)
     int argc = 5;
     for (size_t i = 0; i < 4 && f.flags[i] != NULL; i++)
         argv[argc++] = f.flags[i];
+    assert_int_equal(setenv("BRUIT_IN_MEMORY", "1", 1), 0);
     assert_int_equal(br_options_parse(&f.agent.options, argc, argv, why), 0);
     assert_int_equal(br_options_check(&f.agent.options, br_agent_print_note, &f.agent, NULL, why), 0);
     br_agent_start(&f.agent, br_features);
