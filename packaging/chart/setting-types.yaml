@@ -11,7 +11,7 @@ kinds:
     packet_size, protocol, query_response_size_limit, query_size_limit, retry_max_attempts, topic_feeds,
     user_event_size_limit]
   size: [kv_memory, kv_rate, topic_memory]
-  switch: [auto_reload_config, disable_compression, disable_coordinates, disable_name_resolution,
+  switch: [auto_reload_config, disable_compression, disable_coordinates, disable_name_resolution, discard_check_output,
     dns_config.allow_stale, dns_config.enable_truncate, dns_config.only_passing, dns_config.prefer_zone,
     dns_config.serve_stale,
     enable_compression, enable_local_script_checks, enable_script_checks, enable_syslog, http_open, in_memory,

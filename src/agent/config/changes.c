@@ -9,7 +9,8 @@ bool br_option_is_reloaded(const char *key)
            br_word_is_one_of(key, "log_level|event_handlers|tags|role|leave_on_terminate|skip_leave_on_interrupt|"
                                   "node_meta|enable_script_checks|enable_local_script_checks|domain|alt_domain|"
                                   "recursors|https_cert_file|https_key_file|https_client_ca_file|"
-                                  "encrypt_key|decrypt_keys|auto_reload_config|check|checks|service|services");
+                                  "encrypt_key|decrypt_keys|auto_reload_config|check|checks|service|services|"
+                                  "discard_check_output");
 }
 
 bool br_options_reload_rpc_auth(const struct br_options *running, const struct br_options *fresh)

@@ -251,6 +251,8 @@ const struct br_option br_option_table[] = {
         "healthy; 0s: never."),
     KEY("decrypt_keys", BR_FLAG_LIST, decrypt_keys, NULL,
         "With encrypt_key: further keys that only decrypt, while the key of a cluster changes."),
+    KEY("discard_check_output", BR_FLAG_SWITCH, discard_check_output, NULL,
+        "Keep the output of this agent's checks out of the catalogue, the log and the disk."),
     KEY("disable_name_resolution", BR_FLAG_SWITCH, disable_name_resolution, NULL,
         "Do not ask the cluster which of two members with one name may stay."),
     KEY("dns_config.a_record_limit", BR_FLAG_INT, dns_a_record_limit, "0",

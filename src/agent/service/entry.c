@@ -289,7 +289,7 @@ static int publish_service(struct br_agent *agent, struct bruit_service view)
         return BRUIT_ENOMEM;
     char *text = (char *)(checks + view.check_count);
     for (size_t i = 0; i < view.check_count; i++, text += BR_LOCAL_GOSSIPED_OUTPUT_MAX + 1) {
-        struct bruit_bytes output = br_bytes_string(view.checks[i].output);
+        struct bruit_bytes output = br_bytes_string(agent->options.discard_check_output ? "" : view.checks[i].output);
         checks[i] = view.checks[i];
         checks[i].output = memcpy(text, output.data, br_local_cut_output(output, BR_LOCAL_GOSSIPED_OUTPUT_MAX));
     }

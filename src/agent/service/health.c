@@ -26,9 +26,18 @@ size_t br_local_cut_output(struct bruit_bytes text, size_t max)
     return size;
 }
 
-/* Returns whether the output has changed. Without memory the old one stays. */
+/*
+ * Returns whether the output has changed. Without memory the old one stays. The output of a process check is the
+ * agent's own sentence, by which wrapper.c knows the state of the command. So only its published copy is discarded.
+ */
 static bool replace_output(struct br_local_check *check, struct bruit_check *view, struct bruit_bytes output)
 {
+    bool was_discarded = check->is_output_discarded;
+    check->is_output_discarded = check->local->agent->options.discard_check_output && !br_local_is_process(check);
+    if (check->is_output_discarded)
+        output.size = 0;
+    else if (was_discarded) /* the operator has asked for outputs again, and should not wait for minutes */
+        check->service->publish_at = 0;
     size_t max = br_schema_number(check->definition, "output_max_size");
     size_t size = br_local_cut_output(output, max > 0 && max < BR_RUNNER_OUTPUT_MAX ? max : BR_RUNNER_OUTPUT_MAX);
     char *text = calloc(1, size + 1);
@@ -71,13 +80,27 @@ void br_local_set_health(struct br_local_check *check, enum bruit_health health,
     if (health != view->health) {
         br_log(&agent->log, health == BRUIT_HEALTH_PASSING ? BRUIT_TRACE_INFO : BRUIT_TRACE_WARN, "agent",
                "Check %s is now %s%s%s", BR_ESCAPED(br_bytes_string(check->id)), bruit_health_text(health),
-               output.size > 0 ? ": " : "", BR_ESCAPED(br_bytes_string(view->output)));
+               view->output[0] != 0 ? ": " : "", BR_ESCAPED(br_bytes_string(view->output)));
         view->health = health;
         service->publish_at = 0;
         br_local_schedule_deregistration(check, health);
         br_local_note_state(check->local, true);
     }
     br_local_wake(check->local, service->publish_at);
+}
+
+void br_local_set_discarding(struct br_local *local, bool discards)
+{
+    if (discards == local->agent->options.discard_check_output)
+        return;
+    local->agent->options.discard_check_output = discards;
+    for (size_t i = 0; i < local->check_count; i++) {
+        struct bruit_check *view = br_local_check_view(local->checks[i]);
+        if (discards && replace_output(local->checks[i], view, br_bytes_string(view->output)))
+            br_local_note_state(local, true);
+        local->checks[i]->service->publish_at = 0;
+    }
+    br_local_review_aliases(local);
 }
 
 void br_local_resume_check(struct br_local_check *check, enum bruit_health health, const char *output)

@@ -254,6 +254,7 @@ int br_local_reload(struct br_local *local, const struct br_options *fresh, char
 {
     BR_ASSERT(local->service_count > 0);
     br_runners_reload(local->runners);
+    br_local_set_discarding(local, fresh->discard_check_output);
     int error = apply_options(local, fresh, why);
     br_local_publish(local);
     return error;

@@ -77,6 +77,7 @@ struct br_local_check {
     bool is_awaited;          /* one may come back: after a restart during the hold, or with a new access token */
     int32_t streak;           /* results in a row: successes above 0, failures below; 0 before the first */
     bool is_alias;
+    bool is_output_discarded;             /* by discard_check_output */
     bool is_pending;                      /* its first result after a restart decides what is published */
     bruit_time valid_until, saved_until;  /* of its state, here and in -data-dir; 0: it has none */
     bruit_time expires_at, deregister_at; /* or BRUIT_NEVER */
@@ -181,6 +182,9 @@ void br_local_start_check(struct br_local_check *check);
 
 /* Sets the state and the output of a check, and plans their publication. */
 void br_local_set_health(struct br_local_check *check, enum bruit_health health, struct bruit_bytes output);
+
+/* Applies a reloaded discard_check_output. A discarded output returns with the check's next result. */
+void br_local_set_discarding(struct br_local *local, bool discards);
 
 /* Takes the report of a TTL check. */
 void br_local_renew_check(struct br_local_check *check, enum bruit_health health, const char *output);
