@@ -141,3 +141,21 @@ func TestAWaitingSubscriptionGetsExactlyItsTopics(t *testing.T) {
 		expect(t, <-topics, topic[:6]+" has "+topic)
 	}
 }
+
+// The first burst needs a link and a session, and the second only a neighbour's request.
+func TestMessagesOnANewTopicLeaveBeforeAClose(t *testing.T) {
+	ctx := begin(t)
+	for _, topics := range [][]string{{"prices"}, {"status", "prices"}} {
+		job, reader := pair(ctx, t)
+		prices := reader.Subscribe("prices")
+		for _, topic := range topics {
+			for i := 0; i < 20; i++ {
+				expect(t, job.Publish(ctx, topic, []byte("result")), nil)
+			}
+		}
+		job.Close()
+		for i := 0; i < 20; i++ {
+			expect(t, string(must(prices.Next(ctx)).Payload), "result")
+		}
+	}
+}

@@ -1,6 +1,13 @@
 package bruit
 
 // #include <bruit/bruit.h>
+//
+// // Returns 1 if the message waits for a neighbour. One function, because each call from Go has its cost.
+// static int publish_and_ask(struct bruit_engine *engine, struct bruit_bytes topic, struct bruit_bytes payload,
+//                            bruit_time now) {
+//     int error = bruit_topic_publish(engine, topic, payload, now);
+//     return error != 0 ? error : bruit_topic_awaits_neighbour(engine, topic, now);
+// }
 import "C"
 
 import (
@@ -39,21 +46,33 @@ func (g *Gap) Error() string {
 
 // Publish sends up to 8 MiB to the subscriptions of all members, including this one. Each running member gets each
 // message once and in order, or a [*Gap]. A caller that is faster than the network waits.
+//
+// On a new topic, Publish also waits until a neighbour has asked for it, for a second at most: a Go program gets no turn
+// at its end, and would take the first messages with it.
 func (m *Member) Publish(ctx context.Context, topic string, payload []byte) error {
 	if err := m.needModules(); err != nil {
 		return inOp("publish", err)
 	}
 	name, bytes := borrow(topic), borrow(payload)
-	return inOp("publish", m.until(ctx, "the message was not published", func(now C.bruit_time) (bool, error) {
+	isPublished := false
+	err := m.until(ctx, "the message was not published", func(now C.bruit_time) (bool, error) {
+		if isPublished {
+			return !bool(C.bruit_topic_awaits_neighbour(m.engine, name, now)), nil
+		}
 		if ctx.Err() != nil {
 			return false, nil
 		}
-		result := C.bruit_topic_publish(m.engine, name, bytes, now)
-		if result == 0 || result == C.BRUIT_EFULL {
+		result := C.publish_and_ask(m.engine, name, bytes, now)
+		isPublished = result >= 0
+		if isPublished || result == C.BRUIT_EFULL {
 			return result == 0, nil
 		}
 		return true, fail(Code(result), "%s", core.ExplainPublish(int(result)))
-	}))
+	})
+	if isPublished {
+		return nil
+	}
+	return inOp("publish", err)
 }
 
 // Subscription reads the topics with a prefix. One goroutine at a time may use it. It needs no closing, and a slow one

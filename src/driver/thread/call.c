@@ -93,7 +93,7 @@ static void on_posted(struct bruit_uv *uv, void *context)
     BR_ASSERT(uv != NULL); /* else bruit_thread_free() was called during this call */
     if (start_or_wait(call, bruit_uv_now(uv)))
         return;
-    if (may_borrow(call)) /* a publisher may exit at once, so we wake it after this turn has sent */
+    if (call->access != BR_THREAD_POSTS) /* a publisher may exit at once, so we wake it after this turn has sent */
         br_thread_loop_finish(&call->thread->lender, &call->waiter);
     else
         uv_sem_post(&call->waiter.done);

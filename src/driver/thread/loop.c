@@ -6,6 +6,8 @@
 #include "driver/thread/trace_copy.h"
 #include "driver/uv/post.h"
 
+#include <bruit/topic.h>
+
 #include <poll.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -21,7 +23,7 @@
 /* A busy machine delays a thread by some milliseconds. The engine's threshold for a stall is far above. */
 #define LATE (10 * BRUIT_MILLISECOND)
 
-/* A process that exits waits a second at most for the members' threads, whose callbacks may be stuck. */
+/* An exit or a free waits about a second at most for the last messages: a callback may be stuck, or a link slow. */
 #define EXIT_PAUSE_NS 200000
 #define EXIT_PAUSES_MAX 5000
 
@@ -60,16 +62,19 @@ static void relay_trace(void *context, const struct bruit_trace_record *record)
 
 /* ---- the exit of the process ---- */
 
-static atomic_uint unsent_loops; /* the loops with an input_count */
+static atomic_uint unsent_loops; /* the loops with an input_count, plus those with a backlog_until */
 static atomic_bool is_exiting;
 
 /*
- * A publish returns before the member's thread has sent the message, so exit() must give that thread its turn. This
- * takes no lock: the program may exit in a callback, or in a signal handler that has interrupted a borrower.
+ * A publish returns before the member's thread has sent the message, so exit() must give that thread its turn, and
+ * on a new topic the turns until a neighbour has asked for it. This takes no lock: the program may exit in a callback,
+ * or in a signal handler that has interrupted a borrower.
  */
 static void await_last_turns(void)
 {
-    unsigned stuck = selected != NULL && selected->input_count > 0; /* we hold that loop's lock */
+    unsigned stuck = 0;
+    if (selected != NULL) /* we hold that loop's lock */
+        stuck = (selected->input_count > 0 ? 1u : 0u) + (selected->backlog_until != 0 ? 1u : 0u);
     is_exiting = true;
     for (int i = 0; i < EXIT_PAUSES_MAX && unsent_loops > stuck; i++)
         (void)nanosleep(&(struct timespec){.tv_nsec = EXIT_PAUSE_NS}, NULL);
@@ -84,6 +89,42 @@ static void prepare_exit(void)
 {
     if (pthread_atfork(NULL, NULL, forget_parents_loops) != 0 || atexit(await_last_turns) != 0)
         is_exiting = true; /* without memory for the handlers, no publish may return early */
+}
+
+static void delay_exit(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    (void)pthread_once(&once, prepare_exit); /* late, so that we run before the handlers of OpenSSL and the program */
+    unsent_loops++;
+}
+
+/* Until when the member should run for its topic messages that have not left; 0: no longer. */
+static bruit_time find_backlog_end(const struct br_thread_loop *loop)
+{
+    bruit_time until = loop->uv == NULL ? 0 : bruit_topic_backlog_deadline(bruit_uv_engine(loop->uv));
+    return until != 0 && until > bruit_uv_now(loop->uv) ? until : 0;
+}
+
+static void watch_backlog(struct br_thread_loop *loop)
+{
+    bruit_time until = find_backlog_end(loop);
+    if (until != 0 && loop->backlog_until == 0)
+        delay_exit();
+    else if (until == 0 && loop->backlog_until != 0)
+        unsent_loops--;
+    loop->backlog_until = until;
+}
+
+void br_thread_loop_await_backlog(struct br_thread_loop *loop)
+{
+    for (int i = 0; i < EXIT_PAUSES_MAX; i++) {
+        br_thread_loop_borrow(loop);
+        bruit_time until = find_backlog_end(loop);
+        br_thread_loop_give_back(loop);
+        if (until == 0)
+            return;
+        (void)nanosleep(&(struct timespec){.tv_nsec = EXIT_PAUSE_NS}, NULL);
+    }
 }
 
 /* ---- start and end ---- */
@@ -143,12 +184,10 @@ static void ask_for_turn(struct br_thread_loop *loop, bruit_time now)
 
 void br_thread_loop_note_input(struct br_thread_loop *loop, bruit_time now)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
     BR_ASSERT(loop->is_lent);
     if (loop->input_count++ > 0)
         return;
-    (void)pthread_once(&once, prepare_exit); /* late, so that we run before the handlers of OpenSSL and the program */
-    unsent_loops++;
+    delay_exit();
     if (!loop->is_gathering)
         ask_for_turn(loop, now);
 }
@@ -184,6 +223,7 @@ static void follow_up_borrowers(struct br_thread_loop *loop, uv_loop_t *events)
     if (loop->input_count > 0) {
         uv_update_time(events);
         bruit_uv_kick(loop->uv);
+        watch_backlog(loop);
         unsent_loops--;
     }
     loop->is_gathering = loop->input_count >= BURST_INPUTS;
@@ -199,7 +239,10 @@ static int time_to_sleep(const struct br_thread_loop *loop, uv_loop_t *events)
 #endif
     uv_update_time(events);
     int timeout = uv_backend_timeout(events);
-    return loop->is_gathering && (timeout < 0 || timeout > GATHER_MS) ? GATHER_MS : timeout;
+    int limit = loop->is_gathering ? GATHER_MS : -1;
+    if (limit < 0 && loop->backlog_until != 0) /* or an exit would wait beyond that time */
+        limit = (int)(br_time_since(bruit_uv_now(loop->uv), loop->backlog_until) / BRUIT_MILLISECOND) + 1;
+    return limit >= 0 && (timeout < 0 || timeout > limit) ? limit : timeout;
 }
 
 void br_thread_loop_run(struct br_thread_loop *loop, uv_loop_t *events)
@@ -210,6 +253,7 @@ void br_thread_loop_run(struct br_thread_loop *loop, uv_loop_t *events)
         take_lock(loop);
         follow_up_borrowers(loop, events);
         is_alive = uv_run(events, UV_RUN_NOWAIT) != 0;
+        watch_backlog(loop);
         int timeout = time_to_sleep(loop, events);
         loop->wakes_at = BRUIT_NEVER;
         if (loop->uv != NULL && timeout >= 0)

@@ -28,11 +28,12 @@ struct br_thread_loop {
     void *trace_context;
     struct br_list finished; /* waiters that wake at the end of this turn; only for the member's thread */
 
-    pthread_mutex_t gate; /* held while waiting for `lock`, so that its holder cannot take it again first */
-    pthread_mutex_t lock; /* guards the engine, libuv's loop and the fields below */
-    bruit_time wakes_at;  /* when the member's thread takes its next turn, at the latest */
-    uint32_t input_count; /* by borrowers, since the last turn */
-    bool is_gathering;    /* the last turn has found a burst */
+    pthread_mutex_t gate;     /* held while waiting for `lock`, so that its holder cannot take it again first */
+    pthread_mutex_t lock;     /* guards the engine, libuv's loop and the fields below */
+    bruit_time wakes_at;      /* when the member's thread takes its next turn, at the latest */
+    uint32_t input_count;     /* by borrowers, since the last turn */
+    bruit_time backlog_until; /* exit() waits so long for topic messages that have not left; or 0 */
+    bool is_gathering;        /* the last turn has found a burst */
     bool is_lent;
     bool must_wake;                       /* when the borrower gives the engine back */
     struct br_thread_loop *borrowers_own; /* the borrower may be in a callback of another member */
@@ -58,6 +59,9 @@ void br_thread_loop_finish(struct br_thread_loop *loop, struct br_thread_waiter 
 /* For all threads but the member's. */
 void br_thread_loop_borrow(struct br_thread_loop *loop);
 void br_thread_loop_give_back(struct br_thread_loop *loop);
+
+/* Before the driver closes: waits a second at most until neighbours have taken the member's topic messages. */
+void br_thread_loop_await_backlog(struct br_thread_loop *loop);
 
 /* The borrower has made a request, whose output the member's thread must send. */
 void br_thread_loop_note_input(struct br_thread_loop *loop, bruit_time now);

@@ -384,6 +384,7 @@ void bruit_thread_free(struct bruit_thread *thread)
     if (thread == NULL)
         return;
     BR_ASSERT(!br_thread_is_current(thread));
+    br_thread_loop_await_backlog(&thread->lender);
     (void)uv_async_send(&thread->stop); /* unlike bruit_uv_post(), this cannot fail */
     int status = uv_thread_join(&thread->id);
     BR_ASSERT(status == 0);

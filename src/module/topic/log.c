@@ -113,6 +113,45 @@ bool br_topic_holds_back(struct br_topic *t)
     return false;
 }
 
+/* ---- programs that end without a flush ---- */
+
+bruit_time bruit_topic_backlog_deadline(const struct bruit_engine *engine)
+{
+    const struct br_topic *t = bruit_engine_module(engine, &bruit_topic_module);
+    if (t == NULL || t->stats.backlog_bytes == 0 || !has_any_peer(t))
+        return 0;
+    return t->started + (bruit_time)(t->backlog_moved_at + TOPIC_BACKLOG_PATIENCE);
+}
+
+static bool has_any_child(const struct br_topic *t, const struct br_topic_feed *feed)
+{
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        if (feed->edges[i].mode == BR_TOPIC_PUSH)
+            return true;
+    return false;
+}
+
+bool bruit_topic_awaits_neighbour(struct bruit_engine *engine, struct bruit_bytes topic, bruit_time now)
+{
+    struct br_topic *t = bruit_engine_module(engine, &bruit_topic_module);
+    if (t == NULL || t->stats.backlog_bytes == 0)
+        return false;
+    bruit_host_input(t->host, now);
+    const struct br_topic_subject *subject = br_topic_index_find(&t->subjects, topic);
+    const struct br_topic_feed *feed = subject == NULL ? NULL : subject->own;
+    if (feed == NULL || feed->kept.count == 0 || has_any_child(t, feed) || !has_any_peer(t) ||
+        !br_topic_entry_at(&feed->kept, feed->kept.count - 1)->is_untaken)
+        return false;
+    /* We count from the feed's oldest message. If the neighbours refuse this feed and take others, the backlog keeps
+     * moving, and each publish would wait. */
+    int64_t since = br_topic_earlier(br_topic_entry_at(&feed->kept, 0)->arrived, t->backlog_moved_at);
+    if (br_topic_now(t) >= since + TOPIC_BACKLOG_PATIENCE)
+        return false;
+    br_topic_arm(t, BRUIT_EVENT_TOPIC_WRITABLE);
+    br_topic_set_timer(t, BR_TOPIC_TIMER_BACKLOG, since + TOPIC_BACKLOG_PATIENCE);
+    return true;
+}
+
 /* ---- the log ---- */
 
 static void evict_oldest(struct br_topic *t)

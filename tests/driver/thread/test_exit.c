@@ -9,11 +9,13 @@
 
 static const char *program;
 static struct bruit_thread *job;
+static size_t result_size = sizeof "result";
+static char result[2048] = "result"; /* a neighbour gets a message above 1 KiB only when it has asked */
 
 static void publish_last_lines(void)
 {
     for (int i = 0; i < MESSAGES; i++)
-        if (bruit_thread_publish(job, "log", bruit_text("result"), PATIENCE) != 0)
+        if (bruit_thread_publish(job, "log", (struct bruit_bytes){(const uint8_t *)result, result_size}, PATIENCE) != 0)
             _exit(3);
 }
 
@@ -28,15 +30,19 @@ static void fork_and_exit(void)
         _exit(4);
 }
 
-static int run_job(const char *ending, const char *seed)
+/* The job's first message goes to the topic `first`, or with "none" is the first of its burst. */
+static int run_job(const char *ending, const char *first, const char *seed)
 {
     struct bruit_thread_options options = {.name = ending, .bind = "127.91.253.1:0", .expects_join = true};
     if (strcmp(ending, "handler") == 0 && atexit(publish_last_lines) != 0)
         return 2;
-    if (bruit_thread_start(&job, &options, NULL, 0) != 0 || bruit_thread_join(job, seed, PATIENCE, NULL, 0) != 0 ||
-        bruit_thread_publish(job, "log", bruit_text("started"), PATIENCE) != 0 ||
-        bruit_thread_flush(job, PATIENCE, NULL, 0) != 0)
+    if (bruit_thread_start(&job, &options, NULL, 0) != 0 || bruit_thread_join(job, seed, PATIENCE, NULL, 0) != 0)
         return 2;
+    if (strcmp(first, "none") != 0 && (bruit_thread_publish(job, first, bruit_text("started"), PATIENCE) != 0 ||
+                                       bruit_thread_flush(job, PATIENCE, NULL, 0) != 0))
+        return 2;
+    if (strcmp(first, "large") == 0)
+        result_size = sizeof result;
     publish_last_lines();
     if (strcmp(ending, "fork") == 0)
         fork_and_exit();
@@ -47,7 +53,7 @@ static int run_job(const char *ending, const char *seed)
     return 0;
 }
 
-static void expect_messages(const char *ending, int count)
+static void expect_messages(const char *ending, const char *first, int count)
 {
     struct bruit_thread *seed = start_member("seed", NULL);
     struct bruit_topic_message *message;
@@ -56,10 +62,10 @@ static void expect_messages(const char *ending, int count)
     assert_int_equal(bruit_thread_subscribe(seed, &cursor), 0);
     pid_t child = fork();
     if (child == 0)
-        _exit(execl(program, program, ending, bruit_thread_address(seed), (char *)NULL));
+        _exit(execl(program, program, ending, first, bruit_thread_address(seed), (char *)NULL));
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_int_equal(status, 0);
-    for (int i = 0; i <= count; i++) {
+    for (int i = strcmp(first, "log") == 0 ? 0 : 1; i <= count; i++) {
         assert_int_equal(bruit_thread_read(seed, &cursor, "log", PATIENCE, &message), 0);
         assert_string_equal(message->payload.data, i == 0 ? "started" : "result");
         free(message);
@@ -72,11 +78,24 @@ static void test_messages_arrive_after_each_ending(void **state)
     (void)state;
     if (getenv("BRUIT_TEST_EMULATED") != NULL)
         skip(); /* the kernel cannot start this program again without qemu */
-    expect_messages("return", MESSAGES);
-    expect_messages("free", MESSAGES);
-    expect_messages("flush", MESSAGES);
-    expect_messages("fork", MESSAGES);
-    expect_messages("handler", 2 * MESSAGES);
+    expect_messages("return", "log", MESSAGES);
+    expect_messages("free", "log", MESSAGES);
+    expect_messages("flush", "log", MESSAGES);
+    expect_messages("fork", "log", MESSAGES);
+    expect_messages("handler", "log", 2 * MESSAGES);
+}
+
+/* No neighbour has asked for a new topic yet, and before the first message there is not even a session. */
+static void test_messages_on_a_new_topic_arrive(void **state)
+{
+    static const char *const firsts[] = {"status", "none", "large"};
+    (void)state;
+    if (getenv("BRUIT_TEST_EMULATED") != NULL)
+        skip();
+    for (size_t i = 0; i < sizeof firsts / sizeof firsts[0]; i++) {
+        expect_messages("free", firsts[i], MESSAGES);
+        expect_messages("return", firsts[i], MESSAGES);
+    }
 }
 
 static void test_flush_names_what_no_member_has_confirmed(void **state)
@@ -96,8 +115,9 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_messages_arrive_after_each_ending),
+        cmocka_unit_test(test_messages_on_a_new_topic_arrive),
         cmocka_unit_test(test_flush_names_what_no_member_has_confirmed),
     };
     program = argv[0];
-    return argc == 3 ? run_job(argv[1], argv[2]) : cmocka_run_group_tests(tests, NULL, NULL);
+    return argc == 4 ? run_job(argv[1], argv[2], argv[3]) : cmocka_run_group_tests(tests, NULL, NULL);
 }
