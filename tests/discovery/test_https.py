@@ -167,6 +167,7 @@ def test_https_admits_no_client_of_a_ca_whose_crl_is_damaged(lab: Any) -> None:
         return [name for name, client in clients.items() if admits(secure, client)]
     becomes(lambda: len(secure.node.log_since(0, "WARN.*a CRL in -https-client-ca-file is damaged")), 1)
     same(admitted(), ["other"])
+    assert "https-crl" in [finding["id"] for finding in secure.node.read("bruit/doctor")["findings"]]
     for damaged, rest in (cut, ["other"]), (changed, ["other"]), (first + last, []), ("".join([*body, last]), []):
         replace(path, authorities + crl)
         secure.node.put("agent/reload")

@@ -40,6 +40,9 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
                                 "a certificate of its HTTPS server, or the CA of its clients, has expired",
                                 "HTTPS clients refuse this agent, or it refuses them.",
                                 "Replace the files: it takes them within seconds. If they are valid, check its clock."},
+    [BR_FAULT_HTTPS_CRL] = {"https-crl", "a CRL among the CAs of its HTTPS clients is damaged",
+                            "HTTPS admits no client of that CA, and none at all if the CRL names no known CA.",
+                            "Replace the CRL, or remove it. The agent takes the files within seconds."},
     [BR_FAULT_HTTPS_EXPIRING] =
         {"https-expiring", "a certificate of its HTTPS server, or the CA of its clients, expires soon",
          "HTTPS clients then refuse this agent, or it refuses them.",

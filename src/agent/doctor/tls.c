@@ -92,6 +92,8 @@ static void diagnose_https(struct br_diagnosis *diagnosis, struct br_reply https
 {
     struct bruit_bytes files_error = br_reply_text(https, "files_error");
     diagnose_own_dates(diagnosis, https, BR_FAULT_HTTPS_EXPIRED, BR_FAULT_HTTPS_EXPIRING);
+    if (br_reply_is(https, "crl", "damaged"))
+        br_diagnosis_add(diagnosis, BR_FAULT_HTTPS_CRL, "%.*s", BR_PRINT_BYTES(diagnosis->self->name));
     if (files_error.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_TLS_FILES, "%.*s", BR_PRINT_BYTES(files_error));
 }
