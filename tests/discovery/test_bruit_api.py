@@ -1,6 +1,7 @@
 """/v1/bruit, its stream, and the files of the page."""
 import json
 import os
+import re
 import signal
 import time
 from pathlib import Path
@@ -218,6 +219,32 @@ def test_mistakes_get_a_sentence(lab):
         node.request(method, "bruit/" + path).expect(status, words)
     node.request("PUT", "bruit/event/x", "x" * 60000).expect(400, "limit")
     node.request("PUT", "bruit/event/x", "x" * 70000).expect(413, "datagram")
+
+
+@discovery()
+def test_each_route_takes_its_documented_parameters_and_refuses_other_input(lab):
+    node = Node(lab)
+    page = (Path(__file__).resolve().parents[2] / "docs/reference/http.md").read_text()
+    rows = re.findall(r"^\| ((?:GET|PUT|DELETE)[A-Z, ]*) `(.+?)`.*?\|(.*?)\|", page.split("## bruit's own")[1], re.M)
+    assert len(rows) > 25
+    for methods, path, cell in rows:
+        names = re.findall(r"`([a-z-]+)[`=]", re.sub(r"\(or .*?\)", "", cell))
+        for method in methods.split(", "):  # the first unknown parameter is the one that is named
+            query = "&".join([*names, "_=1", "", "pretty", "token=", "zzzzzz"])
+            node.request(method, f"bruit/{path}?{query}").expect(400, "Unknown parameter 'zzzzzz'. This route takes")
+    for method, path, body, words in [
+        ("PUT", "event/x?coalese", "", "did you mean 'coalesce'? This route takes the parameters name, coalesce"),
+        ("GET", "members?prety", None, "did you mean 'pretty'? This route takes no parameters"),
+        ("GET", "keys?=a", None, "Unknown parameter ''"),
+        ("PUT", "aggregate/x?number=1&number=2", "", "'number' has two values"),
+        ("PUT", "aggregate/x?name=y&number=1", "", "'name' differs from the end of the path"),
+        ("PUT", "aggregate/x?number=1", '{"text": "a"}', "Unexpected body"),
+        ("DELETE", "key/x?version=0", '{"ack": 2}', "Unexpected body"),
+    ]:
+        node.request(method, "bruit/" + path, body).expect(400, words)
+    same(node.read("bruit/aggregates?name=x&_=17&")["Values"], [])
+    node.put("bruit/aggregate/x?name=x&number=1&number=1", "{}")
+    node.get("catalog/nodes?zzzzzz").expect(200)
 
 
 @discovery()

@@ -1,6 +1,9 @@
 /* RPC commands over HTTP; see command.h. */
 #include "agent/api/command.h"
 
+#include "agent/http/input.h"
+
+#include <inttypes.h>
 #include <math.h>
 #include <stdlib.h>
 
@@ -47,17 +50,17 @@ static const char *pack_scalar(struct br_blob *body, const struct br_api_field *
     }
 }
 
-static const char *pack_field(struct br_blob *body, const struct br_http_request *request,
-                              const struct br_api_field *field)
+static const char *pack_field(struct br_blob *body, struct br_http_request *request, const struct br_api_field *field)
 {
+    BR_ASSERT(field->param == NULL ? request->route->takes_body : br_http_route_takes(request->route, field->param));
     if (field->type == BR_API_LIST || field->type == BR_API_PAIRS)
         return pack_repeated(body, request, field);
     if (field->type == BR_API_BODY) {
         br_rpc_write_bytes(body, field->key, request->body);
         return NULL;
     }
-    bool is_in_path = field->type == BR_API_NAME && request->rest[0] != 0;
-    const char *text = is_in_path ? request->rest : br_http_param(request, field->param);
+    const char *text =
+        field->type == BR_API_NAME ? br_http_name(request, field->param) : br_http_param(request, field->param);
     if (text == NULL)
         text = field->fallback;
     return text == NULL ? "given, at the end of the path or in the query" : pack_scalar(body, field, text);
@@ -120,6 +123,13 @@ void br_api_serve_command(struct br_http_request *request, const struct br_api_c
     br_blob_release(&body);
 }
 
+/* A version has 64 bits, which JavaScript's numbers round. */
+static void write_version(struct br_json *json, uint64_t version)
+{
+    br_json_uint(json, "Version", version);
+    br_json_printf(json, "VersionText", "\"%" PRIu64 "\"", version);
+}
+
 /* NOLINTNEXTLINE(misc-no-recursion): the agent's own answers have at most four levels. */
 void br_api_write_json(struct br_json *json, const char *key, struct br_reader *r)
 {
@@ -134,6 +144,8 @@ void br_api_write_json(struct br_json *json, const char *key, struct br_reader *
                 BR_ASSERT(field.size < sizeof name);
                 (void)snprintf(name, sizeof name, "%.*s", BR_PRINT_BYTES(field));
                 br_api_write_json(json, name, r);
+            } else if (br_mp_peek(r) == BR_MP_INTEGER && br_bytes_equal(field, br_bytes_text("Version"))) {
+                write_version(json, br_mp_read_uint(r, UINT64_MAX));
             } else {
                 br_json_key(json, field);
                 br_api_write_json(json, NULL, r);

@@ -196,8 +196,8 @@ static void serve_token(struct br_http_request *request)
     }
 }
 
-#define COMMAND(allowed, name, which) \
-    {.path = "/v1/bruit/" name, .handle = serve_command, .methods = (allowed), .variant = (which)}
+#define COMMAND(allowed, name, which, ...) \
+    {.path = "/v1/bruit/" name, .handle = serve_command, .methods = (allowed), .variant = (which), __VA_ARGS__}
 
 static const struct br_http_route routes[] = {
     {.path = "/", .handle = br_api_serve_file, .methods = BR_HTTP_GET | BR_HTTP_HEAD, .is_public = true},
@@ -210,23 +210,27 @@ static const struct br_http_route routes[] = {
     {"/v1/bruit/token", serve_token, BR_HTTP_GET, .rule.right = BR_ANY_TOKEN},
     {.path = "/v1/bruit/distances", .handle = br_api_serve_distances, .methods = BR_HTTP_GET},
     {.path = "/v1/bruit/doctor", .handle = br_api_serve_doctor, .methods = BR_HTTP_GET},
-    COMMAND(BR_HTTP_GET, "why", WHY),
-    COMMAND(BR_HTTP_GET, "why/*", WHY),
-    COMMAND(BR_HTTP_PUT | BR_HTTP_POST, "event/*", EVENT),
-    COMMAND(BR_HTTP_PUT | BR_HTTP_POST, "query/*", QUERY),
-    COMMAND(BR_HTTP_GET, "owners", OWNERS),
-    COMMAND(BR_HTTP_GET, "shares", SHARES),
-    COMMAND(BR_HTTP_GET, "aggregates", VALUES),
-    COMMAND(BR_HTTP_GET, "aggregate/*", AGGREGATE),
-    COMMAND(BR_HTTP_PUT, "aggregate/*", PUBLISH),
-    COMMAND(BR_HTTP_DELETE, "aggregate/*", WITHDRAW),
-    COMMAND(BR_HTTP_GET, "top/*", TOP),
-    COMMAND(BR_HTTP_GET, "store", STORE),
-    COMMAND(BR_HTTP_GET, "certificates", CERTIFICATES),
-    {"/v1/bruit/keys", serve_command, BR_HTTP_GET, .variant = KEYS, .rule = {BR_READ_KEY, "prefix"}},
-    {"/v1/bruit/key/*", serve_command, BR_HTTP_GET, .variant = KEY, .rule = {BR_READ_KEY, "key"}},
-    {"/v1/bruit/key/*", br_api_serve_edit, BR_HTTP_PUT | BR_HTTP_DELETE, .rule = {BR_WRITE_KEY, "key"}},
-    {"/v1/bruit/folder", br_api_serve_folder, BR_HTTP_GET, .rule = {BR_READ_KEY, "prefix"}},
+    COMMAND(BR_HTTP_GET, "why", WHY, .params = "name"),
+    COMMAND(BR_HTTP_GET, "why/*", WHY, .params = "name"),
+    COMMAND(BR_HTTP_PUT | BR_HTTP_POST, "event/*", EVENT, .params = "name|coalesce", .takes_body = true),
+    COMMAND(BR_HTTP_PUT | BR_HTTP_POST, "query/*", QUERY,
+            .params = "name|ack|node...|tag...|relay-factor|timeout|until", .takes_body = true),
+    COMMAND(BR_HTTP_GET, "owners", OWNERS, .params = "key...|tag...|shares|count"),
+    COMMAND(BR_HTTP_GET, "shares", SHARES, .params = NULL),
+    COMMAND(BR_HTTP_GET, "aggregates", VALUES, .params = "name"),
+    COMMAND(BR_HTTP_GET, "aggregate/*", AGGREGATE, .params = "name|what|quantile"),
+    COMMAND(BR_HTTP_PUT, "aggregate/*", PUBLISH, .params = "name|number|text"),
+    COMMAND(BR_HTTP_DELETE, "aggregate/*", WITHDRAW, .params = "name"),
+    COMMAND(BR_HTTP_GET, "top/*", TOP, .params = "name|count"),
+    COMMAND(BR_HTTP_GET, "store", STORE, .params = NULL),
+    COMMAND(BR_HTTP_GET, "certificates", CERTIFICATES, .params = NULL),
+    {"/v1/bruit/keys", serve_command, BR_HTTP_GET, .variant = KEYS, .rule = {BR_READ_KEY, "prefix"},
+     .params = "prefix|after|limit|values"},
+    {"/v1/bruit/key/*", serve_command, BR_HTTP_GET, .variant = KEY, .rule = {BR_READ_KEY, "key"}, .params = "key|all"},
+    {"/v1/bruit/key/*", br_api_serve_edit, BR_HTTP_PUT, .rule = {BR_WRITE_KEY, "key"}, .params = "key|version",
+     .takes_body = true},
+    {"/v1/bruit/key/*", br_api_serve_edit, BR_HTTP_DELETE, .rule = {BR_WRITE_KEY, "key"}, .params = "key|version"},
+    {"/v1/bruit/folder", br_api_serve_folder, BR_HTTP_GET, .rule = {BR_READ_KEY, "prefix"}, .params = "prefix|page"},
     {0},
 };
 

@@ -2,6 +2,7 @@
 #include "agent/http/connection.h"
 
 #include "agent/access/writable.h"
+#include "agent/http/input.h"
 #include "agent/http/scope.h"
 #include "agent/http/target.h"
 #include "codec/addr.h"
@@ -247,7 +248,7 @@ static bool admit_surplus(struct br_http_connection *connection, const struct br
 /* Keys, topics, IDs and names may contain "//", and must stay within reach. */
 static bool ends_in_literal_name(const struct br_http_request *request, const struct br_http_route *route)
 {
-    return strcmp(route->path, "/v1/kv/*") == 0 || strncmp(route->path, "/v1/bruit/", 10) == 0 ||
+    return strcmp(route->path, "/v1/kv/*") == 0 || br_http_is_own_route(route) ||
            (strncmp(route->path, "/v1/agent/", 10) == 0 && request->rest[0] != '/') ||
            (route->names_stored != NULL && route->names_stored(request));
 }
@@ -316,8 +317,8 @@ bool br_http_admit(struct br_http_connection *connection, const char *method, co
     } else if (request->route == NULL) {
         answer_with_methods(request, method, methods);
     } else if (request->method != BR_HTTP_GET && request->method != BR_HTTP_HEAD) {
-        return br_http_check_scope(request); /* here, so that no route that writes can forget it */
-    } else {
+        return br_http_check_scope(request) && br_http_check_params(request); /* here, so that no route can forget */
+    } else if (br_http_check_params(request)) {
         if (attempt.right == BR_READ_SERVICES && br_http_guard_takes_writes(guard, &attempt.peer))
             br_writable_of_token(&request->writable_services, refusal.token);
         return attempt.right != BR_BROWSE_KEYS || admit_list(connection, &attempt);

@@ -17,6 +17,7 @@
 
 #include "agent/config/network.h"
 #include "agent/files/shares.h"
+#include "agent/http/input.h"
 #include "agent/http/target.h"
 #include "driver/uv/sock.h"
 
@@ -404,7 +405,8 @@ static void call_handler(struct br_http_connection *connection)
     (void)uv_timer_stop(&connection->timer);
     request->body = connection->body.size == 0 ? br_bytes_string("") : br_blob_bytes(&connection->body);
     bruit_time start = uv_hrtime();
-    request->route->handle(request);
+    if (br_http_check_body(request))
+        request->route->handle(request);
     http->turn_spent += uv_hrtime() - start;
     request->body = br_bytes_string("");
     if (connection->state != BR_HTTP_WAITING) /* a postponed request comes to its handler again */

@@ -55,6 +55,12 @@ struct br_http_route {
     struct br_rule rule; /* without one, GET and HEAD need BR_READ_ALL, and the other methods BR_WRITE_ALL */
     /* Optional: gets a large body piece by piece, in the place of request->body. Returns false after br_http_fail(). */
     bool (*take_body)(struct br_http_request *request, struct bruit_bytes piece);
+    /*
+     * Under /v1/bruit, the server refuses all other input (input.h). `params` is written as "count|key...", where the
+     * dots allow several values; NULL: none.
+     */
+    const char *params;
+    bool takes_body;
 };
 
 struct br_http_request {

@@ -49,17 +49,25 @@ bool br_http_target_parse(struct br_blob *target, const char *text)
     return is_valid;
 }
 
-const char *br_http_target_param(const struct br_blob *target, const char *name, const char *previous)
+const char *br_http_target_next(const struct br_blob *target, const char **value)
 {
     if (target->size == 0)
         return NULL;
-    const char *path = (const char *)target->data, *value = previous != NULL ? previous : path;
-    BR_ASSERT(value >= path && value < path + target->size);
-    for (const char *key; (key = strchr(value, 0) + 1) < path + target->size;) {
-        value = strchr(key, 0) + 1;
+    const char *path = (const char *)target->data, *previous = *value != NULL ? *value : path;
+    BR_ASSERT(previous >= path && previous < path + target->size);
+    const char *name = strchr(previous, 0) + 1;
+    if (name == path + target->size)
+        return NULL;
+    *value = strchr(name, 0) + 1;
+    return name;
+}
+
+const char *br_http_target_param(const struct br_blob *target, const char *name, const char *previous)
+{
+    const char *value = previous;
+    for (const char *key; (key = br_http_target_next(target, &value)) != NULL;)
         if (strcmp(key, name) == 0)
             return value;
-    }
     return NULL;
 }
 

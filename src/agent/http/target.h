@@ -14,6 +14,9 @@
  */
 bool br_http_target_parse(struct br_blob *target, const char *text);
 
+/* The name of the parameter after the one with `*value`, which is NULL at first. Sets `*value`. NULL after the last. */
+const char *br_http_target_next(const struct br_blob *target, const char **value);
+
 /* The first value of the parameter after `previous`, which is NULL or an earlier result. NULL if there is none. */
 const char *br_http_target_param(const struct br_blob *target, const char *name, const char *previous);
 

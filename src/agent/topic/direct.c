@@ -215,16 +215,22 @@ static void serve_direct(struct br_http_request *request)
     br_api_serve_command(request, &served[request->route->variant]);
 }
 
-#define ROUTE(name, which)                  \
+#define ROUTE(name, which, names)           \
     {.path = "/v1/bruit/direct/" name,      \
      .handle = serve_direct,                \
      .methods = BR_HTTP_PUT | BR_HTTP_POST, \
      .variant = (which),                    \
      .is_long_poll = (which) == RECEIVE,    \
-     .body_max = BRUIT_DIRECT_SIZE_MAX}
+     .body_max = BRUIT_DIRECT_SIZE_MAX,     \
+     .params = (names),                     \
+     .takes_body = (which) != RECEIVE}
 
 static const struct br_http_route routes[] = {
-    ROUTE("send/*", SEND), ROUTE("receive", RECEIVE), ROUTE("respond/*", RESPOND), {0}};
+    ROUTE("send/*", SEND, "name|request|timeout"),
+    ROUTE("receive", RECEIVE, NULL),
+    ROUTE("respond/*", RESPOND, "handle|error"),
+    {0},
+};
 
 static const struct br_rpc_command commands[] = {
     {"direct-send", execute_send, BR_RPC_BODY(send_fields), .write_error_body = write_empty_answer,

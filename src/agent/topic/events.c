@@ -370,7 +370,13 @@ static int prepare_readers(struct br_agent *agent, struct br_engine_setup *setup
 }
 
 static const struct br_http_route routes[] = {
-    {.path = "/v1/bruit/topic/*", .handle = serve_events, .methods = BR_HTTP_GET, .rule.right = BR_READ_TOPIC}, {0}};
+    {.path = "/v1/bruit/topic/*",
+     .handle = serve_events,
+     .methods = BR_HTTP_GET,
+     .rule.right = BR_READ_TOPIC,
+     .params = "exact|newest|replay|cursor"},
+    {0},
+};
 
 const struct br_feature br_feature_topic_events = {.state_size = sizeof(struct readers),
                                                    .routes = routes,

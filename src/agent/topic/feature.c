@@ -220,8 +220,14 @@ static const struct br_http_route routes[] = {
      .handle = serve_publish,
      .methods = BR_HTTP_PUT | BR_HTTP_POST,
      .body_max = BRUIT_TOPIC_MESSAGE_MAX,
-     .rule = {BR_WRITE_TOPIC, "name"}},
-    {.path = "/v1/bruit/topics", .handle = serve_list, .methods = BR_HTTP_GET, .rule = {BR_READ_TOPIC, "prefix"}},
+     .rule = {BR_WRITE_TOPIC, "name"},
+     .params = "name",
+     .takes_body = true},
+    {.path = "/v1/bruit/topics",
+     .handle = serve_list,
+     .methods = BR_HTTP_GET,
+     .rule = {BR_READ_TOPIC, "prefix"},
+     .params = "prefix|feeds"},
     {0},
 };
 
