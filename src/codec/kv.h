@@ -251,6 +251,8 @@ enum br_kv_extension {
     BR_KV_FLOOD,     /* a number; a byte, 1 if more follows; the name of a member without a link; writes with keys */
     BR_KV_FLOOD_RECEIPT, /* that number; a byte, 1 if the disk is behind */
     BR_KV_FLOOD_DETOUR,  /* an actor, whose writes the receiver shall send to the other zones; then as BR_KV_FLOOD */
+    BR_KV_COPIES,        /* a byte, 1 if the sender gossips its writes; writes of one actor with keys */
+    BR_KV_COPIES_HELD,   /* that actor; pairs of numbers: the first and the last counter of a run that is held */
 };
 
 struct br_kv_position {

@@ -35,9 +35,10 @@ enum br_trait {
 #define BR_MORE_FLOODS 4u      /* its kv module takes floods, and passes them on */
 #define BR_MORE_ZONES 8u       /* it spreads data zone by zone */
 #define BR_MORE_DIGESTS 16u    /* it repairs topics by anti-entropy */
+#define BR_MORE_COPIES 32u     /* it confirms the writes of others in batches */
 #define BR_MORE_DISK 128u      /* its kv module has a disk */
-/* The bits that every member of this release has, and that a relay of 0.4 to 0.6 may leave out. */
-#define BR_MORE_NEWER (BR_MORE_ZONES | BR_MORE_DIGESTS)
+/* The bits that every member of this release has, and that a relay of 0.4 to 0.7 may leave out. */
+#define BR_MORE_NEWER (BR_MORE_ZONES | BR_MORE_DIGESTS | BR_MORE_COPIES)
 #define BR_MORE_KNOWN (BR_MORE_RELEASE_0_4 | BR_MORE_FILTERING | BR_MORE_FLOODS | BR_MORE_NEWER | BR_MORE_DISK)
 /* The bytes of "More" for each member in a sync. A reader takes any width. */
 #define BR_MORE_WIDTH (BR_MORE_KNOWN > 255 ? 2u : 1u)

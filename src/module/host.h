@@ -180,6 +180,8 @@ void br_host_note_failed(struct bruit_host *host, struct bruit_bytes name, const
 void br_host_note_giver(struct bruit_host *host);
 /* Does this member have seeds, and has it never met another member? */
 bool br_host_is_unjoined(const struct bruit_host *host);
+/* Does this member have seeds, and is it none of them? Cost: a pass over the seeds. */
+bool br_host_is_no_seed(const struct bruit_host *host);
 /* Has this member met nobody, while its first attempt to join is under way? */
 bool br_host_is_about_to_join(const struct bruit_host *host);
 /* `on_founding` is called when such a member proves to be the first of its cluster, before it answers the newcomer. */

@@ -52,6 +52,11 @@ bool br_kv_has_caught_up(const struct bruit_engine *engine);
 /* Of many members that came at once, the store has compared with a sample. It is catching up until this has run. */
 void br_kv_compare_with_rest(struct bruit_engine *engine, bruit_time now);
 
+/* options.ack. The engine must have the kv module. */
+uint64_t br_kv_default_ack(const struct bruit_engine *engine);
+/* Would a safe write wait until earlier ones are confirmed or have timed out? The engine must have the kv module. */
+bool br_kv_has_many_open_writes(const struct bruit_engine *engine);
+
 /* The zones of the live members with a store, ours included, up to BRUIT_KV_ACK_MAX. Cost: parses all their tags. */
 uint32_t br_kv_count_zones(const struct bruit_engine *engine);
 

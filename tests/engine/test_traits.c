@@ -50,7 +50,7 @@ static void test_nobody_has_a_trait_that_the_library_does_not_know(void **state)
     (void)state;
     for (unsigned trait = 0; trait < 64; trait++)
         assert_int_equal(br_life_has_trait((struct br_life){UINT32_MAX, UINT32_MAX}, (enum bruit_trait)trait),
-                         trait <= BRUIT_TRAIT_TOPIC_DIGESTS);
+                         trait <= BRUIT_TRAIT_COPIES);
 }
 
 /* The table is the one with which release 0.3 reads an ack. Its other messages use the same decoder. */

@@ -397,7 +397,7 @@ void br_handover_end(struct bruit_engine *engine)
     stop->remains = stop->notes;
     for (size_t i = 0; i < engine->host_count; i++) {
         struct bruit_host *host = &engine->hosts[i];
-        if ((is_alone && !lacks_join) || host->is_kept)
+        if ((is_alone && !lacks_join && !host->handover.fails_alone) || host->is_kept)
             host->handover.count = 0;
         stop->remains += host->handover.count;
     }

@@ -217,7 +217,8 @@ static int check_how(struct br_kv *kv, const struct bruit_kv_write *how)
         how->seen.size > (size_t)DOT_SIZE * BR_KV_SIBLINGS_MAX || how->ack > BRUIT_KV_ACK_MAX ||
         how->ack_zones > BRUIT_KV_ACK_MAX)
         return BRUIT_EINVAL;
-    if ((unsigned)how->mode > BRUIT_KV_SEEN || (unsigned)how->lifetime > BRUIT_KV_OWNED)
+    if ((unsigned)how->mode > BRUIT_KV_SEEN || (unsigned)how->lifetime > BRUIT_KV_OWNED ||
+        how->policy > BRUIT_KV_SAFE_IN_SERIES)
         return BRUIT_EINVAL;
     if (how->lifetime == BRUIT_KV_EXPIRES && (how->ttl < BRUIT_MILLISECOND || how->ttl > TTL_MAX))
         return BRUIT_EINVAL;
@@ -308,7 +309,7 @@ static bool adds_too_many(const struct br_kv *kv, const struct br_kv_put *put)
 }
 
 static int write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value, bool is_delete,
-                     const struct bruit_kv_write *how, uint32_t request)
+                     const struct bruit_kv_write *how, struct br_kv_waiter waiter)
 {
     struct br_kv_dot dots[BR_KV_SIBLINGS_MAX];
     read_seen(how->seen, dots);
@@ -332,7 +333,37 @@ static int write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_byte
             put.owner_life = br_kv_life_of_owner(kv, put.owner);
         }
     }
-    return br_kv_put_local(kv, &put, request);
+    return br_kv_put_awaited(kv, &put, waiter);
+}
+
+/* A delete counts as that of an ephemeral key if the key has values, and all of them have an owner. */
+static bool is_ephemeral_write(const struct br_kv *kv, struct bruit_bytes key, bool is_delete,
+                               const struct bruit_kv_write *how)
+{
+    const struct br_kv_store *s = &kv->store;
+    if (!is_delete || s->owned_count == 0)
+        return !is_delete && how->lifetime == BRUIT_KV_OWNED;
+    uint32_t slot = br_kv_store_find(s, key);
+    if (!has_hidden_owned_value(s, slot))
+        return false;
+    for (uint32_t i = br_kv_store_first(s, slot); i != BR_KV_NONE; i = br_kv_store_next(s, i))
+        if (br_kv_store_sibling(s, i)->life != BR_KV_OWNED && is_shown(kv, br_kv_store_sibling(s, i)))
+            return false;
+    return true;
+}
+
+/* Opens the request of a write, if the caller wants one and has something to wait for. Returns 0 or BRUIT_EFULL. */
+static int open_waiter(struct br_kv *kv, const struct bruit_kv_write *how, struct br_kv_awaited awaited,
+                       bool wants_request, struct br_kv_waiter *out)
+{
+    *out = (struct br_kv_waiter){.copy_time = awaited.needs_copy ? awaited.timeout : 0,
+                                 .awaits_copy = awaited.needs_copy && how->policy == BRUIT_KV_SAFE && wants_request};
+    bool has_wait = out->awaits_copy || awaited.ack > 1 || how->ack_zones > 0 || kv->disk.state != BR_KV_DISK_NONE;
+    if (!wants_request || (how->policy != BRUIT_KV_AT_ONCE && !has_wait))
+        return 0;
+    out->request = out->awaits_copy ? br_kv_request_new_for_copy(kv, awaited.timeout)
+                                    : br_kv_request_new(kv, awaited.ack, how->ack_zones, awaited.timeout);
+    return out->request == 0 ? BRUIT_EFULL : 0;
 }
 
 static int write_local(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value, bool is_delete,
@@ -353,24 +384,30 @@ static int write_local(struct bruit_engine *engine, struct bruit_bytes key, stru
     if (status == 0)
         status =
             is_delete && key.size > 0 && key.size <= BRUIT_KV_KEY_MAX ? 0 : br_kv_check_limits(kv, key, value, NULL, 0);
-    if (status == 0)
-        status = compare_version(kv, key, how, is_delete);
     if (status != 0)
         return status;
-    uint32_t number = 0;
-    if (request != NULL) {
-        number = br_kv_request_new(kv, how->ack, how->ack_zones, how->ack_timeout);
-        if (number == 0)
-            return BRUIT_EFULL;
-        *request = number;
-    }
-    status = write_key(kv, key, value, is_delete, how, number);
+    bool is_ephemeral = is_ephemeral_write(kv, key, is_delete, how);
+    struct br_kv_awaited awaited = {.ack = how->ack, .timeout = how->ack_timeout};
+    struct br_kv_waiter waiter;
+    if (how->policy != BRUIT_KV_AT_ONCE)
+        status = br_kv_safe_await_sync(kv, how, is_ephemeral);
+    if (status == 0)
+        status = compare_version(kv, key, how, is_delete);
+    if (status == 0 && how->policy != BRUIT_KV_AT_ONCE)
+        status = br_kv_safe_admit(kv, how, is_ephemeral, &awaited);
+    if (status == 0)
+        status = open_waiter(kv, how, awaited, request != NULL, &waiter);
+    if (status != 0)
+        return status;
+    if (request != NULL)
+        *request = waiter.request;
+    status = write_key(kv, key, value, is_delete, how, waiter);
     if (status != 0) {
-        br_kv_request_drop(kv, number);
+        br_kv_request_drop(kv, waiter.request);
         return status;
     }
     kv->writes++;
-    br_kv_flush_on_write(kv);
+    br_kv_flush_on_write(kv, is_ephemeral);
     return 0;
 }
 

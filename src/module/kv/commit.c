@@ -90,7 +90,7 @@ static void begin_change(struct change *change, struct bruit_bytes key, size_t s
 
 /* ------------------------------------------------------------------ our writes */
 
-static int commit_put(struct br_kv *kv, const struct br_kv_put *put, uint32_t request)
+static int commit_put(struct br_kv *kv, const struct br_kv_put *put, struct br_kv_waiter waiter)
 {
     struct br_kv_past past[BR_KV_PAST_MAX];
     struct br_kv_write write;
@@ -108,10 +108,12 @@ static int commit_put(struct br_kv *kv, const struct br_kv_put *put, uint32_t re
     }
     BR_ASSERT(write.dot.counter == kv->store.counter);
     br_kv_item_fill(item, &write);
+    if (waiter.copy_time != 0)
+        br_kv_copies_add(kv, write.dot, item, waiter.awaits_copy ? waiter.request : 0, waiter.copy_time);
     br_kv_wait(kv, &(struct br_kv_wait){.kind = BR_KV_WAIT_WRITE,
                                         .item = item,
                                         .dot = write.dot,
-                                        .request = request,
+                                        .request = waiter.request,
                                         .is_delete = put->is_delete,
                                         .hash = put->is_delete ? br_kv_hash(write.key) : 0});
     return 0;
@@ -125,7 +127,7 @@ static struct bruit_bytes copy_part(struct br_writer *w, struct bruit_bytes part
 }
 
 /* Works on a copy of `put`, which may point into the values that actor_forks.c frees when it renames them. */
-static int commit_put_over_fork(struct br_kv *kv, const struct br_kv_put *put, uint32_t request)
+static int commit_put_over_fork(struct br_kv *kv, const struct br_kv_put *put, struct br_kv_waiter waiter)
 {
     BR_ASSERT(put->replaces_count <= BR_KV_SIBLINGS_MAX);
     struct br_kv_dot replaces[BR_KV_SIBLINGS_MAX];
@@ -142,12 +144,17 @@ static int commit_put_over_fork(struct br_kv *kv, const struct br_kv_put *put, u
         replaces[i] = put->replaces[i];
     copy.replaces = replaces;
     br_kv_fork_on_put(kv, &copy, replaces);
-    int status = commit_put(kv, &copy, request);
+    int status = commit_put(kv, &copy, waiter);
     br_buf_drop(kv->alloc, bytes);
     return status;
 }
 
-int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put, uint32_t request)
+int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put)
+{
+    return br_kv_put_awaited(kv, put, (struct br_kv_waiter){0});
+}
+
+int br_kv_put_awaited(struct br_kv *kv, const struct br_kv_put *put, struct br_kv_waiter waiter)
 {
     BR_ASSERT(!kv->is_leaving || br_kv_is_reserved(put->key)); /* a member that leaves removes its services */
     br_kv_start(kv);
@@ -156,7 +163,7 @@ int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put, uint32_t requ
         br_kv_ephemeral_on_serving(kv);
     if (!br_kv_actor_prepare_write(kv))
         return BRUIT_EFULL;
-    return br_kv_has_forked_value(kv, put->key) ? commit_put_over_fork(kv, put, request) : commit_put(kv, put, request);
+    return br_kv_has_forked_value(kv, put->key) ? commit_put_over_fork(kv, put, waiter) : commit_put(kv, put, waiter);
 }
 
 /* ------------------------------------------------------------------ the writes of others */

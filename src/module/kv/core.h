@@ -8,6 +8,7 @@
  *     commit.c         every change of a key, ours or a peer's
  *     disk_waits.c     writes and acknowledgements that wait for the disk
  *     request.c        our writes that the program waits for: durable here, held by k members
+ *     safe_write.c     when a plain write waits or fails, and whether it needs a second member
  *     disk_members.c   how many members have a disk
  *     actors.c         our actor ID, and the archiving of idle actors
  *     actor_forks.c    actors that have given a dot twice
@@ -54,6 +55,7 @@
 #include "module/kv/replication.h"
 #include "module/kv/request.h"
 #include "module/kv/reserved.h"
+#include "module/kv/safe_write.h"
 #include "module/kv/sync.h"
 #include "module/kv/upgrade.h"
 
@@ -73,6 +75,8 @@ struct br_kv {
     struct br_kv_upgrade upgrade;
     struct br_kv_ephemeral owned;
     struct br_kv_requests requests;
+    struct br_kv_writers writers;
+    struct br_kv_copies copies;
     struct br_kv_gossip gossip;
     struct br_kv_log log;
     struct br_kv_paces paces;

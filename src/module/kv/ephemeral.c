@@ -388,7 +388,7 @@ static int renew_value(struct br_kv *kv, uint32_t sibling)
                             .hlc = br_kv_actor_stamp(kv),
                             .replaces = &dot,
                             .replaces_count = 1};
-    return br_kv_put_local(kv, &put, 0);
+    return br_kv_put_local(kv, &put);
 }
 
 /* Deletes or renews a value of our name if readers would otherwise show the wrong thing. Returns whether it has. */

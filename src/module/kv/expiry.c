@@ -56,7 +56,7 @@ void br_kv_expiry_remove(struct br_kv *kv, uint32_t sibling)
                             .hlc = br_kv_actor_stamp(kv),
                             .replaces = &dot,
                             .replaces_count = 1};
-    if (kv->is_leaving || br_kv_put_local(kv, &put, 0) != 0)
+    if (kv->is_leaving || br_kv_put_local(kv, &put) != 0)
         set_alarm(kv, sibling, br_time_add(br_kv_now(kv), BRUIT_SECOND));
 }
 

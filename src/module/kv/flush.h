@@ -17,6 +17,7 @@ struct br_kv_flush {
     struct br_kv_dot written; /* the program's last write */
     uint64_t unconfirmed;     /* the program's writes since a peer last had all of them */
     bool has_many_actors;     /* those writes have several actors, so `written` does not stand for all */
+    bool has_lasting_writes;  /* not all of those writes concern ephemeral keys */
     bool has_new_writes;      /* the program has written since the last flush began */
     bool is_owed;             /* that flush has begun with writes that no earlier one had delivered */
     uint64_t asked_counter;   /* our counter when the current comparison began */
@@ -64,7 +65,7 @@ void br_kv_on_flush(void *self);
 void br_kv_hand_over(void *self, struct bruit_handover *out);
 
 /* Counts a write of the program as one that no peer has confirmed, so that a flush or a stop waits for it. */
-void br_kv_flush_on_write(struct br_kv *kv);
+void br_kv_flush_on_write(struct br_kv *kv, bool is_ephemeral);
 /* A comparison has shown the context of a peer. NULL: it equals ours at the start of the comparison. */
 void br_kv_flush_on_context(struct br_kv *kv, const struct br_kv_context *theirs);
 /* A write of a peer, or of ours, has changed this key. */

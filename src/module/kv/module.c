@@ -7,6 +7,7 @@
  *   repeat       a question of a comparison without an answer
  *   serve        questions that wait for the budget
  *   requests     missing acknowledgements, and the timeout of a request
+ *   safe writes  the next batch or round of second copies; the end of a writer's wait
  *   alarms       values that expire or have been hidden for long; tombstones to remove
  *   owned        the next walk over the owned values
  *   load         batches of a flood, pulls, offers, and the expiry of the log
@@ -83,6 +84,7 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
     br_kv_flood_on_members(kv);
     br_kv_sync_member(kv, node, changes);
     br_kv_health_on_member(kv, node, changes);
+    br_kv_copies_review(kv);
     if (changes & BRUIT_CHANGE_JOINED)
         br_kv_flush_on_newcomer(kv);
 }
@@ -92,6 +94,7 @@ static void kv_on_process(void *self, bruit_node node)
     br_kv_ephemeral_on_members(self);
     br_kv_flood_on_members(self);
     br_kv_flush_on_process(self, node);
+    br_kv_copies_review(self);
 }
 
 static void kv_on_joined(void *self, uint32_t contacted, uint32_t flags)
@@ -137,6 +140,7 @@ static void on_disk_news(struct br_kv *kv, struct br_kv_disk_news news)
     if (news.is_back || news.is_down)
         br_kv_ephemeral_save(kv);
     br_kv_waits_settle(kv, news.error);
+    br_kv_copies_review(kv);
 }
 
 static void on_stored(void *self, uint64_t token, int status)
@@ -163,6 +167,7 @@ static bruit_time kv_deadline(const void *self)
     next = br_time_min(next, br_time_min(br_kv_health_deadline(kv), br_kv_catchup_deadline(kv)));
     next = br_time_min(next, br_time_min(br_kv_ephemeral_deadline(kv), br_kv_loss_deadline(kv)));
     next = br_time_min(next, br_time_min(kv->notify_at, kv->disk.restart_due_at));
+    next = br_time_min(next, br_time_min(kv->copies.due_at, br_kv_safe_deadline(kv)));
     next = br_time_min(next, br_kv_flood_deadline(kv));
     return next <= br_kv_now(kv) ? 0 : next;
 }
@@ -195,6 +200,7 @@ static void kv_on_time(void *self)
     }
     if (br_kv_actors_have_grown(kv))
         br_kv_actors_archive(kv);
+    br_kv_copies_tick(kv);
     if (kv->requests.due_at <= br_kv_now(kv))
         br_kv_requests_tick(kv);
     if (kv->notify_at <= br_kv_now(kv))
@@ -212,6 +218,7 @@ static void kv_on_time(void *self)
     br_kv_health_review_room(kv);
     br_kv_health_warn_of_filling(kv);
     br_kv_health_tick(kv);
+    br_kv_safe_tick(kv);
 }
 
 /* ------------------------------------------------------------------ options */
@@ -239,7 +246,8 @@ static bool is_sane(const struct bruit_kv_options *o)
 {
     return o->struct_size == sizeof *o && o->keys_max > 0 && o->bytes_max > 0 && o->siblings_max >= 2 &&
            o->siblings_max <= BR_KV_SIBLINGS_MAX && o->actors_max > 0 && o->sync_budget <= (UINT64_C(1) << 40) &&
-           o->horizon > 0 && o->ack_timeout > 0 && o->changes_max >= 16 && o->changes_max <= BR_KV_CHANGES_MAX &&
+           o->horizon > 0 && o->ack <= 1 && o->ack_timeout > 0 && o->changes_max >= 16 &&
+           o->changes_max <= BR_KV_CHANGES_MAX &&
            (o->value_max == BRUIT_KV_VALUE_MAX || o->value_max == BRUIT_KV_LARGE_VALUE_MAX);
 }
 
@@ -337,6 +345,8 @@ static int kv_init(void *self, struct bruit_host *host)
     kv->tracer = br_host_tracer(host);
     kv->alloc = br_host_alloc(host);
     kv->requests.due_at = kv->feeds.due_at = kv->gossip.expire_at = kv->notify_at = BRUIT_NEVER;
+    kv->writers.wake_at = BRUIT_NEVER;
+    br_kv_copies_init(kv);
     bruit_kv_options_default(&kv->options);
     br_kv_disk_init(&kv->disk, host, &kv->store, &kv->clock);
     br_kv_waits_init(kv);
@@ -373,6 +383,7 @@ static void kv_fini(void *self)
     struct br_kv *kv = self;
     BR_ASSERT_SLOW(br_kv_store_is_consistent(&kv->store));
     br_kv_requests_fini(kv);
+    br_kv_copies_fini(kv);
     br_kv_serve_fini(kv);
     br_kv_flush_fini(kv);
     br_kv_sync_release(kv);

@@ -9,6 +9,7 @@
  *     batches.c         sends a flood to one target
  *     bursts.c          under load, beside older releases: offers our bursts, and pulls those of others;
  *                       follows the offers of what a newcomer has brought
+ *     copies.c          sends safe writes to one peer, which confirms them
  *     log.c             keeps the writes of the last seconds for floods and bursts
  */
 #ifndef BR_MODULE_KV_PUBLISH_H
@@ -51,6 +52,8 @@ bool br_kv_fits_datagram(const struct br_kv *kv, struct bruit_bytes item);
 /* Broadcasts our write, or announces it if it does not fit into a datagram. */
 void br_kv_gossip_write(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item);
 void br_kv_announce_write(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes key, size_t size);
+/* Gossips the write of a peer that has sent it to us directly. `item` is its encoded form. */
+void br_kv_forward_write(struct br_kv *kv, const struct br_kv_write *write, struct bruit_bytes item);
 /* Sends a write to one peer, which acknowledges it with the number `ack`. */
 int br_kv_send_write(struct br_kv *kv, bruit_node to, struct br_buf *item, uint64_t ack);
 void br_kv_send_ack(struct br_kv *kv, const struct bruit_addr *to, uint64_t ack, struct br_kv_dot dot, uint8_t status);
@@ -103,12 +106,56 @@ struct br_kv_pace {
 struct br_kv_paces {
     struct br_kv_pace small, large; /* separate, so that a burst of large values does not delay small ones */
     struct br_kv_pace shared;       /* the small writes of all members */
+    bool was_gossiped;              /* our last write; else it has gone into a flood or a feed */
 };
 
 /* Sends our exposed write to the others. */
 void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item);
 /* Counts a new write of any member. Returns whether gossip has no room for it. */
 bool br_kv_count_load(struct br_kv *kv, struct bruit_bytes item);
+
+/* ---- copies.c ---- */
+
+/* The `ack` with which a copy goes to a peer that takes no batches. The numbers of requests are higher. */
+#define BR_KV_COPY_ACK 1
+
+struct br_kv_copies {
+    struct br_kv_copy *items; /* owned; in the order of the writes */
+    uint32_t count, capacity;
+    size_t bytes;      /* of their encoded writes */
+    bool is_under_way; /* the holder has yet to confirm some of them */
+    bruit_time due_at;
+    bruit_time lost_at; /* when the newest write of a series was made that no peer has confirmed in time; 0: none */
+
+    bruit_node holder; /* the peer that gets all copies, or 0 */
+    bruit_time chosen_at;
+    bruit_time answer_time; /* smoothed, from a write to its confirmation */
+    bruit_time moved_at;    /* when the oldest copy was last confirmed, or sent to the holder */
+    bruit_time round_at;    /* when we ask other peers too; BRUIT_NEVER: no copy waits for an answer */
+    uint32_t round;
+};
+
+void br_kv_copies_init(struct br_kv *kv);
+void br_kv_copies_fini(struct br_kv *kv);
+void br_kv_copies_tick(struct br_kv *kv);
+void br_kv_copies_verify(const struct br_kv *kv);
+
+/* Should writers wait, because so much is unconfirmed? */
+bool br_kv_copies_are_behind(const struct br_kv *kv);
+/* Makes room for one call of the next two functions. Returns 0, BRUIT_EFULL or BRUIT_ENOMEM. */
+int br_kv_copies_reserve(struct br_kv *kv);
+/* Adds our newest write, and holds `item`. `request` ends with the confirmation; 0: the write is one of a series. */
+void br_kv_copies_add(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item, uint32_t request,
+                      bruit_time timeout);
+/* `request` ends when all our writes so far are durable, and those of a series since that time are confirmed. */
+void br_kv_copies_add_end(struct br_kv *kv, bruit_time since, uint32_t request, bruit_time timeout);
+/* Our disk has answered, or a member has come or gone. */
+void br_kv_copies_review(struct br_kv *kv);
+
+/* The messages: a batch of a peer, the answer to one of ours, and the answer to a write with BR_KV_COPY_ACK. */
+void br_kv_on_copies(struct br_kv *kv, bruit_node from, struct br_reader *r);
+void br_kv_on_copies_held(struct br_kv *kv, bruit_node from, struct br_reader *r);
+void br_kv_on_copy_held(struct br_kv *kv, bruit_node from, struct br_kv_dot dot);
 
 /* ---- bursts.c ---- */
 

@@ -13,8 +13,10 @@
  *
  *     state       event                                       next state
  *     STORING     the write is durable, and needs holders     ASKING
+ *     STORING     it is durable, and needs a second copy      COPYING
  *     STORING     any other result, or the timeout            REPORTING
  *     ASKING      enough members hold it, or the timeout      REPORTING
+ *     COPYING     the result of copies.c, or the timeout      REPORTING
  *     REPORTING   the queue of events takes the result        (the slot is free)
  */
 #include "base/array.h"
@@ -34,7 +36,7 @@
 /* With more open requests, late answers probably mean overload, which wider rounds would make worse. */
 #define WIDENING_MAX 16
 
-enum request_state { STORING, ASKING, REPORTING };
+enum request_state { STORING, ASKING, COPYING, REPORTING };
 enum holder_answer { SILENT, HOLDS, REFUSES };
 
 struct br_kv_holder {
@@ -53,6 +55,7 @@ struct br_kv_request {
     uint32_t memory_places; /* how many members without a disk may count in `held` */
     uint32_t in_memory;     /* how many do */
     uint32_t round;
+    bool needs_copy;
     int error; /* REPORTING */
     struct br_kv_dot dot;
     bruit_time deadline;
@@ -120,6 +123,14 @@ uint32_t br_kv_request_new(struct br_kv *kv, uint32_t wanted, uint32_t zones_wan
     return number;
 }
 
+uint32_t br_kv_request_new_for_copy(struct br_kv *kv, bruit_time timeout)
+{
+    uint32_t number = br_kv_request_new(kv, 2, 0, timeout);
+    if (number != 0)
+        find_request(kv, number)->needs_copy = true;
+    return number;
+}
+
 static void free_request(struct br_kv *kv, struct br_kv_request *r)
 {
     BR_ASSERT(r->number != 0);
@@ -160,6 +171,7 @@ static void report_result(struct br_kv *kv, struct br_kv_request *r, int error)
         done.held = r->zones_held;
     done.zones_wanted = r->zones_wanted;
     done.zones_held = r->zones_held;
+    done.is_plain = r->needs_copy;
     done.error = r->error;
     done.full_member = br_kv_health_full_peer(kv);
     struct bruit_event event = {
@@ -399,6 +411,11 @@ void br_kv_request_durable(struct br_kv *kv, uint32_t number, struct br_kv_dot d
         return;
     r->dot = dot;
     r->held = error == 0;
+    if (error == 0 && r->needs_copy) {
+        r->state = COPYING;
+        kv->requests.due_at = br_time_min(kv->requests.due_at, r->deadline);
+        return;
+    }
     if (error != 0 || (r->wanted <= 1 && r->zones_wanted == 0) || item == NULL) {
         report_result(kv, r, error);
         return;
@@ -408,6 +425,16 @@ void br_kv_request_durable(struct br_kv *kv, uint32_t number, struct br_kv_dot d
     r->item = br_buf_hold(item);
     r->state = ASKING;
     ask_holders(kv, r);
+}
+
+void br_kv_request_copied(struct br_kv *kv, uint32_t number, bool has_peer, int error)
+{
+    struct br_kv_request *r = find_request(kv, number);
+    if (r == NULL || r->state != COPYING)
+        return;
+    if (error == 0)
+        r->wanted = r->held = has_peer ? 2 : 1;
+    report_result(kv, r, error);
 }
 
 void br_kv_request_acked(struct br_kv *kv, uint64_t ack, struct br_kv_dot dot, bruit_node node, uint8_t status)
@@ -444,7 +471,7 @@ static void tick_request(struct br_kv *kv, struct br_kv_request *r, bruit_time n
     if (r->state == REPORTING)
         report_result(kv, r, r->error);
     else if (r->deadline <= now)
-        report_result(kv, r, r->state == ASKING ? BRUIT_ETIMEOUT : BRUIT_EBUSY);
+        report_result(kv, r, r->state == STORING ? BRUIT_EBUSY : BRUIT_ETIMEOUT);
     else
         ask_holders(kv, r);
 }
@@ -473,7 +500,7 @@ void br_kv_requests_verify(const struct br_kv *kv)
         count++;
         BR_ASSERT(find_request(kv, r->number) == r);
         BR_ASSERT(requests->due_at <= request_deadline(r));
-        BR_ASSERT((r->state == STORING) == (r->retry_at == BRUIT_NEVER));
+        BR_ASSERT((r->state == STORING || r->state == COPYING) == (r->retry_at == BRUIT_NEVER));
         BR_ASSERT(r->state != ASKING || !has_enough_holders(r));
         for (uint32_t j = 0; j < r->asked_count; j++) {
             BR_ASSERT(r->asked[j].asked_at != BRUIT_NEVER); /* so only peers were chosen */

@@ -33,6 +33,9 @@ void br_kv_requests_verify(const struct br_kv *kv);
  * peers, and none for our disk. The functions below ignore unknown numbers.
  */
 uint32_t br_kv_request_new(struct br_kv *kv, uint32_t wanted, uint32_t zones_wanted, bruit_time timeout);
+/* The same for a request that br_kv_request_copied() ends, after br_kv_request_durable(). */
+uint32_t br_kv_request_new_for_copy(struct br_kv *kv, bruit_time timeout);
+void br_kv_request_copied(struct br_kv *kv, uint32_t number, bool has_peer, int error);
 /* Ends a request without an event. */
 void br_kv_request_drop(struct br_kv *kv, uint32_t number);
 /* The result of our disk. The request holds `item` while it asks others. */

@@ -78,7 +78,7 @@ int br_kv_reserved_write(struct br_kv *kv, struct bruit_bytes key, struct bruit_
     BR_ASSERT(br_kv_is_reserved(key));
     struct br_kv_put put = {
         .key = key, .value = value, .is_delete = value.size == 0, .replaces_all = true, .hlc = br_kv_actor_stamp(kv)};
-    return br_kv_put_local(kv, &put, 0);
+    return br_kv_put_local(kv, &put);
 }
 
 bool br_kv_has_peer(const struct br_kv *kv)

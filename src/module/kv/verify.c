@@ -159,6 +159,7 @@ size_t br_kv_verify(const struct br_kv *kv)
     verify_kv_handover(kv);
     br_kv_ephemeral_verify(kv);
     br_kv_requests_verify(kv);
+    br_kv_copies_verify(kv);
     br_kv_flood_verify(kv);
     br_kv_feeds_verify(kv);
     br_kv_log_verify(kv);

@@ -384,7 +384,7 @@ static void forge_record(const char *id, bool is_sealed)
                             .hlc = 1,
                             .replaces_all = true};
     bruit_host_input(kv->host, bruit_sim_clock(w.sim, 2));
-    assert_int_equal(br_kv_put_local(kv, &put, 0), 0);
+    assert_int_equal(br_kv_put_local(kv, &put), 0);
     bruit_sim_kick(w.sim, 2);
 }
 

@@ -16,7 +16,8 @@
  * We owe our archive too, and the heir's may hold writes that we list. So if the two differ, we also compare with the
  * heir. Archives merge by union, and are equal afterwards.
  *
- * bruit_flush() does the same, but only for a program that has written since its last flush.
+ * bruit_flush() does the same, but only for a program that has written since its last flush. It also fails without a
+ * receiving peer where a plain write would (safe_write.c).
  */
 #include "base/array.h"
 #include "base/check.h"
@@ -54,9 +55,10 @@ void br_kv_flush_fini(struct br_kv *kv)
 
 /* ---- before a stop ---- */
 
-void br_kv_flush_on_write(struct br_kv *kv)
+void br_kv_flush_on_write(struct br_kv *kv, bool is_ephemeral)
 {
     struct br_kv_flush *h = &kv->handover;
+    h->has_lasting_writes = !is_ephemeral || (h->unconfirmed > 0 && h->has_lasting_writes);
     h->has_many_actors = h->unconfirmed > 0 && (h->has_many_actors || h->written.actor != kv->store.actor);
     h->written = (struct br_kv_dot){.actor = kv->store.actor, .counter = kv->store.counter};
     h->unconfirmed++;
@@ -355,6 +357,22 @@ static const char *describe_writes(const struct br_kv *kv)
                                                 : "writes";
 }
 
+static bool is_any_store_restarting(const struct br_kv *kv)
+{
+    bruit_node peer = 0;
+    while ((peer = br_kv_next_peer(kv, peer)) != 0 && !br_host_is_restarting(kv->host, peer))
+        continue;
+    return peer != 0;
+}
+
+/* For a flush that finds no receiving peer: only we hold some writes of the program, and a plain write would fail. */
+static bool holds_unsafe_writes(const struct br_kv *kv)
+{
+    const struct br_kv_flush *h = &kv->handover;
+    return !kv->is_leaving && h->unconfirmed > 0 && h->has_lasting_writes &&
+           (br_kv_safe_fails_alone(kv) || (kv->options.ack != 1 && is_any_store_restarting(kv)));
+}
+
 void br_kv_hand_over(void *self, struct bruit_handover *out)
 {
     struct br_kv *kv = self;
@@ -387,6 +405,11 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
         out->count = count_lasting(kv);
     else if (peer != 0 || out->has_unreached)
         out->count = count_unconfirmed(h, peer != 0 || bruit_host_owes_others(kv->host), out->spread_until);
+    if (peer == 0 && holds_unsafe_writes(kv)) {
+        out->count = out->count > 0 ? out->count : h->unconfirmed;
+        out->fails_alone = true;
+        out->is_waiting |= br_kv_catchup_is_awaited(kv); /* the sync may show that we are the first member */
+    }
     bruit_host_note_held(kv->host, count_held(kv, out->has_unreached && !is_unjoined), describe_held(kv));
     if (has_disk && (h->is_restart || is_unjoined))
         br_host_note_kept(kv->host);

@@ -175,7 +175,10 @@ void br_kv_on_ack(struct br_kv *kv, struct br_reader *r)
         bruit_host_drop(kv->host, r->failed ? BRUIT_DROP_MALFORMED : BRUIT_DROP_KV_STRANGER);
         return;
     }
-    br_kv_request_acked(kv, ack.ack, ack.dot, from, ack.status);
+    if (ack.ack != BR_KV_COPY_ACK)
+        br_kv_request_acked(kv, ack.ack, ack.dot, from, ack.status);
+    else if (ack.status == 0)
+        br_kv_on_copy_held(kv, from, ack.dot);
 }
 
 /*
@@ -194,6 +197,21 @@ static void ack_when_durable(struct br_kv *kv, bruit_node to, uint64_t ack, stru
 }
 
 /* ------------------------------------------------------------------ receiving */
+
+static void note_gossiped_news(struct br_kv *kv, struct bruit_bytes item)
+{
+    (void)br_kv_count_load(kv, item); /* the load decides how we send our own writes */
+    br_kv_loss_on_news(kv);
+}
+
+void br_kv_forward_write(struct br_kv *kv, const struct br_kv_write *write, struct bruit_bytes item)
+{
+    note_gossiped_news(kv, item);
+    if (br_kv_fits_datagram(kv, item))
+        broadcast_write(kv, write->dot.counter, br_kv_table_hash(&kv->store, item), write_message(kv, item, 0));
+    else
+        br_kv_announce_write(kv, write->dot, write->key, write->value.size);
+}
 
 void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes message)
 {
@@ -231,14 +249,12 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
         tell.ack != 0 && (is_in_burst || br_kv_flood_has_actor(kv, write.dot.actor) || br_kv_floods_by_zone(kv));
     if (status != 0 || !merged.is_news || comes_in_batch)
         return;
-    (void)br_kv_count_load(kv, plain); /* the load decides how we send our own writes */
-    br_kv_loss_on_news(kv);
-    if (tell.ack == 0)
-        broadcast_write(kv, write.dot.counter, identity, message); /* the bytes as they came; best effort */
-    else if (br_kv_fits_datagram(kv, plain))
-        broadcast_write(kv, write.dot.counter, identity, write_message(kv, plain, 0));
-    else
-        br_kv_announce_write(kv, write.dot, write.key, write.value.size);
+    if (tell.ack != 0) {
+        br_kv_forward_write(kv, &write, plain);
+        return;
+    }
+    note_gossiped_news(kv, plain);
+    broadcast_write(kv, write.dot.counter, identity, message); /* the bytes as they came; best effort */
 }
 
 /* ------------------------------------------------------------------ large values */

@@ -278,6 +278,8 @@ static void on_extension(struct br_kv *kv, bruit_node sender, struct br_reader *
     case BR_KV_FLOOD: br_kv_on_flood(kv, from, sender != 0, 0, r); break;
     case BR_KV_FLOOD_DETOUR: br_kv_on_flood(kv, from, sender != 0, br_read_u64(r), r); break;
     case BR_KV_FLOOD_RECEIPT: br_kv_on_flood_receipt(kv, from, r); break;
+    case BR_KV_COPIES: br_kv_on_copies(kv, from, r); break;
+    case BR_KV_COPIES_HELD: br_kv_on_copies_held(kv, from, r); break;
     case BR_KV_FULL: br_kv_health_on_full(kv, from, r); break;
     case BR_KV_CLOCK: br_kv_health_on_clock_message(kv, from, r); break;
     case BR_KV_RELAY: br_kv_on_relay(kv, from, r); break;

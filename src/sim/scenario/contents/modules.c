@@ -73,8 +73,11 @@ static void read_extension(const struct br_reading *reading, struct br_reader *r
         (void)br_kv_read_number(r, UINT64_MAX);
         (void)br_read_u8(r);
         (void)br_read_short(r);
+    } else if (extension == BR_KV_COPIES) {
+        (void)br_read_u8(r);
     } else {
-        br_reading_part(reading, "keys", "%s", extension == BR_KV_FLOOD_RECEIPT ? "a receipt" : "upkeep, and no write");
+        bool is_receipt = extension == BR_KV_FLOOD_RECEIPT || extension == BR_KV_COPIES_HELD;
+        br_reading_part(reading, "keys", "%s", is_receipt ? "a receipt" : "upkeep, and no write");
         return;
     }
     br_reading_part(reading, "keys", "a batch of writes");
