@@ -55,7 +55,6 @@
 #include "module/kv/replication.h"
 #include "module/kv/request.h"
 #include "module/kv/reserved.h"
-#include "module/kv/safe_write.h"
 #include "module/kv/sync.h"
 #include "module/kv/upgrade.h"
 
