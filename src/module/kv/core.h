@@ -8,7 +8,6 @@
  *     commit.c         every change of a key, ours or a peer's
  *     disk_waits.c     writes and acknowledgements that wait for the disk
  *     request.c        our writes that the program waits for: durable here, held by k members
- *     safe_write.c     when a plain write waits or fails, and whether it needs a second member
  *     disk_members.c   how many members have a disk
  *     actors.c         our actor ID, and the archiving of idle actors
  *     actor_forks.c    actors that have given a dot twice

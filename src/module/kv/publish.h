@@ -10,6 +10,7 @@
  *     bursts.c          under load, beside older releases: offers our bursts, and pulls those of others;
  *                       follows the offers of what a newcomer has brought
  *     copies.c          sends safe writes to one peer, which confirms them
+ *     safe_write.c      decides which writes need that, and which must wait or fail (request.h)
  *     log.c             keeps the writes of the last seconds for floods and bursts
  */
 #ifndef BR_MODULE_KV_PUBLISH_H

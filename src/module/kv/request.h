@@ -45,7 +45,7 @@ void br_kv_request_durable(struct br_kv *kv, uint32_t number, struct br_kv_dot d
 /* The answer of a peer. `status` 0: it holds the write. */
 void br_kv_request_acked(struct br_kv *kv, uint64_t ack, struct br_kv_dot dot, bruit_node node, uint8_t status);
 
-/* ---- safe_write.c: whether a write with a policy may be made now, and who must hold it ---- */
+/* ---- replication/safe_write.c: whether a write with a policy may be made, and who must hold it ---- */
 
 /* The writers that have been told BRUIT_KV_AGAIN, and have not had BRUIT_EVENT_KV_AGAIN since. */
 struct br_kv_writers {
