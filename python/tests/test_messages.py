@@ -36,6 +36,15 @@ async def test_every_reader_gets_its_topics_in_order():
     assert [each async for each in exact] == []
 
 
+async def test_messages_on_a_new_topic_leave_before_a_close():
+    async with cluster("a", "b") as (a, b):
+        reader, topic = b.topic("prices"), a.topic("prices")
+        for _ in range(20):
+            await topic.publish("result")
+        await a.close()
+        assert await take(reader, 20) == [bruit.Message("prices", b"result", "a")] * 20
+
+
 async def test_a_new_member_reads_older_messages_only_on_request():
     async with member("a") as a:
         for payload in "old", "newest":
