@@ -30,7 +30,8 @@ class Site:
         os.mkdir(self.root + "/bin")
         os.symlink(os.path.abspath(consul), self.root + "/bin/consul")
         os.symlink(os.path.abspath(lab.binaries["ours"]), self.root + "/bin/bruit")
-        self.environment = {"PATH": self.root + "/bin:" + os.environ["PATH"], "CHECKPOINT_DISABLE": "1"}
+        self.environment = {"PATH": self.root + "/bin:" + os.environ["PATH"], "CHECKPOINT_DISABLE": "1",
+                            "BRUIT_IN_MEMORY": "1"}
         for name in ("curl", "dig", "mount"):
             program(name)
 

@@ -84,7 +84,7 @@ def resume_and_list_topic(network: Lan) -> None:
 @follows("processes.md", "Bind a service to its process")
 def tie_in_each_way(network: Lan) -> None:
     host = network.new_host()
-    start_agent(host, "bruit agent")
+    start_agent(host, "bruit agent -in-memory")
     host.write("/etc/bruit/filed.json", '{"service": {"name": "filed"}}')
     wrap = inline_code(PROCESSES, "bruit service run -- ").replace("COMMAND", "sleep 600")
     register = inline_code(PROCESSES, "bruit service register -pid=")
@@ -107,7 +107,7 @@ def reload_haproxy(network: Lan) -> None:
     """The service follows the new process, and passes once the old one has ended."""
     need("haproxy")
     host = network.new_host()
-    start_agent(host, "bruit agent")
+    start_agent(host, "bruit agent -in-memory")
     host.run(f"""cd {host.folder}{HAPROXY}haproxy $haproxy_options
 bruit service register -name=proxy -tcp=localhost:8081 -pid-file="$PWD/haproxy.pid"
 bruit service show proxy      # prints passing

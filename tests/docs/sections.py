@@ -102,7 +102,7 @@ def simulate(network: Lan, command: str) -> None:
 @follows("health-checks.md", "Health checks")
 def check_web_server(network: Lan, register: str) -> None:
     host = network.new_host()
-    start_agent(host, "bruit agent")
+    start_agent(host, "bruit agent -in-memory")
     host.start(f"cd {host.folder}; touch health; python3 -m http.server 8080")
     host.run(register + "bruit check list      # prints passing")
 

@@ -6,6 +6,7 @@
  */
 #include "agent/config/options.h"
 
+#include "agent/common/host.h"
 #include "agent/config/cautions.h"
 #include "agent/config/heartbeat.h"
 #include "agent/config/ignored.h"
@@ -191,6 +192,8 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
     int error = br_options_check_words(options, why);
     if (error == 0)
         error = (options->dialect != NULL ? options->dialect->merge : br_options_merge)(options, why);
+    bool is_switched_on = false;
+    options->in_memory |= br_switch_parse(br_getenv_or("BRUIT_IN_MEMORY", ""), &is_switched_on) && is_switched_on;
     if (error == 0)
         error = read_size(options, "kv-memory", options->kv_memory, &options->kv_memory_bytes, why);
     if (error == 0)

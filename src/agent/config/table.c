@@ -48,7 +48,7 @@ const struct br_option br_option_table[] = {
          "again."),
     FLAG("data-dir", BR_FLAG_TEXT, data_dir, "path", NULL, "data_dir",
          "Store replicated state, registered services, the states of checks and the known members in this "
-         "directory, so that they survive a crash. Needs the SQLite library. Default: in memory only."),
+         "directory, so that they survive a crash. Needs the SQLite library. Without it, see -in-memory."),
     FLAG("datacenter", BR_FLAG_TEXT, datacenter, "name", NULL, "datacenter",
          "The name of the cluster, also in answers over HTTP and DNS. Agents that were given different "
          "ones refuse each other. Without it an agent joins any, and answers as dc1."),
@@ -115,8 +115,8 @@ const struct br_option br_option_table[] = {
          "Bind to the address of this network interface. With -bind, check that the interface has "
          "that address."),
     FLAG("in-memory", BR_FLAG_SWITCH, in_memory, NULL, NULL, "in_memory",
-         "Without -data-dir, accept keys and registrations although restarts lose them. So does "
-         "BRUIT_IN_MEMORY=1."),
+         "Accept that restarts lose data; so does BRUIT_IN_MEMORY=1. Otherwise an agent without -data-dir refuses "
+         "registrations, and while no member has a disk, keys without TTL or owner."),
     FLAG("join", BR_FLAG_LIST, join, "addr", NULL, "start_join",
          "Join the cluster through this seed: host[:port], srv://NAME, file://PATH or exec://COMMAND. May "
          "be repeated. The agent exits if it can reach none of them."),

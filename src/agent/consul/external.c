@@ -5,6 +5,7 @@
 #include "agent/catalog/feature.h"
 #include "agent/consul/registration.h"
 #include "agent/core/gate.h"
+#include "agent/core/place.h"
 #include "agent/http/feature.h"
 
 #include <strings.h>
@@ -82,6 +83,8 @@ static void carry_out_plan(struct br_http_request *request, const struct br_regi
         br_http_fail(request, 503, "Nothing was written: " BR_GATE_NO_ROOM);
     else if (!token->writes_all && !br_registration_is_allowed(plan, token, why))
         br_http_deny(request, why);
+    else if (!is_removal && !br_agent_takes_lasting_keys(request->agent)) /* external services are such keys */
+        br_http_fail(request, 500, "Nothing was registered, because %s", br_agent_why_no_place(request->agent));
     else
         br_consul_write_records(request, plan->changes, is_removal && may_lack_records);
 }

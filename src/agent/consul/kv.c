@@ -9,6 +9,7 @@
 #include "agent/consul/registration.h"
 #include "agent/core/caveat.h"
 #include "agent/core/gate.h"
+#include "agent/core/place.h"
 #include "agent/http/feature.h"
 #include "agent/http/target.h"
 #include "module/kv_hidden.h"
@@ -377,6 +378,16 @@ static void free_kv_write(struct br_http_request *request)
     free(write);
 }
 
+/* Keys that are put here have neither TTL nor owner. Returns false if the request is answered or comes again. */
+static bool has_place_for_write(struct br_http_request *request)
+{
+    if (request->method != BR_HTTP_PUT || br_agent_takes_lasting_keys(request->agent))
+        return true;
+    if (br_agent_is_synced(request->agent) || !br_http_postpone(request, BR_GATE_PATIENCE))
+        br_http_fail(request, 500, "Nothing was written, because %s", br_agent_why_no_place(request->agent));
+    return false;
+}
+
 static bool read_write_params(struct br_http_request *request, uint64_t *flags)
 {
     const char *text = br_http_param(request, "flags");
@@ -390,7 +401,7 @@ static bool read_write_params(struct br_http_request *request, uint64_t *flags)
     else if (text != NULL && !br_number_parse(text, flags))
         br_http_fail(request, 400, "Invalid value for ?flags: write a whole number below 2^64");
     else
-        return br_consul_check_scope(request);
+        return br_consul_check_scope(request) && has_place_for_write(request);
     return false;
 }
 

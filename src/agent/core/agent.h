@@ -86,6 +86,7 @@ struct br_agent {
     struct bruit_uv *uv;    /* these three are NULL before they are created and after they are closed */
     struct bruit_engine *engine;
     struct br_rpc *rpc;
+    uint32_t disk_member_hint; /* for br_status_lists_disk() */
     const struct br_feature *const *features;
     size_t feature_count;
     void *feature_states[BR_FEATURES_MAX];

@@ -1,6 +1,7 @@
 /* Our folder in Consul's data_dir. Consul's own files there are only read, so that Consul can return to them. */
 #include "agent/dropin/feature.h"
 
+#include "agent/core/place.h"
 #include "agent/disk/file.h"
 #include "agent/dropin/settings.h"
 #include "agent/dropin/takeover.h"
@@ -9,6 +10,11 @@
 #include <limits.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+/* It begins with Consul's words. */
+#define NEEDS_DATA_DIR                                                                                           \
+    "data_dir cannot be empty: a restart would lose keys and registrations. Set data_dir or -data-dir=PATH. To " \
+    "accept the loss, start with -in-memory, BRUIT_IN_MEMORY=1 or -dev"
 
 char *br_dropin_path(const struct br_agent *agent, const char *name, char out[PATH_MAX])
 {
@@ -65,16 +71,15 @@ int br_dropin_prepare_folder(struct br_agent *agent)
 {
     char path[PATH_MAX];
     BR_ASSERT(agent->options.consul != NULL);
+    if (!br_agent_takes_registrations(agent))
+        return br_why(agent->why, BRUIT_EINVAL, NEEDS_DATA_DIR);
     if (agent->options.log_file != NULL) {
         (void)snprintf(path, sizeof path, "%s", agent->options.log_file);
         if (create_folders(agent, "log_file", path) != 0)
             return BRUIT_EIO;
     }
-    if (agent->options.data_dir == NULL) {
-        if (!br_setting_is_on(agent->options.consul, "-dev"))
-            br_log_note(&agent->log, "Warning: without data_dir, this agent keeps keys and registrations in memory");
+    if (agent->options.data_dir == NULL)
         return 0;
-    }
     int error = create_folders(agent, "data_dir", br_dropin_path(agent, BR_DROPIN_FOLDER "/", path));
     if (error == 0)
         error = br_takeover_plan(agent);

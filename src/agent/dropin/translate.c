@@ -390,6 +390,7 @@ static void translate_storage(struct translation *t)
     struct br_options *options = t->options;
     const char *folder = br_setting_text(t->settings, "data_dir");
     check_gossip_key(t);
+    options->in_memory |= br_setting_is_on(t->settings, "-dev");
     if (folder[0] == 0 || br_setting_is_on(t->settings, "-dev"))
         return;
     options->data_dir = derive_text(t, "data_dir", "%s/" BR_DROPIN_FOLDER, folder);

@@ -4,6 +4,7 @@
 #include "agent/catalog/external.h"
 #include "agent/consul/flags.h"
 #include "agent/core/gate.h"
+#include "agent/core/place.h"
 #include "agent/core/interest.h"
 #include "agent/service/feature.h"
 #include "agent/service/local.h"
@@ -307,6 +308,8 @@ static void write_faults(struct br_blob *out, struct br_agent *agent, const stru
         br_pack_string(out, "unpublished", BR_ESCAPED(br_bytes_string(unpublished)));
     if (bruit_kv_is_held_back(engine, why, sizeof why))
         br_pack_string(out, "held_back", why);
+    if (!br_agent_takes_lasting_keys(agent))
+        br_pack_string(out, "lasting_keys", "refused");
     if (stat->limit != BRUIT_KV_LIMIT_NONE)
         br_pack_string(out, "limit", limits[stat->limit]);
     if (stat->full_member != 0) {

@@ -4,6 +4,7 @@
 #include "agent/consul/flag_records.h"
 #include "agent/consul/flags.h"
 #include "agent/core/gate.h"
+#include "agent/core/place.h"
 #include "agent/rpc/caller.h"
 #include "module/kv_hidden.h"
 #include "module/kv_version.h"
@@ -230,6 +231,10 @@ static const char *gate_write(struct br_request *request, bool is_delete)
     bool compares = args->how.mode == BRUIT_KV_COMPARE;
     bool misses_key = (compares || is_delete) && br_kv_shown_version(request->agent->engine, args->key) == 0;
     bruit_time patience = args->how.ack_timeout != 0 ? args->how.ack_timeout : BR_GATE_PATIENCE;
+    if (!is_delete && args->how.lifetime == BRUIT_KV_PERMANENT && !br_agent_takes_lasting_keys(request->agent)) {
+        (void)br_gate_command(request, patience); /* the sync may show a member with a disk */
+        return br_request_error(request, "nothing was written, because %s", br_agent_why_no_place(request->agent));
+    }
     if ((compares || misses_key) && br_gate_command(request, patience) != NULL)
         return "nothing was written, because " BR_GATE_UNSYNCED;
     const char *doubt = compares && misses_key ? br_gate_why_missing(request->agent, BR_GATE_MAY_LACK_KEYS) : NULL;

@@ -1,9 +1,15 @@
 /* Registrations in the local registry, its start and its reloads; see local.h and state.h. */
 #include "agent/service/change.h"
 
+#include "agent/core/place.h"
+
 #include <stdlib.h>
 
 #define FALSE_WRAPPER "Invalid check: only \"bruit service run\" registers a wrapper"
+
+#define WOULD_BE_LOST                                                                                              \
+    "Nothing was registered, because a restart of this agent would lose it. Start the agent with -data-dir=PATH, " \
+    "or use a configuration file or \"bruit service run\". " BR_PLACE_OR_IN_MEMORY
 
 #define SHOWN(text) BR_ESCAPED(br_bytes_string(text))
 
@@ -347,6 +353,8 @@ int br_local_register(struct br_local *local, const char *key, struct bruit_byte
     int error = br_local_read(&set, key, body, why);
     if (error == 0)
         error = br_local_validate(local, set, replaces_checks, why);
+    if (error == 0 && !br_agent_takes_registrations(local->agent))
+        error = br_why(why, BRUIT_ENOSYS, WOULD_BE_LOST);
     if (error == 0)
         error = br_local_apply(local, set, replaces_checks, why);
     if (error == 0 || error == BRUIT_ENOMEM)

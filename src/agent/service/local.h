@@ -6,7 +6,7 @@
  *
  *     BRUIT_EINVAL    the definition is wrong, too large, or has a script that is not allowed       HTTP 400
  *     BRUIT_ENOENT    the service or check is unknown                                               HTTP 404
- *     others          the check has no TTL; a limit is reached; the agent leaves; no memory         HTTP 500
+ *     others          no TTL; no data directory; a limit is reached; the agent leaves; no memory    HTTP 500
  */
 #ifndef BR_AGENT_SERVICE_LOCAL_H
 #define BR_AGENT_SERVICE_LOCAL_H

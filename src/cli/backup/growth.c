@@ -2,6 +2,7 @@
 #include "cli/backup/growth.h"
 
 #include "agent/consul/flags.h"
+#include "agent/core/place.h"
 #include "codec/kv.h"
 #include "text/why.h"
 
@@ -11,6 +12,7 @@ void br_backup_usage_add(struct br_backup_usage *usage, const struct br_backup_r
     if (usage->keys == 0)
         *usage = (struct br_backup_usage){.bytes = record->key.size, .keys = 1};
     usage->is_service = br_kv_is_service(record->key);
+    usage->is_lasting |= record->lifetime == BRUIT_KV_PERMANENT;
     usage->bytes += record->value.size + record->owner.size;
     if (record->flags == 0)
         return;
@@ -27,6 +29,7 @@ static uint64_t excess(uint64_t value, uint64_t limit)
 
 void br_backup_growth_add(struct br_backup_growth *growth, struct br_backup_usage before, struct br_backup_usage after)
 {
+    growth->writes_lasting_key |= after.is_lasting;
     if (after.is_service && after.bytes > before.bytes)
         return; /* the record may fit into the sixteenth that services have on top */
     growth->added.bytes += excess(after.bytes, before.bytes);
@@ -50,6 +53,9 @@ static int check_limit(uint64_t held, uint64_t added, uint64_t freed, uint64_t l
 /* A key that seems new may have only hidden values, and then the store has counted it already. */
 int br_backup_growth_check(const struct br_backup_growth *growth, struct br_backup_source *source)
 {
+    /* The agent would refuse the first such key, but only after the deletes of -prune. */
+    if (growth->writes_lasting_key && source->refuses_lasting_keys)
+        return br_why(source->why, BRUIT_ENOSYS, BR_PLACE_NO_DISK);
     uint64_t hidden = source->hidden_count < growth->added.keys ? source->hidden_count : growth->added.keys;
     int error = check_limit(source->byte_count, excess(growth->added.bytes, hidden * BRUIT_KV_KEY_MAX),
                             growth->freed.bytes, source->bytes_max, "bytes", source->why);

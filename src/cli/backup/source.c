@@ -161,6 +161,7 @@ int br_backup_source_check(struct br_backup_source *source, const struct br_cli 
     source->hidden_count = hidden > source->hidden_count ? hidden : source->hidden_count;
     source->store_count = 1 + br_reply_uint(stat, "peers");
     source->zone_count = br_reply_uint(stat, "zones");
+    source->refuses_lasting_keys = br_reply_text(stat, "lasting_keys").size > 0;
     return 0;
 }
 

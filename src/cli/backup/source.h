@@ -36,6 +36,7 @@ struct br_backup_source {
     uint64_t merged_count;        /* writes of other members that the agent has stored, at the last check */
     uint64_t store_count;         /* alive members that hold keys, with this agent */
     uint64_t zone_count;          /* their zones; 0 if not told */
+    bool refuses_lasting_keys;    /* the agent knows no member with a disk, and lacks -in-memory */
     struct bruit_bytes key;       /* the current key; empty at the end */
     char why[BR_WHY_MAX];
 };

@@ -86,6 +86,22 @@ bool br_remembered_has_just_missed(const struct bruit_engine *engine)
     return s != NULL && s->reach.has_just_missed;
 }
 
+bool br_status_lists_disk(const struct bruit_engine *engine, uint32_t *hint)
+{
+    const struct br_status *s = br_status_of(engine);
+    for (uint32_t i = 0; s != NULL && i < s->roll.used; i++) {
+        uint32_t entry = (*hint + i) % s->roll.used;
+        const struct br_roll_entry *e = &s->roll.entries[entry];
+        if (e->status != BRUIT_STATUS_ALIVE && e->status != BRUIT_STATUS_FAILED)
+            continue;
+        if (e->copy != NULL ? e->copy->has_disk : bruit_member_has_trait(engine, e->node, BRUIT_TRAIT_DISK)) {
+            *hint = entry;
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- for the program ---- */
 
 void bruit_reach_get(const struct bruit_engine *engine, struct bruit_reach *out)

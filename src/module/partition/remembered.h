@@ -43,6 +43,14 @@ struct br_remembered {
     uint64_t status_time; /* the Lamport time of its last join, which outdates older leaves and fates; or 0 */
 };
 
+/* ---- for the agent ---- */
+
+/*
+ * Is a member that we list as alive or failed known to have a disk? The search begins at *hint, which may start as 0,
+ * and leaves it at the member found. So repeated calls are free while that member stays.
+ */
+bool br_status_lists_disk(const struct bruit_engine *engine, uint32_t *hint);
+
 /* ---- before a restart; names are valid until the next input ---- */
 
 /* Iterates over all that is worth remembering: start with *position 0, stop at false. */

@@ -175,6 +175,7 @@ static struct br_roll_copy *copy_member(struct br_roll *roll, const struct bruit
     copy->incarnation = member->incarnation;
     copy->life = member->life;
     copy->is_life_over = false;
+    copy->has_disk = false;
     copy->cause = (uint8_t)member->cause;
     copy->evidence = (uint8_t)member->evidence;
     memcpy(copy->versions, member->versions, sizeof copy->versions);
@@ -204,6 +205,7 @@ int br_roll_unbind(struct br_roll *roll, uint32_t entry)
     e->copy = copy_member(roll, &member);
     if (e->copy == NULL)
         return BRUIT_ENOMEM;
+    e->copy->has_disk = bruit_member_has_trait(roll->engine, e->node, BRUIT_TRAIT_DISK);
     roll->of_node[e->node] = 0;
     e->node = 0;
     br_table_insert(&roll->by_name, member_name_hash(roll, member.name), entry);

@@ -23,8 +23,9 @@ struct br_roll_copy {
     uint8_t versions[6];
     uint8_t cause; /* enum bruit_cause */
     uint8_t evidence;
-    bool is_life_over; /* a leave message has named the run ID `life` */
-    uint8_t bytes[];   /* name, then metadata */
+    bool is_life_over : 1; /* a leave message has named the run ID `life` */
+    bool has_disk : 1;     /* it had BRUIT_TRAIT_DISK; false if we have only heard of its failure */
+    uint8_t bytes[];       /* name, then metadata */
 };
 
 /* A simulation holds one entry for each pair of nodes, so each byte counts. */
