@@ -59,7 +59,7 @@ static inline void start(const char *auth)
 {
     char why[BR_WHY_MAX];
     char *argv[10] = {"-node=ra", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0", "-rpc-auth", (char *)auth};
-    int argc = 5;
+    int argc = auth[0] != 0 ? 5 : 3; /* the agent refuses an empty -rpc-auth */
     for (size_t i = 0; i < 4 && f.flags[i] != NULL; i++)
         argv[argc++] = f.flags[i];
     assert_int_equal(setenv("BRUIT_IN_MEMORY", "1", 1), 0);
