@@ -1,12 +1,14 @@
 """Only a client that may write an external service sees the credentials of its checks (docs/spec/tokens.md, P21)."""
+import base64
 import json
+import os
 import subprocess
 from typing import Any
 from urllib.parse import quote
 
-from harness import SECONDS, Node, becomes, discovery, same
-from test_external import RDS
-from test_tokens import ADMIN, Guarded
+from harness import SECONDS, Node, becomes, discovery, folder, same
+from test_external import RDS, RECORDS
+from test_tokens import ADMIN, Guarded, bruit, login
 
 TOKENS = ADMIN + """read look
 write db service:db
@@ -23,6 +25,7 @@ CHECKS = [{"Name": "sql", "ServiceID": "db", "Status": "passing", "Definition": 
           {"Name": "plain", "ServiceID": "db", "Status": "passing", "Definition": PLAIN},
           {"Name": "host", "Status": "passing", "Definition": WHOLE}]
 DATABASE = {**RDS, "Service": {"Service": "db"}, "Checks": CHECKS}
+RECORD = RECORDS + "rds/db/sql"
 
 
 def definitions(answer: Any) -> dict[str, Any]:
@@ -78,11 +81,36 @@ def test_waiting_readers_and_large_services_share_no_credentials(lab: Any) -> No
 def test_raw_reads_hide_credentials_and_copies_keep_them_or_fail(lab: Any) -> None:
     node = Guarded(lab, TOKENS)
     node.put("catalog/register", DATABASE)
+    for token, sees in ("look", False), ("adm1n", True):
+        rpc = login(node, token)
+        values = [rpc.call("kv-get", {"Key": RECORD.encode(), "All": True}, True),
+                  rpc.call("kv-list", {"Prefix": b"", "Values": True}, True)]
+        rpc.call("kv-watch", {"Prefix": RECORD.encode(), "Cursor": values[0]["Entries"][0]["Index"] - 1})
+        for path in "bruit/key/" + RECORD, "bruit/keys?values=true&prefix=" + RECORD:
+            values += decoded(node.ask(token, "GET", path).expect(200).json)
+        same([("tulip" in str(value), "/up" in str(value)) for value in values], [(sees, True)] * 4)
+        node.put("catalog/register", {**DATABASE, "Checks": [{**CHECKS[0], "Output": token}]})
+        while token not in str(record := rpc.read()):
+            pass
+        same("tulip" in str(record), sees)
+
+        path = os.path.join(folder(lab), "backup")
+        code, output = bruit(node, "backup", "-rpc-auth=" + token, path)
+        same((code == 0, os.path.exists(path), "write token" in output), (sees, sees, not sees))
+        same(consul(node, token, "snapshot", "save", path + ".snap").returncode == 0, sees)
+    rows = node.ask("look", "GET", f"bruit/folder?prefix={RECORDS}rds/db/").json["Entries"]
+    same({row.get("Preview") for row in rows}, {""})
+
     for token in "look", "db":
         done = consul(node, token, "catalog", "export")
         same((done.returncode, done.stdout, "may write" in done.stderr), (1, "", True))
     same(json.loads(consul(node, "all", "catalog", "export").stdout)[0]["Checks"][0]["Definition"], WHOLE)
     node.put("catalog/register", {**RDS, "Check": {"Name": "a", "Definition": HIDDEN}}, 400).expect(400, "credentials")
+
+
+def decoded(answer: Any) -> list[Any]:
+    return [base64.b64decode(entry["Value_base64"]) if "Value_base64" in entry else entry["Value"]
+            for entry in answer["Entries"]]
 
 
 @discovery()
@@ -92,3 +120,5 @@ def test_an_address_that_may_not_write_sees_no_credentials(lab: Any) -> None:
     writer.put("catalog/register", DATABASE)
     becomes(lambda: definitions(reader.read("health/checks/db")).get("sql"), HIDDEN)
     same(definitions(writer.read("health/checks/db"))["sql"], WHOLE)
+    assert "tulip" not in str(decoded(reader.read("bruit/key/" + RECORD)))
+    same(consul(reader, "", "snapshot", "save", folder(lab) + "/snap").returncode, 1)

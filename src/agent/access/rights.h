@@ -2,7 +2,8 @@
  * What a token may do. br_token_allows() decides for HTTP and RPC alike (docs/spec/tokens.md).
  *
  * Each route and each command has a rule. A request is admitted or refused whole, so caches, indexes and streams need
- * not know who reads them. Only Consul's lists of keys are filtered: see br_http_key_filter().
+ * not know who reads them. Only Consul's lists of keys are filtered (br_http_key_filter()), and the credentials of
+ * external checks (writable.h).
  */
 #ifndef BR_AGENT_ACCESS_RIGHTS_H
 #define BR_AGENT_ACCESS_RIGHTS_H

@@ -1,6 +1,7 @@
 /* Folders and edits of keys; see keys.h. */
 #include "agent/api/keys.h"
 
+#include "agent/catalog/external.h"
 #include "agent/core/gate.h"
 #include "agent/http/feature.h"
 #include "module/kv_version.h"
@@ -60,7 +61,8 @@ static void write_row(struct br_json *json, struct bruit_bytes folder, const str
         br_json_uint(json, "Count", entry->sibling_count);
         br_json_uint(json, "Size", entry->value.size);
         br_json_uint(json, "Stamp", entry->stamp);
-        br_json_bytes(json, "Preview", preview_of(entry->value));
+        /* The record of an external check may have credentials. */
+        br_json_bytes(json, "Preview", br_is_external_key(entry->key) ? br_bytes_text("") : preview_of(entry->value));
     }
     br_json_close(json);
 }

@@ -41,7 +41,8 @@ struct snapshot_job {
     struct br_agent *agent;
     struct br_http_request *request; /* NULL once it is answered, or its client has gone */
     bool is_restore, is_streaming, has_succeeded;
-    int upload_fd; /* or -1 */
+    bool only_reads; /* its client may not write, so the command gets no credentials */
+    int upload_fd;   /* or -1 */
     uint64_t upload_size, upload_size_max;
     uv_process_t process; /* the `data` of a handle is this job while it is open, and otherwise NULL */
     uv_poll_t channels[CHANNEL_COUNT];
@@ -215,8 +216,8 @@ static void on_snapshot_channel(uv_poll_t *channel, int status, int events)
     int fd = -1;
     (void)events;
     (void)uv_fileno((uv_handle_t *)channel, &fd); /* it is open */
-    if (status != 0 ||
-        !(which == CHANNEL_RPC ? br_rpc_accept_child(job->agent->rpc, fd) : read_snapshot_output(job, which, fd)))
+    if (status != 0 || !(which == CHANNEL_RPC ? br_rpc_accept_child(job->agent->rpc, fd, job->only_reads)
+                                              : read_snapshot_output(job, which, fd)))
         close_snapshot_handle(channel);
 }
 
@@ -373,5 +374,6 @@ void br_consul_serve_snapshot(struct br_http_request *request)
     if (job->is_restore)
         BR_LOG(request->agent, INFO, "Restoring a snapshot of %" PRIu64 " bytes for %s at %s", job->upload_size,
                br_http_token(request)->label, BR_ADDR_TEXT(br_http_peer(request)));
+    job->only_reads = !br_http_token(request)->writes_all || !br_http_takes_writes(request);
     start_snapshot_command(job);
 }

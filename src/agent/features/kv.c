@@ -1,6 +1,7 @@
 /* Opens the store (<bruit/kv.h>), and lets RPC clients read and watch it. docs/reference/rpc.md has the commands. */
 #include "agent/features/kv.h"
 
+#include "agent/catalog/credentials.h"
 #include "agent/catalog/external.h"
 #include "agent/consul/flags.h"
 #include "agent/core/gate.h"
@@ -81,11 +82,17 @@ static uint64_t read_wall_clock(void *context)
 /* ------------------------------------------------------------------ reading */
 
 /* Writes an ENTRY. Without `with_value`, its Value is empty and only its Size remains. */
-static void write_entry(struct br_blob *out, const struct bruit_engine *engine, const struct bruit_kv_entry *entry,
-                        bool with_value)
+static void write_entry(struct br_blob *out, const struct bruit_engine *engine, const struct br_caller *client,
+                        const struct bruit_kv_entry *entry, bool with_value)
 {
+    struct br_blob public_value = BR_BLOB_EMPTY;
     BR_ASSERT(entry->lifetime <= BRUIT_KV_OWNED);
-    br_pack_map(out, NULL, 15);
+    bool is_hidden = with_value && br_is_external_key(entry->key) && !br_caller_writes_all(client) &&
+                     br_credentials_hide_in_record(entry->value, &public_value);
+    struct bruit_bytes value = is_hidden ? br_blob_bytes(&public_value) : entry->value;
+    br_pack_map(out, NULL, 15 + (size_t)is_hidden);
+    if (is_hidden)
+        br_pack_bool(out, BR_CREDENTIALS_HIDDEN, true);
     br_pack_uint(out, "Actor", entry->actor);
     br_pack_uint(out, "Count", entry->sibling_count);
     br_pack_uint(out, "Counter", entry->counter);
@@ -95,23 +102,24 @@ static void write_entry(struct br_blob *out, const struct bruit_engine *engine, 
     br_pack_string(out, "Lifetime", br_kv_lifetime_words[entry->lifetime]);
     br_rpc_write_bytes(out, "Owner", entry->owner);
     br_rpc_write_bytes(out, "Seen", entry->seen);
-    br_pack_uint(out, "Size", entry->value.size);
+    br_pack_uint(out, "Size", value.size);
     br_pack_uint(out, "Stamp", entry->stamp);
     br_pack_uint(out, "TTL", entry->ttl);
-    br_rpc_write_bytes(out, "Value", with_value ? entry->value : br_bytes_text(""));
+    br_rpc_write_bytes(out, "Value", with_value ? value : br_bytes_text(""));
     br_pack_uint(out, "Version", entry->version);
     br_pack_uint(out, "Flags", br_kv_flags_of(engine, entry)); /* last, because reading it ends `seen` */
+    br_blob_release(&public_value);
 }
 
 /* Writes "Entries" with at most `max` values of a key, the winner first. Returns their number. */
-static uint32_t write_key_entries(struct br_blob *out, const struct bruit_engine *engine, struct bruit_bytes key,
-                                  uint32_t max)
+static uint32_t write_key_entries(struct br_blob *out, const struct bruit_engine *engine,
+                                  const struct br_caller *client, struct bruit_bytes key, uint32_t max)
 {
     struct bruit_kv_entry entry;
     uint32_t count = 0;
     size_t list = br_rpc_begin(out, "Entries");
     for (; count < max && bruit_kv_get(engine, key, count, &entry) == 0; count++)
-        write_entry(out, engine, &entry, true);
+        write_entry(out, engine, client, &entry, true);
     br_rpc_end_array(out, list);
     return count;
 }
@@ -128,7 +136,8 @@ static const char *execute_kv_get(struct br_request *request)
     const struct read_args *args = request->args;
     br_pack_map(request->out, NULL, 1);
     if (br_doubt_of_read(request->agent->engine, BR_ANSWER_VALUE, &args->key) == BR_DOUBT_NONE &&
-        write_key_entries(request->out, request->agent->engine, args->key, args->all ? UINT32_MAX : 1) > 0)
+        write_key_entries(request->out, request->agent->engine, request->client, args->key,
+                          args->all ? UINT32_MAX : 1) > 0)
         return NULL;
     const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE);
     return unsynced != NULL ? unsynced : br_agent_explain_missing_key(request->agent);
@@ -161,7 +170,7 @@ static bool write_next_entry(struct br_request *request, struct bruit_bytes *key
             return false;
         *key = entry.key;
     } while (is_beyond_scopes(request->client, *key));
-    write_entry(request->out, engine, &entry, args->values);
+    write_entry(request->out, engine, request->client, &entry, args->values);
     return true;
 }
 
@@ -218,7 +227,7 @@ static void send_change(struct br_agent *agent, struct br_call *watch, const str
     br_pack_uint(&record, "Cursor", change->cursor);
     br_pack_bool(&record, "Gap", change->is_gap);
     br_rpc_write_bytes(&record, "Key", change->key);
-    (void)write_key_entries(&record, agent->engine, change->key, change->is_gap ? 0 : 1);
+    (void)write_key_entries(&record, agent->engine, watch->client, change->key, change->is_gap ? 0 : 1);
     br_call_send(watch, &record);
     br_blob_release(&record);
 }

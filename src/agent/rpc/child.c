@@ -44,7 +44,7 @@ int br_rpc_dial_parent(void)
     return is_sent ? ends[0] : -1;
 }
 
-bool br_rpc_accept_child(struct br_rpc *rpc, int fd)
+bool br_rpc_accept_child(struct br_rpc *rpc, int fd, bool only_reads)
 {
     struct passed_socket passed;
     int connection;
@@ -58,9 +58,11 @@ bool br_rpc_accept_child(struct br_rpc *rpc, int fd)
     memcpy(&connection, CMSG_DATA(head), sizeof connection);
     (void)fcntl(connection, F_SETFD, FD_CLOEXEC);
     struct br_client *client = br_client_new(rpc, connection, &(struct bruit_addr){.size = 0}, false);
-    if (client == NULL)
+    if (client == NULL) {
         (void)close(connection);
-    else
-        client->caller.token = &br_token_of_child;
+        return true;
+    }
+    client->caller.token = &br_token_of_child;
+    client->caller.only_reads = only_reads;
     return true;
 }

@@ -21,7 +21,10 @@ extern const struct br_token br_token_of_child;
 /* In the child: returns a connection, or -1 with errno set. */
 int br_rpc_dial_parent(void);
 
-/* In the agent, when its end `fd` is readable: serves the next connection. Returns false if no more can come. */
-bool br_rpc_accept_child(struct br_rpc *rpc, int fd);
+/*
+ * In the agent, when its end `fd` is readable: serves the next connection. Returns false if no more can come. With
+ * `only_reads`, the command works for a client that may not write, and gets no credentials.
+ */
+bool br_rpc_accept_child(struct br_rpc *rpc, int fd, bool only_reads);
 
 #endif

@@ -1,6 +1,7 @@
 /* The store of an agent as records; see source.h. */
 #include "cli/backup/source.h"
 
+#include "agent/catalog/credentials.h"
 #include "agent/common/host.h"
 #include "agent/consul/flags.h"
 #include "agent/doctor/diagnosis.h"
@@ -42,6 +43,17 @@ static bool is_allowed_miss(const struct br_backup_source *source, enum br_rpc_e
     return refusal == BR_RPC_SHUT_OUT || (source->allows_full && refusal == BR_RPC_MAY_LACK_KEYS);
 }
 
+/* A restore of such a record would leave the check without its credentials. */
+static int refuse_hidden_credentials(struct br_backup_source *source, struct br_replies entries)
+{
+    for (size_t i = 0; i < entries.count; i++)
+        if (br_reply_type(entries.items[i], BR_CREDENTIALS_HIDDEN) != BR_MP_INVALID)
+            return br_why(source->why, BRUIT_EINVAL,
+                          "a check of an external service has credentials, which this client may not read: use a "
+                          "write token without scopes");
+    return 0;
+}
+
 static int ask_for_page(struct br_backup_source *source, struct bruit_bytes prefix, struct bruit_bytes after,
                         uint32_t limit)
 {
@@ -59,7 +71,8 @@ static int ask_for_page(struct br_backup_source *source, struct bruit_bytes pref
     source->page = error == 0 ? br_reply_list(reply, "Entries") : (struct br_replies){.count = 0};
     source->is_last_page = source->page.count == 0 || br_reply_bool(reply, "Last");
     source->next = 0;
-    return adopt_error(source, &source->pages, 0);
+    error = adopt_error(source, &source->pages, 0);
+    return error != 0 ? error : refuse_hidden_credentials(source, source->page);
 }
 
 /* All values of a key, the winner first. A key that does not exist has none. */
@@ -78,7 +91,8 @@ static int ask_for_values(struct br_backup_source *source, struct br_session *se
     enum br_rpc_error refusal = br_session_refusal(session, error);
     if (refusal == BR_RPC_NO_SUCH_KEY || is_allowed_miss(source, refusal))
         return 0;
-    return error != 0 ? error : adopt_error(source, session, 0);
+    error = error != 0 ? error : adopt_error(source, session, 0);
+    return error != 0 ? error : refuse_hidden_credentials(source, *out);
 }
 
 int br_backup_source_open(struct br_backup_source *source, const struct br_cli *cli)
