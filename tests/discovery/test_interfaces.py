@@ -8,7 +8,7 @@ from harness import Node, becomes, discovery, folder, same
 from rig.linux import inside
 from support import GOSSIP_PORT, Network, Skip
 
-KEY = "-encrypt=" + "A" * 43 + "="
+KEY = "-encrypt=" + "Q" * 43 + "="
 PUBLIC, BRIDGE = "203.0.113.1", "172.17.0.1"
 
 
@@ -131,7 +131,7 @@ def test_a_later_bind_wins_over_the_interface_of_an_invitation(lab: Any) -> None
 def test_an_agent_with_an_interface_listens_at_one_address(lab: Any, flag: str, bound: str) -> None:
     settings = Path(folder(lab))
     (settings / "member.json").write_text('{"interface": "net"}')
-    node = start_unbound(lab, virtual_machines("10.0.2.15"), 1, f"-config-dir={settings}", flag)
+    node = start_unbound(lab, virtual_machines("10.0.2.15"), 1, f"-config-dir={settings}", flag, KEY)
     becomes(lambda: len(node.log_since(0, f"Bind addr: '{bound}:7946'")), 1)
 
 

@@ -27,7 +27,7 @@ def change_tag_and_monitor(network: Lan) -> None:
     host = network.hosts[0]
     host.run(inline_code(CONFIGURE, "bruit tags -set") + "\nbruit members -tag role=db      # prints web1\n" +
              inline_code("spec/installation.md", "bruit reload -pid") + '="$(cat "$HOST_ROOT/pid")"\n'
-             "bruit members | grep -c role=db || true      # prints 0")
+             "bruit members | grep -c role=db      # prints 1")
     host.write("/etc/bruit/handler.json", '{"event_handlers": ["user:deploy=echo handled $SERF_USER_EVENT"]}')
     host.run("systemctl reload bruit")
     log = host.start(inline_code(CONFIGURE, "bruit monitor"))
@@ -126,7 +126,8 @@ def change_key_as_consul(network: Lan) -> None:
     old, new = host.output_of("bruit keygen; bruit keygen").split()
     start_as_consul(host, f'server = true\nencrypt = "{old}"')
     host.run(inline_code(FROM_CONSUL, "bruit consul validate").replace("PATH", "/etc/consul.d"))
-    for step in (inline_code(CONSUL_RULES, "consul keyring"), "consul keyring " + inline_code(CONSUL_RULES, "-use="),
+    for step in (inline_code(CONSUL_RULES, "consul keyring -install"),
+                 "consul keyring " + inline_code(CONSUL_RULES, "-use="),
                  "consul keyring " + inline_code(CONSUL_RULES, "-remove=")):
         host.run(AS_CONSUL + re.sub("OLD|NEW", lambda word: old if word[0] == "OLD" else new, step))
     assert "overrides" in host.output_of("bruit doctor || true")

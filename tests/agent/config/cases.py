@@ -78,6 +78,8 @@ class Case:
     def words(self):
         words = [re.sub(r"\b127\.0\.(4|10)\.", self.net, word).replace("@", self.folder)
                  for word in self.vector["args"]]
+        # Serf was recorded with keys of zeros, which we refuse.
+        words = [re.sub("^A(?=A{15})", "Q", word) for word in words]
         # These cases bind 127.0.0.1:7946 and [::1]:7946, which others on this machine may use.
         if "-iface" in words:
             self.port = free_port(socket.AF_INET, "127.0.0.1")
