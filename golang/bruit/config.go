@@ -107,6 +107,10 @@ type Config struct {
 	QuerySize    int           // bytes of a query that we send, with its filters and encoding; by default 1,024
 	ResponseSize int           // the same for a response
 
+	// With KVAck 1, a write without WriteOptions.Ack needs no other member: for sites that write while they are offline.
+	// The variable BRUIT_KV_ACK=1 does the same.
+	KVAck int
+
 	MemoryMax int // of the engine, in bytes; by default 256 MiB, and more if the limits above need that
 }
 
@@ -206,7 +210,7 @@ func (c *Config) requiresTLS() bool {
 func (c *Config) limits() core.Limits {
 	return core.Limits{KVMemory: c.KVMemory, TopicMemory: c.TopicMemory, TopicFeeds: c.TopicFeeds, TopicKeep: c.TopicKeep,
 		EventSize: c.EventSize, QuerySize: c.QuerySize, ResponseSize: c.ResponseSize,
-		CutOffTimeout: c.CutOffTimeout, ReconnectTimeout: c.ReconnectTimeout, OwnerGrace: c.OwnerGrace}
+		CutOffTimeout: c.CutOffTimeout, ReconnectTimeout: c.ReconnectTimeout, OwnerGrace: c.OwnerGrace, KVAck: c.KVAck}
 }
 
 func encodeTags(tags map[string]string) ([]byte, error) {

@@ -26,10 +26,11 @@ type Entry struct {
 	seen     []byte
 }
 
-// WriteOptions changes a Put or Delete. A nil *WriteOptions replaces all values, and waits for no other member.
+// WriteOptions changes a Put or Delete. A nil *WriteOptions replaces all values, and waits for a second member.
 type WriteOptions struct {
 	// Ack is the number of members that must hold the write before the call returns, including this one; at most 64.
-	// AckTimeout bounds that wait: by default the context's deadline does, or 5 s. The write spreads in any case.
+	// With 0 it is any second member, if there is one: see [Member.Put]. With 1 the write needs no other member.
+	// AckTimeout bounds the wait: by default the context's deadline does, or 5 s. A write that was made spreads in any case.
 	Ack        int
 	AckTimeout time.Duration
 
@@ -196,9 +197,11 @@ func (m *Member) newEntry(raw *C.struct_bruit_kv_entry) Entry {
 }
 
 // Put writes a key of 1 to 512 bytes with a value of up to 512 KiB, or 64 KiB beside members of older releases.
-// No member is asked first, so it works while this member is cut off.
-// With Config.DataDir it returns when the write is on the disk. A value with a TTL or an owner first waits up to
-// 3 seconds for the first sync, so that it replaces the cluster's value.
+// It waits for the first sync, so that it replaces the cluster's value, and returns when a second member holds the write.
+// With Config.DataDir the write is on the disk too. Nothing was written after ErrBusy, which says that the sync has not
+// come, or after ErrUnreachable, at a member that is cut off or has lost its seeds. After ErrTimeout it may take effect.
+//
+// An ephemeral key, or a write with Ack 1, needs no other member. The former waits up to 3 seconds for the first sync.
 func (m *Member) Put(ctx context.Context, key string, value []byte, options *WriteOptions) error {
 	return inOp("put", m.write(ctx, key, value, false, options))
 }
@@ -221,9 +224,19 @@ func (m *Member) awaitFirstSync(ctx context.Context) {
 	_ = m.whenSynced(brief, func() error { return nil }) // the write meets any other error too
 }
 
+// writesMax keeps the writes under way below the engine's limit. Each event would wake all those that wait there.
+const writesMax = 1000
+
 func (m *Member) write(ctx context.Context, key string, value []byte, isDelete bool, options *WriteOptions) error {
+	select {
+	case m.writeTurns <- struct{}{}:
+		defer func() { <-m.writeTurns }()
+	case <-ctx.Done():
+		return interrupted(ctx, "nothing was done")
+	}
 	var a arena
 	defer a.free()
+	began := time.Now()
 	how, err := writeParams(ctx, &a, options)
 	if err != nil {
 		return err
@@ -242,21 +255,65 @@ func (m *Member) write(ctx context.Context, key string, value []byte, isDelete b
 	} else if how.lifetime != C.BRUIT_KV_PERMANENT && how.mode == C.BRUIT_KV_REPLACE {
 		m.awaitFirstSync(ctx) // a value that this one has not replaced would show again at its end
 	}
-	return m.await(ctx, &request{
-		kind:  C.BRUIT_EVENT_KV_DONE,
-		state: "the write is made and spreads, but is not acknowledged",
-		start: func(number *C.uint32_t, now C.bruit_time) error {
-			if err := m.needModules(); err != nil {
-				return err
-			}
-			if isDelete {
-				return m.explainWrite(C.bruit_kv_delete(m.engine, borrow(key), how, number, now), key, nil)
-			}
-			return m.explainWrite(C.bruit_kv_put(m.engine, borrow(key), borrow(value), how, number, now), key, value)
-		},
-		end:     func(event *C.struct_bruit_event) error { return writeError(writeResult(event)) },
+	return m.makeWrite(ctx, key, value, isDelete, how, began)
+}
+
+// errWritten from request.start ends a write that has nothing to wait for.
+var errWritten = errors.New("written")
+
+// makeWrite repeats the write for as long as the engine says, and waits for its confirmation.
+func (m *Member) makeWrite(ctx context.Context, key string, value []byte, isDelete bool, how *C.struct_bruit_kv_write,
+	began time.Time) error {
+	r := &request{
+		kind:    C.BRUIT_EVENT_KV_DONE,
+		end:     func(event *C.struct_bruit_event) error { return m.writeError(writeResult(event)) },
 		abandon: func(number C.uint32_t, _ C.bruit_time) { C.bruit_kv_forget(m.engine, number) },
+		state:   "the write is made and spreads, but is not acknowledged",
+	}
+	var isMade, isUnsynced bool
+	r.start = func(number *C.uint32_t, now C.bruit_time) error {
+		if err := m.needModules(); err != nil {
+			return err
+		}
+		how.waited = nanoseconds(time.Since(began))
+		var result C.int
+		if isDelete {
+			result = C.bruit_kv_delete(m.engine, borrow(key), how, number, now)
+		} else {
+			result = C.bruit_kv_put(m.engine, borrow(key), borrow(value), how, number, now)
+		}
+		isMade, isUnsynced = result == 0, result == C.BRUIT_KV_AGAIN && !bool(C.bruit_kv_is_synced(m.engine))
+		switch {
+		case result == C.BRUIT_KV_AGAIN:
+			return errNoRoom
+		case isMade && *number == 0:
+			return errWritten
+		}
+		return m.explainWrite(result, key, value)
+	}
+	err := m.await(ctx, r)
+	if err == errWritten {
+		return nil
+	}
+	if how.ack == 0 && how.ack_zones == 0 && how.lifetime != C.BRUIT_KV_OWNED && errors.Is(err, ctx.Err()) && err != nil {
+		return m.explainInterrupted(ctx, err, isMade, isUnsynced)
+	}
+	return err
+}
+
+// explainInterrupted gives the engine's sentence for a plain write whose context has ended before the engine's timeout.
+func (m *Member) explainInterrupted(ctx context.Context, err error, isMade, isUnsynced bool) error {
+	code := C.int(C.BRUIT_ETIMEOUT)
+	if isUnsynced {
+		code = C.BRUIT_EBUSY
+	}
+	_ = m.read(func() error { // without an engine the first error stays
+		if isUnsynced || (isMade && C.bruit_member_alive_count(m.engine) > 1) {
+			err = interrupted(ctx, core.ExplainWrite(unsafe.Pointer(m.engine), "", nil, int(code)))
+		}
+		return nil
 	})
+	return err
 }
 
 func writeParams(ctx context.Context, a *arena, options *WriteOptions) (*C.struct_bruit_kv_write, error) {
@@ -265,7 +322,7 @@ func writeParams(ctx context.Context, a *arena, options *WriteOptions) (*C.struc
 	}
 	how := &C.struct_bruit_kv_write{struct_size: C.sizeof_struct_bruit_kv_write, ack: C.uint32_t(options.Ack),
 		ack_zones: C.uint32_t(options.AckZones), ack_timeout: nanoseconds(options.AckTimeout),
-		ttl: nanoseconds(options.TTL)}
+		ttl: nanoseconds(options.TTL), policy: C.BRUIT_KV_SAFE}
 	if how.ack_timeout == 0 {
 		how.ack_timeout = timeLeft(ctx, 0)
 	}
@@ -314,11 +371,14 @@ func writeResult(event *C.struct_bruit_event) (done C.struct_bruit_kv_done) {
 	return done
 }
 
-func writeError(done C.struct_bruit_kv_done) error {
+func (m *Member) writeError(done C.struct_bruit_kv_done) error {
 	switch code := Code(done.error); code {
 	case 0:
 		return nil
 	case ErrTimeout:
+		if done.is_plain != 0 {
+			return fail(code, "%s", core.ExplainWrite(unsafe.Pointer(m.engine), "", nil, int(code)))
+		}
 		if done.zones_held < done.zones_wanted {
 			return fail(code, "%d of %d zones hold the write; it goes on spreading (a member counts only with "+
 				`the tag "zone", and with a disk if its zone has a live one)`, done.zones_held, done.zones_wanted)

@@ -42,6 +42,8 @@ type Member struct {
 
 	following sync.Once // the files of TLS
 
+	writeTurns chan struct{} // has an element for each write under way
+
 	// The lock guards the engine and all fields below. Its holder never waits for the network, the disk or the program.
 	lock      sync.Mutex
 	engine    *C.struct_bruit_engine // nil after Close
@@ -76,7 +78,7 @@ func Start(ctx context.Context, config Config) (*Member, error) {
 		eventSize: config.EventSize, log: newLogQueue(config.Logger),
 		origin: time.Now().Add(-time.Hour), // the engine gives the time 0 other meanings
 		events: newEventQueue(config.Backlog), requests: map[requestKey]*request{}, flushes: map[*flush]struct{}{},
-		parking: parking{byName: map[string]map[*Subscription]struct{}{}},
+		parking: parking{byName: map[string]map[*Subscription]struct{}{}}, writeTurns: make(chan struct{}, writesMax),
 	}
 	m.lastJoin = lastJoin{running: map[string]int{}, awaited: map[string]bool{}}
 	m.life, m.endLife = context.WithCancel(context.Background())

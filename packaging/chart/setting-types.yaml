@@ -8,7 +8,7 @@ kinds:
   list: [decrypt_keys, event_handlers, http_allow_hosts, http_writers, open_to, recursors, retry_join, start_join]
   map: [dns_config.service_ttl, heartbeat, node_meta, tags]
   number: [dns_config.a_record_limit, dns_config.soa.min_ttl, dns_config.srv_record_limit, dns_config.udp_answer_limit,
-    packet_size, protocol, query_response_size_limit, query_size_limit, retry_max_attempts, topic_feeds,
+    kv_ack, packet_size, protocol, query_response_size_limit, query_size_limit, retry_max_attempts, topic_feeds,
     user_event_size_limit]
   size: [kv_memory, kv_rate, topic_memory]
   switch: [auto_reload_config, disable_compression, disable_coordinates, disable_name_resolution, discard_check_output,
@@ -35,6 +35,7 @@ ranges:
   dns_config.soa.min_ttl: [0, 2147483647]
   dns_config.srv_record_limit: [0, 2147483647]
   dns_config.udp_answer_limit: [0, 2147483647]
+  kv_ack: [0, 1]
   kv_memory: [1000, 68719476736]
   kv_rate: [1000, 68719476736]
   packet_size: [1152, 65507]

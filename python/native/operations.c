@@ -131,13 +131,23 @@ static int list_keys(struct br_py_context *c)
 static int write_key(struct br_py_context *c, bool is_delete)
 {
     const struct br_py_call *call = c->call;
-    const struct bruit_kv_write *how = call->options;
-    uint32_t number = 0, *request = call->number != 0 ? &number : NULL;
-    int error = is_delete ? bruit_kv_delete(c->engine, call->name, how, request, c->now)
-                          : bruit_kv_put(c->engine, call->name, call->value, how, request, c->now);
+    struct bruit_kv_write how = {.struct_size = sizeof how};
+    uint32_t number = 0, *request = NULL;
+    if (call->options != NULL) {
+        how = *(const struct bruit_kv_write *)call->options;
+        how.policy = BRUIT_KV_SAFE;
+        how.waited = (bruit_time)(call->real * BRUIT_SECOND);
+        request = &number;
+    }
+    int error = is_delete ? bruit_kv_delete(c->engine, call->name, &how, request, c->now)
+                          : bruit_kv_put(c->engine, call->name, call->value, &how, request, c->now);
     br_thread_explain_write(c->engine, call->name, call->value, error, c->why);
-    br_pack_uint(c->out, NULL, number);
-    return error;
+    if (error == BRUIT_KV_AGAIN)
+        br_pack_nil(c->out, NULL);
+    else
+        br_pack_uint(c->out, NULL, number);
+    br_pack_bool(c->out, NULL, bruit_kv_is_synced(c->engine));
+    return error == BRUIT_KV_AGAIN ? 0 : error;
 }
 
 static int put_key(struct br_py_context *c)
@@ -231,7 +241,10 @@ static const struct br_py_operation operations[] = {
 
     /* name, number: a miss must be certain -> entries, the winner first */
     {"get", read_key, &bruit_kv_module},
-    /* name, value, number: is awaited, options: bruit_kv_write -> request */
+    /*
+     * name, value, options: bruit_kv_write, real: seconds waited -> request or nil for BRUIT_KV_AGAIN, is synced.
+     * Without options it is the engine's own write, for simulated members.
+     */
     {"put", put_key, &bruit_kv_module},
     {"delete", delete_key, &bruit_kv_module},         /* the same without a value */
     {"forget write", forget_write, &bruit_kv_module}, /* number: request */

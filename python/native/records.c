@@ -185,16 +185,20 @@ static void pack_response(struct br_blob *out, const struct bruit_event *event)
     br_py_pack_bytes(out, answer.payload);
 }
 
-static void pack_written(struct br_blob *out, const struct bruit_event *event)
+static void pack_written(struct br_blob *out, const struct bruit_engine *engine, const struct bruit_event *event)
 {
+    char why[BRUIT_KV_SAFE_TEXT_MAX];
     struct bruit_kv_done done;
     int error = bruit_kv_done_read(event, &done);
     BR_ASSERT(error == 0);
-    br_py_pack_head(out, "written", 4);
+    br_py_pack_head(out, "written", 5);
     br_pack_uint(out, NULL, done.request);
     br_pack_uint(out, NULL, (uint64_t)-done.error);
     br_pack_uint(out, NULL, done.held);
     br_pack_uint(out, NULL, done.zones_held);
+    bool has_text =
+        done.error == BRUIT_ETIMEOUT && done.is_plain != 0 && bruit_kv_safe_text(engine, done.error, why, sizeof why);
+    br_pack_string(out, NULL, has_text ? why : "");
 }
 
 static void pack_done(struct br_blob *out, const char *kind, uint32_t request)
@@ -289,7 +293,8 @@ void br_py_pack_event(struct br_blob *out, const struct bruit_engine *engine, co
     case BRUIT_EVENT_QUERY_DONE: pack_done(out, "asked", event->request); break;
     case BRUIT_EVENT_FLUSH_DONE: pack_flushed(out, event); break;
     case BRUIT_EVENT_STOP_DONE: pack_stopped(out, engine); break;
-    case BRUIT_EVENT_KV_DONE: pack_written(out, event); break;
+    case BRUIT_EVENT_KV_DONE: pack_written(out, engine, event); break;
+    case BRUIT_EVENT_KV_AGAIN: br_py_pack_head(out, "write again", 0); break;
     case BRUIT_EVENT_SERVICE_CHANGED:
     case BRUIT_EVENT_KV_SYNCED: pack_signal(out, "services"); break;
     case BRUIT_EVENT_KV_CHANGED: br_py_pack_head(out, "changed", 0); break;

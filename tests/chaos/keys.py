@@ -18,7 +18,7 @@ class Key:
 
 
 def write(rpc: Rpc, name: str, value: bytes | None, **fields: object) -> bool:
-    body = {"Key": name, "Ack": 2, "Timeout": 10**9, **fields, **({} if value is None else {"Value": value})}
+    body = {"Key": name, "Timeout": 10**9, **fields, **({} if value is None else {"Value": value})}
     return not rpc.call("kv-delete" if value is None else "kv-put", body, has_answer=True)["Error"]
 
 
@@ -59,6 +59,7 @@ class Keys(Workload):
                 self.keys[name] = Key({None})
             else:
                 self.keys[name], fields = Key({None}, agent, run), {"Lifetime": "owned", "Owner": agent.name}
+                fields["Ack"] = 2  # an ephemeral key waits for no other member by itself
             self.keys[name].possible.add(value)
             if write(rpc, name, value, **fields) and not agent.is_doomed:
                 self.keys[name].possible = {value}

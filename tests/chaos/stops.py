@@ -65,7 +65,7 @@ class Load:
     def write(self, rpc: Rpc) -> None:
         """Each stop overwrites the keys of the agent's last one, so the store stays small."""
         key, value = f"{self.agent}/{len(self.writes)}", self.next_payload(4)
-        if not rpc.call("kv-put", {"Key": key, "Value": value}, has_answer=True)["Error"]:
+        if not rpc.call("kv-put", {"Key": key, "Value": value, "Ack": 1}, has_answer=True)["Error"]:
             self.writes[key] = value
 
     def publish(self, rpc: Rpc) -> None:

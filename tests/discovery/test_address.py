@@ -43,7 +43,7 @@ def test_an_agent_is_cut_off_and_unready_while_its_address_is_gone(lab: Any) -> 
 def test_the_last_sentence_of_an_agent_names_its_lost_address(lab: Any, is_stopped: bool) -> None:
     network, node = lose_address(lab)
     network.cut()
-    node.put("kv/order", "1")
+    node.put("kv/order?ack=1", "1")
     if is_stopped:
         node.process.terminate()
     same(node.process.wait(2 * SECONDS * PATIENCE), 69)
@@ -60,7 +60,7 @@ def test_an_agent_that_stops_before_it_can_move_names_its_lost_address(lab: Any)
          join=node).register("db")
     becomes(lambda: len(node.instances("db?passing")), 1)
     network.cut()
-    node.put("kv/order", "1")
+    node.put("kv/order?ack=1", "1")
     node.process.terminate()
     becomes(lambda: len(node.log_since(0, "Caught signal")), 1)
     network.ip(network.sides[0], "addr del 10.81.1.1/24 dev net")

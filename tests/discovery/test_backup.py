@@ -289,13 +289,13 @@ def test_a_restore_at_a_full_agent_undoes_what_it_has_refused(lab):
     until(lambda: call(small, "readiness")["Synced"] and call(node, "kv-stat")["peers"] == 1, 40, "both hold keys")
     code, backup, err = run(lab, "backup", "-rpc-addr=" + node.rpc_text, "-")
     same((code, err), (0, ""))  # although the cluster has just formed
-    put(node, b"app/key", b"bad" * 20000)
+    put(node, b"app/key", b"bad" * 20000, Ack=1)
     until(lambda: call(small, "kv-stat")["complete"] == "no", 40, "it is full")
     until(lambda: "full_member" in call(node, "kv-stat"), 40, "the other knows")
-    put(node, b"large", b"x" * 30000)
+    put(node, b"large", b"x" * 30000, Ack=1)
     large = command(lab, node, "backup", "-")
     call(node, "kv-delete", Key=b"large")
-    assert "small refuses writes" in run(lab, "restore", "-rpc-addr=" + node.rpc_text, "-", data=large)[2]
+    assert "small refuses writes" in run(lab, "restore", "-ack=1", "-rpc-addr=" + node.rpc_text, "-", data=large)[2]
     expect_caveat(lab, small, "incomplete", backup)
     until(lambda: contents(node)[b"app/key"][0][0] == b"good", 40, "the restored value wins")
 
@@ -440,7 +440,7 @@ def test_a_prune_deletes_the_formerly_hidden_keys_of_an_owner_that_is_back(lab):
 @discovery(long=True)
 def test_an_agent_that_gave_up_on_its_seeds_needs_stale(lab):
     node = Node(lab, flags=[f"-retry-join={Node(lab, name='seed').agent.rpc_address[0]}:1"])
-    put(node, b"only", b"here")
+    put(node, b"only", b"here", Ack=1)
     until(lambda: call(node, "readiness")["Synced"], 60, "it gives up")
     assert "-stale" in command(lab, node, "backup", "-", code=1)
     assert "-stale" in consul(lab, node, "export")[2]

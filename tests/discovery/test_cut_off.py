@@ -54,7 +54,7 @@ def check_answers_during_the_cut(node: Node, others: list[Node]) -> None:
     same([row["Node"]["Node"] for row in node.read("health/service/web?passing")], ["alpha"])
     same(resolve(node, "web.service.consul").data, [node.address])
     same((node.instances("none?passing"), resolve(node, "none.service.consul").rcode), ([], "NXDOMAIN"))
-    node.put("kv/written", "while cut off")
+    node.put("kv/written?ack=1", "while cut off")
 
     becomes(lambda: sorted(row["Node"]["Node"] for row in others[0].read("health/service/web?passing")),
             ["beta", "gamma"])
@@ -95,7 +95,7 @@ def test_dns_can_serve_the_last_known_instances(lab: Any) -> None:
 @discovery(WATCHES, long=True)
 def test_a_cut_ends_by_healing(lab: Any, watch: str) -> None:
     network, node, others = cut_one_from_two(lab, watch)
-    node.put("kv/written", "while cut off")
+    node.put("kv/written?ack=1", "while cut off")
     becomes(lambda: [node.members()[each.name].status for each in others], ["failed"] * 2)
     network.heal()
 

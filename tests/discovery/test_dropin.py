@@ -225,7 +225,7 @@ old$ {LEADER} | grep -q 8300 && {{ {STOP}; }}
 old& {server} -retry-join=10.82.0.99
 old$ consul members > /dev/null && {{ {STOP}; }}
 seedless& {server}
-seedless$ bruit kv put a default > /dev/null && {{ {STOP}; }}
+seedless$ bruit kv put -ack=1 a default > /dev/null && {{ {STOP}; }}
 seedless& {server} > log
 itself& {server} -retry-join=itself > log
 client& {agent} -retry-join=itself
@@ -250,7 +250,7 @@ seedless$ consul snapshot save all.snap > /dev/null
 
 
 WITH_A_CLIENT = """client& consul agent -data-dir=data -retry-join=new -retry-interval=1s
-new$ consul members | grep -q client && consul kv put a 1 > /dev/null
+new$ consul members | grep -q client && bruit kv put -ack=1 a 1 > /dev/null
 """
 
 

@@ -45,7 +45,7 @@ def test_reads_fail_before_the_first_sync(lab: Any) -> None:
     fails(run(node, "wait", "-synced", "-timeout=0s"), "not synced yet")
     fails(run(node, "kv cas", "-version=0", "-timeout=1ms", "limit", "default"), "nothing was written")
     node.register("own")
-    node.put("kv/mine", "1")
+    node.put("kv/mine?ack=1", "1")
     same((node.get("kv/mine?raw").text, node.read("bruit/key/mine")["Entries"][0]["Value"]), ("1", "1"))
     for request in requests:
         same(request.answer().expect(500, "No cluster leader").headers["X-Consul-KnownLeader"], "false")
@@ -78,7 +78,7 @@ def test_requests_wait_for_the_first_sync(lab: Any) -> None:
 @discovery()
 def test_a_value_with_a_lifetime_waits_for_the_value_that_it_replaces(lab: Any) -> None:
     seed, node = newcomer_of_a_frozen_seed(lab)
-    same(run(node, "kv put", "-ttl=1h", "-timeout=500ms", "cut-off", "written all the same")[0], 0)
+    same(run(node, "kv put", "-ack=1", "-ttl=1h", "-timeout=500ms", "cut-off", "written all the same")[0], 0)
     rpc = Rpc(node.rpc_address)
     rpc.send("kv-put", {"Key": "limit", "Value": "brief", "Lifetime": "owned"})
     node.read("status/leader")      # the agent has taken the write when it answers a later request
@@ -236,7 +236,7 @@ def test_an_agent_that_is_too_small_from_its_start_stops_a_rollout(lab: Any) -> 
     same((ready.status, "raise kv_memory" in ready.json.get("Why", "")), (503, True))
     same(run(large, "kv delete", "large")[0], 0)
     becomes(lambda: small.get("bruit/ready").status, 200)
-    same(run(large, "kv put", "large", "v" * 50000)[0], 0)
+    same(run(large, "kv put", "-ack=1", "large", "v" * 50000)[0], 0)
     becomes(lambda: small.get("kv/large").status, 500)
     same(small.get("bruit/ready").status, 200)
 
@@ -277,7 +277,7 @@ def test_an_agent_that_is_too_small_denies_no_key(lab: Any) -> None:
     errors = Path(folder(lab), "errors")
     with errors.open("w") as file:
         start(lab, lab.binaries["ours"], "kv", "watch", "-rpc-addr=" + small.rpc_text, stderr=file)
-    same(run(large, "kv put", "app/large", "v" * 50000)[0], 0)
+    same(run(large, "kv put", "-ack=1", "app/large", "v" * 50000)[0], 0)
     becomes(lambda: small.get("kv/app/large").status, 500)
     becomes(lambda: errors.read_text().count("may miss writes"), 1)
     for route in ("kv/app/?recurse", "kv/?keys", "kv/app/l?keys&stale", "bruit/key/app/large", "bruit/keys?prefix=b"):

@@ -64,7 +64,7 @@ def stop_under_load(nodes: list[Node], way: str, number: int, size: int) -> None
         answer = pool.submit(asking.answer)
         handle = taking.answer().expect(200).json["Handle"]
         for i in range(3):
-            slow.put(f"kv/load/{i}", value + b"%d" % number)
+            slow.put(f"kv/load/{i}?ack=1", value + b"%d" % number)
             slow.put("bruit/topic/t", value)
         slow.put(f"bruit/direct/respond/{handle}", value)
         begin_stop(slow, way)
@@ -92,7 +92,7 @@ def test_all_stop_at_once_and_disks_have_all_writes(lab: Any) -> None:
     _, nodes = slow_cluster(lab, 3)
     value = os.urandom(400_000)
     for node in nodes:
-        node.put("kv/" + node.name, value)
+        node.put(f"kv/{node.name}?ack=1", value)
     for node in nodes:
         begin_stop(node, "SIGTERM")
     same([exit_code(node) for node in nodes], [1, 1, 1])
@@ -123,7 +123,7 @@ def test_a_stop_says_that_the_agent_is_cut_off(lab: Any) -> None:
     beta = Node(lab, "beta", join=alpha)
     await_sync(lab, [alpha, beta])
     beta.pause()
-    alpha.put("kv/unconfirmed", b"v")
+    alpha.put("kv/unconfirmed?ack=1", b"v")
     becomes(lambda: alpha.request("GET", "bruit/ready").json["CutOff"], True)
     begin_stop(alpha, "SIGTERM")
     same(exit_code(alpha), UNSENT)
@@ -157,7 +157,7 @@ def test_a_reload_does_not_end_a_stop(lab: Any) -> None:
     beta = Node(lab, "beta", join=alpha)
     await_sync(lab, [alpha, beta])
     beta.pause()
-    alpha.put("kv/unconfirmed", b"so the stop waits")
+    alpha.put("kv/unconfirmed?ack=1", b"so the stop waits")
     begin_stop(alpha, "SIGTERM")
     becomes(lambda: "is stopping" in alpha.request("PUT", "kv/late", b"").text, True)
     alpha.process.send_signal(signal.SIGHUP)
@@ -173,7 +173,7 @@ def test_the_leave_of_consuls_api_says_what_stays_behind(lab: Any) -> None:
     slow.put("bruit/topic/t", os.urandom(8_000_000))
     slow.request("PUT", "agent/leave").expect(500, "messages on topics: 1")
     same(exit_code(slow), UNSENT)
-    alpha.put("kv/last", b"words")
+    alpha.put("kv/last?ack=1", b"words")
     alpha.put("agent/leave")
     same(exit_code(alpha), 0)
 
@@ -185,7 +185,7 @@ def test_the_last_agent_succeeds_and_logs_its_keys_after(lab: Any, way: str) -> 
     await_sync(lab, [alpha, beta])
     begin_stop(alpha, "SIGTERM")
     same(exit_code(alpha), 1)
-    beta.put("kv/order", b"paid")
+    beta.put("kv/order?ack=1", b"paid")
     if way == "leave":
         subprocess.run([lab.binaries["ours"], "leave", "-rpc-addr=" + beta.rpc_text], capture_output=True, check=True)
     else:
@@ -205,7 +205,7 @@ def test_a_write_that_a_stop_cuts_short_gets_a_true_answer(lab: Any) -> None:
     taking.answer().expect(200)
     upload = alpha.send("PUT", "kv/half", "half", {"Content-Length": "8"})
     beta.pause()
-    alpha.put("kv/unconfirmed", b"so the stop waits")
+    alpha.put("kv/unconfirmed?ack=1", b"so the stop waits")
     begin_stop(alpha, "SIGTERM")
     becomes(lambda: "is stopping" in alpha.request("PUT", "kv/late", b"").text, True)
     upload.connection.send(b"rest")
@@ -226,7 +226,7 @@ def test_an_agent_that_loses_its_name(lab: Any, writes: bool, way: str | None) -
     lab.agree()
     twin = Node(lab, "beta", ["-stop-timeout=" + ("4s" if way else "100ms")])
     if writes:
-        twin.put("kv/order", os.urandom(3000))   # too large for gossip
+        twin.put("kv/order?ack=1", os.urandom(3000))   # too large for gossip
     twin.rpc().send("join", {"Existing": [alpha.address], "Replay": False})
     if way:
         becomes(lambda: len(twin.log_since(0, "Names must be unique")) > 0, True)
@@ -243,7 +243,7 @@ def test_an_agent_that_gives_up_on_its_seeds_logs_what_it_holds(lab: Any) -> Non
     seed = Node(lab, "seed")
     seed.kill()
     node = Node(lab, flags=["-retry-join=" + seed.address, "-retry-interval=1s", "-retry-max=2"])
-    node.put("kv/order", b"paid")
+    node.put("kv/order?ack=1", b"paid")
     same(exit_code(node), UNSENT)
     becomes(lambda: len(node.log_since(0, "what it holds: keys.*: 1")), 1)
 
@@ -252,7 +252,7 @@ def test_an_agent_that_gives_up_on_its_seeds_logs_what_it_holds(lab: Any) -> Non
 def test_an_agent_that_has_not_joined_tries_its_seeds_when_it_stops(lab: Any) -> None:
     seed, path = Node(lab, "seed"), folder(lab) + "/seeds"
     node = Node(lab, flags=["-retry-join=file://" + path])
-    node.put("kv/order", b"paid")
+    node.put("kv/order?ack=1", b"paid")
     with open(path, "w") as file:
         file.write(seed.address)
     begin_stop(node, "SIGINT")

@@ -58,9 +58,9 @@ def lose_majority(network: Lan, block: str) -> None:
     network.follow("sudo systemctl restart bruit\nbruit wait -synced\nbruit wait -members=3")
     pull_plugs(*network.hosts)
     ready = "curl -sS localhost:8500/v1/bruit/ready    # prints "
-    network.follow(ready + '"CutOff":true', "bruit kv put shape round",
+    network.follow(ready + '"CutOff":true', "bruit kv put -ack=1 shape round",
                    "if bruit force-leave -failed >said; then exit 1; fi\ngrep web2 said\ngrep web3 said",
-                   block, ready + '"CutOff":false')
+                   block, ready + '"CutOff":false', "bruit kv put shape square")
 
 
 @follows("hosts.md", "Autoscaling")

@@ -49,7 +49,7 @@ def take_back(network: Lan, undo: str) -> None:
     """The block, and then the other lines of the table."""
     move_to_certificates(network)
     # web3 refuses writes once it knows of its revocation, so it writes while it is off the network.
-    network.follow("# on web3\nip link set eth0 down; bruit kv put written meanwhile",
+    network.follow("# on web3\nip link set eth0 down; bruit kv put -ack=1 written meanwhile",
                    *section_blocks(GUIDE, "Revoke a member"), "# on web3\nip link set eth0 up",
                    undo, "bruit kv get written      # prints meanwhile")
     revoke = inline_code(PAGE, "bruit revoke web3")

@@ -129,7 +129,7 @@ def test_a_stop_takes_no_reject_rule_for_an_agent_that_is_down(lab, is_rejected)
     if is_rejected:
         add_rules(other.namespace, """chain input { type filter hook input priority 0;
                   iif net meta l4proto tcp reject; }""")
-    last.rpc().call("kv-put", {"Key": b"order", "Value": b"paid"}, has_answer=True)
+    last.rpc().call("kv-put", {"Key": b"order", "Value": b"paid", "Ack": 1}, has_answer=True)
     code = last.stop(signal.SIGINT)
     assert code == (69 if is_rejected else 0), code
 

@@ -14,18 +14,20 @@ type Limits struct {
 	KVMemory, TopicMemory, TopicFeeds  int
 	TopicKeep                          time.Duration
 	EventSize, QuerySize, ResponseSize int
+	KVAck                              int
 
 	CutOffTimeout, ReconnectTimeout, OwnerGrace time.Duration // negative: no time at all
 }
 
 // The sentences of driver/thread/modules.c name the options of C.
-var goNames = strings.NewReplacer("kv_memory", "Config.KVMemory", "topic_memory", "Config.TopicMemory",
+var goNames = strings.NewReplacer("With ack=1", "With WriteOptions.Ack=1", "kv_ack", "Config.KVAck",
+	"kv_memory", "Config.KVMemory", "topic_memory", "Config.TopicMemory",
 	"topic_keep", "Config.TopicKeep", "topic_feeds", "Config.TopicFeeds", "user_event_size_limit", "Config.EventSize",
 	"query_size_limit", "Config.QuerySize", "query_response_size_limit", "Config.ResponseSize")
 
 // toC turns a negative limit into one that is too high.
 func (l Limits) toC() *C.struct_bruit_thread_options {
-	return &C.struct_bruit_thread_options{takes_large_values: true,
+	return &C.struct_bruit_thread_options{takes_large_values: true, kv_ack: C.uint64_t(l.KVAck),
 		kv_memory: C.uint64_t(l.KVMemory), topic_memory: C.uint64_t(l.TopicMemory),
 		topic_keep: C.bruit_time(l.TopicKeep), topic_feeds: C.uint64_t(l.TopicFeeds),
 		user_event_size_limit: C.uint64_t(l.EventSize), query_size_limit: C.uint64_t(l.QuerySize),

@@ -29,14 +29,14 @@ class BlockingStore(LocalStore):
         super().__init__(store._engine)
         self._store = store
 
-    def put(self, key: Data, value: Data, *, ack: int = 1, ack_zones: int = 0, timeout: float = 5,
+    def put(self, key: Data, value: Data, *, ack: int = 0, ack_zones: int = 0, timeout: float = 5,
             ttl: float | None = None, owned: bool = False, version: int | None = None,
             seen: bytes | None = None) -> None:
-        """As Store.put(): writes, and waits until `ack` members hold the write, including us."""
+        """As Store.put(): writes, and waits until a second member holds the write, or `ack` members."""
         background.complete(self._store.put(key, value, ack=ack, ack_zones=ack_zones, timeout=timeout, ttl=ttl,
                                             owned=owned, version=version, seen=seen))
 
-    def delete(self, key: Data, *, ack: int = 1, ack_zones: int = 0, timeout: float = 5,
+    def delete(self, key: Data, *, ack: int = 0, ack_zones: int = 0, timeout: float = 5,
                version: int | None = None) -> bool:
         """As Store.delete(): deletes a key, and returns whether it had a value."""
         return background.complete(

@@ -22,7 +22,7 @@ FIELDS = {name: field.type for name, field in ffi.typeof("struct bruit_config").
           if field.type.kind in ("primitive", "enum") and name != "key_count"}
 # The limits of the modules, which `config` takes beside those fields.
 DURATIONS = ("topic_keep", "cut_off_timeout", "reconnect_timeout", "owner_grace")
-LIMITS = ("kv_memory", "topic_memory", "topic_feeds", "user_event_size_limit", "query_size_limit",
+LIMITS = ("kv_ack", "kv_memory", "topic_memory", "topic_feeds", "user_event_size_limit", "query_size_limit",
           "query_response_size_limit", *DURATIONS)
 
 
@@ -42,7 +42,7 @@ def configure(config: Any, profile: Profile, settings: Mapping[str, Any], option
         if name in DURATIONS:
             setattr(options, name, max(1, to_nanoseconds(name, value)))  # 0 would take the default
         elif name in LIMITS:
-            setattr(options, name, to_count(name, value, 1, 2**63))
+            setattr(options, name, to_count(name, value, int(name != "kv_ack"), 2**63))
         elif name == "detector":
             config.detector = choose("detector", value, DETECTORS)
         elif name == "watch":

@@ -14,6 +14,7 @@ from ._events import MEMBER_EVENTS, Backlog, CutOff, Lost, Peer, Query, Reconnec
 from ._ffi import lib
 from ._thread import LOG_LEVELS, EngineThread
 from ._worker import Worker
+from ._writes import Writes
 
 T = TypeVar("T")
 logger = logging.getLogger("bruit")
@@ -49,6 +50,7 @@ class Inbox:
         self.parked: dict[int, Callable[[], None]] = {}  # wakes a reader of topics, by its ticket
         self.waiting_publishers = 0
         self.waiting_calls: dict[object, str] = {}  # see before_engine()
+        self.writes = Writes(engine, self.waiting_calls)
         self.flushes: dict[asyncio.Future[str | None], int] = {}  # their requests; each gets what is unsent
         self.open_joins = 0  # attempts of the driver, also those that nobody waits for any more
         self.has_lost_name = False
@@ -134,6 +136,7 @@ class Inbox:
                 self.engine.stop()
                 self.stopped = self._loop.create_future()
                 self.stopped.set_result(None)
+            self.writes.close(Closed(self.engine.why_closed))
             for future in self._requests.values():
                 if not future.done():
                     future.set_exception(Closed(self.engine.why_closed))
@@ -242,7 +245,11 @@ class Inbox:
                 self._end_flushes(request, remains)
             case ["name lost"]:
                 self.has_lost_name = True
-            case ("joined" | "asked" | "written" | "left" | "forced" | "keys" | "direct") as kind, request, *result:
+            case "written", request, error, held, zones, why:
+                self.writes.finish(request, (error, held, zones, why))
+            case ["write again"]:
+                self.writes.repeat()
+            case ("joined" | "asked" | "left" | "forced" | "keys" | "direct") as kind, request, *result:
                 if kind == "direct":
                     self.wake("direct done")
                 elif kind == "left":

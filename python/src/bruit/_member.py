@@ -57,7 +57,7 @@ class Member(LocalMember):
     label       keeps clusters apart that share a network
     datacenter  members that were given different ones refuse each other; without one, a member joins any
     profile     the timing of the cluster: "lan", "wan" or "local"
-    config      single fields of <bruit/config.h>, limits such as `kv_memory`, and `cut_off_timeout`,
+    config      single fields of <bruit/config.h>, limits such as `kv_memory`, `kv_ack`, and `cut_off_timeout`,
                 `reconnect_timeout` and `owner_grace`; durations are in seconds
     backlog     the number of events kept for events()
     watch       link monitoring, which finds a crash in milliseconds; "fast" also finds dead hosts sooner, and
@@ -127,7 +127,7 @@ class Member(LocalMember):
         self._leaving = asyncio.Lock()
         self._sending = asyncio.Lock()
         self._was_started = False
-        self.kv = Store(self._inbox, has_disk=data_dir is not None)
+        self.kv = Store(self._inbox)
         self.services = Services(self._inbox)
         self.keyring = Keyring(self._inbox)
         self.tls = Trust(self._engine)

@@ -1,6 +1,6 @@
 """Replicated key-value state; docs/concepts/keys.md has the guarantees."""
-import asyncio
 import contextlib
+import time
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypeVar, overload
@@ -123,14 +123,18 @@ class Store(LocalStore):
     `kv[key]`, `key in kv` and `for key in kv` read our copy as if it were a dict.
     """
 
-    def __init__(self, inbox: Inbox, has_disk: bool = False) -> None:
+    def __init__(self, inbox: Inbox) -> None:
         super().__init__(inbox.engine)
-        self._inbox, self._has_disk = inbox, has_disk
+        self._inbox = inbox
 
-    async def put(self, key: Data, value: Data, *, ack: int = 1, ack_zones: int = 0, timeout: float = 5,
+    async def put(self, key: Data, value: Data, *, ack: int = 0, ack_zones: int = 0, timeout: float = 5,
                   ttl: float | None = None, owned: bool = False, version: int | None = None,
                   seen: bytes | None = None) -> None:
-        """Writes, and waits until `ack` members hold the write, including us. After Timeout it still spreads.
+        """Writes, and waits for the initial sync and until a second member holds the write, if there is one.
+
+        Nothing was written if it raises Unsynced, or Unreachable for a member that is cut off or has lost its seeds.
+        After Timeout the write still spreads. With `ack` it waits for that many members instead, including us. So
+        `ack=1` needs no other member, and neither does an `owned` value.
 
         With a data directory, the write is on our disk when this returns. With `ack_zones`, members with that many
         different values of the tag `zone` must hold it, on a disk in each zone that has a live one.
@@ -140,13 +144,13 @@ class Store(LocalStore):
         `version` (0: no value) it raises Changed if our copy has another one. With `seen` of an Entry it replaces only
         the values read then.
 
-        An expiring or ephemeral write waits up to 3 s for the initial sync, so that it replaces the cluster's value.
+        An ephemeral write waits up to 3 s for the initial sync, so that it replaces the cluster's value.
         """
         if version is not None and seen is not None:
             raise Invalid("pass version or seen, not both")
         if ttl is not None and (owned or ttl < 0.001):
             raise Invalid("ttl must be at least 0.001 seconds, and an owned value cannot have one")
-        arena = Arena()
+        arena, began_at = Arena(), time.monotonic()
         how = write_options(ack, ack_zones, timeout, version)
         if seen is not None:
             how.mode, how.seen = lib.BRUIT_KV_SEEN, arena.borrow(seen)
@@ -159,13 +163,13 @@ class Store(LocalStore):
             # A member that stays cut off still writes.
             with self._inbox.before_engine("writes"), contextlib.suppress(Timeout):
                 await within(min(timeout, SYNC_PATIENCE), self._until_synced, str)
-        await self._write("put", key, value, how)
+        await self._write("put", key, value, how, began_at)
 
-    async def delete(self, key: Data, *, ack: int = 1, ack_zones: int = 0, timeout: float = 5,
+    async def delete(self, key: Data, *, ack: int = 0, ack_zones: int = 0, timeout: float = 5,
                      version: int | None = None) -> bool:
         """Deletes a key, with options as for put(). Returns whether the key had a value."""
         try:
-            await self._write("delete", key, b"", write_options(ack, ack_zones, timeout, version))
+            await self._write("delete", key, b"", write_options(ack, ack_zones, timeout, version), time.monotonic())
         except Error as error:
             if error.code != "BRUIT_ENOENT":
                 raise
@@ -197,7 +201,7 @@ class Store(LocalStore):
         while type(self._doubt()) is Unsynced:
             await self._inbox.news()
 
-    async def _write(self, operation: str, key: Data, value: Data, how: Any) -> None:
+    async def _write(self, operation: str, key: Data, value: Data, how: Any, began_at: float) -> None:
         self._inbox.require_open()
         is_missing = operation == "delete" and not self._held_entries(key)
         if (how.mode == lib.BRUIT_KV_COMPARE or is_missing) and not self.synced:
@@ -205,11 +209,17 @@ class Store(LocalStore):
                 await within(how.ack_timeout / 1e9, self._until_synced,
                              lambda: f"{key!r} is unchanged: this member has not got the cluster's state yet")
             self.entries(key)  # raises Incomplete if we lack the key, and it may exist
-        is_awaited = how.ack > 1 or how.ack_zones > 0 or self._has_disk
-        [request] = self._engine.call(operation, key, value, number=is_awaited, options=how)
-        if not is_awaited:
-            return await asyncio.sleep(0)  # a loop of writes must not starve other tasks
-        error, held, zones = await self._inbox.result("written", request, cancel="forget write")
+        try:
+            outcome = await self._inbox.writes.write(operation, key, value, how, began_at)
+        except Error as refusal:
+            if refusal.code != Unsynced.code:
+                raise
+            raise Unsynced(str(refusal)) from None
+        if outcome is None or outcome[0] == 0:
+            return
+        error, held, zones, why = outcome
+        if why:
+            raise Timeout(f"{key!r}: {why}")
         if -error == lib.BRUIT_ETIMEOUT and zones < how.ack_zones:
             raise Timeout(f"only {zones} of {how.ack_zones} zones hold the write of {key!r}; it continues to spread "
                           "(a member counts only with the tag 'zone', and with a disk if its zone has a live one)")

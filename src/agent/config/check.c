@@ -19,6 +19,7 @@
 #include "codec/addr.h"
 #include "driver/uv/advertise.h"
 #include "driver/uv/lookup.h"
+#include "driver/uv/kv_ack.h"
 #include "driver/uv/memory.h"
 #include "driver/uv/sock.h"
 #include "text/weight.h"
@@ -407,6 +408,8 @@ static int read_timings(const struct br_options *options, struct bruit_config *c
     if (config->watch_window != 0 &&
         (config->watch_window < 100 * BRUIT_MILLISECOND || config->watch_window > 3600 * BRUIT_SECOND))
         return REFUSE(&options->watch_window, BRUIT_EINVAL, "Invalid watch window: write 100ms to 1h, such as 2s");
+    if (br_uv_kv_ack((uint64_t)options->kv_ack) > 1)
+        return REFUSE(&options->kv_ack, BRUIT_EINVAL, "Invalid -kv-ack: " BR_UV_KV_ACK_RANGE);
     if (options->topic_feeds < 1 || options->topic_feeds > 1048576)
         return REFUSE(&options->topic_feeds, BRUIT_EINVAL, "Invalid -topic-feeds: write 1 to 1048576");
     if (options->topic_keep < BRUIT_SECOND || options->topic_keep > 1800 * BRUIT_SECOND)

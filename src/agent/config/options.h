@@ -63,7 +63,7 @@ struct br_options {
     struct br_values join, retry_join, tags, event_handlers, config_paths, heartbeat, decrypt_keys;
     struct br_values open_to; /* see open_to.h */
     struct br_config_files files;
-    int64_t packet_size;
+    int64_t packet_size, kv_ack;
     const char *topic_memory;
     int64_t topic_feeds;
     bruit_time topic_keep;

@@ -126,6 +126,9 @@ const struct br_option br_option_table[] = {
     SECRET(GOSSIP, "keyring-file", keyring_file, "path", "keyring_file",
            "Read the encryption keys from this file, a JSON list. The first key encrypts, and all of "
            "them decrypt. Changes of keys are written to the file."),
+    FLAG("kv-ack", BR_FLAG_INT, kv_ack, "1", "0", "kv_ack",
+         "With 1, a write without -ack needs no second member, for sites that write while they are "
+         "offline. So does BRUIT_KV_ACK=1."),
     FLAG("kv-memory", BR_FLAG_TEXT, kv_memory, "64MiB", NULL, "kv_memory",
          "The limit for the keys and values of replicated state. It allows one key for each 64 bytes, "
          "and each key needs about 150 bytes besides. Give all agents the same limit. "

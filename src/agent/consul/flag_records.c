@@ -46,8 +46,11 @@ void br_flag_records_drop(struct bruit_engine *engine, struct bruit_bytes key, c
 int br_flag_records_put(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value, uint64_t flags,
                         const struct bruit_kv_write *of_value, uint32_t *id, bruit_time now)
 {
+    bool is_ephemeral = of_value->lifetime == BRUIT_KV_OWNED; /* the record has no owner, but waits as its value does */
     struct bruit_kv_write how = {.struct_size = sizeof how,
-                                 .ack = of_value->ack,
+                                 .policy = of_value->policy,
+                                 .waited = BRUIT_NEVER,
+                                 .ack = is_ephemeral && of_value->ack == 0 ? 1 : of_value->ack,
                                  .ack_zones = of_value->ack_zones,
                                  .ack_timeout = of_value->ack_timeout};
     struct bruit_kv_entry entry;

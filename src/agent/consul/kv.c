@@ -7,6 +7,7 @@
 #include "agent/consul/flags.h"
 #include "agent/consul/listing.h"
 #include "agent/consul/registration.h"
+#include "agent/consul/servers.h"
 #include "agent/core/caveat.h"
 #include "agent/core/gate.h"
 #include "agent/core/place.h"
@@ -24,11 +25,15 @@
 /* A page is written in one turn of the loop, and takes a few milliseconds. */
 #define EXPORT_PAGE_SIZE ((size_t)256 << 10)
 
+/* All writes of one request are a series (<bruit/kv.h>), and an import of our command is one across requests. */
 struct kv_write {
-    uint32_t id;   /* the module's request that is awaited, or 0 */
-    bool has_more; /* a recursive delete continues after `last` */
-    bool is_begun; /* a key has changed, so no answer may say that nothing has */
-    bool may_miss; /* a delete may concern keys for which the store had no room */
+    uint32_t id;            /* the module's request that is awaited, or 0 */
+    uint32_t ack;           /* 1, or 0 for plain writes */
+    bruit_time began_at;    /* of the series; BRUIT_NEVER: this request waits for no other member */
+    bruit_time waits_since; /* when the module first asked the next write to wait; 0: it has not */
+    bool has_more;          /* a recursive delete continues after `last` */
+    bool is_begun;          /* a key has changed, so no answer may say that nothing has */
+    bool may_miss;          /* a delete may concern keys for which the store had no room */
     size_t last_size;
     uint8_t last[BRUIT_KV_KEY_MAX];
 };
@@ -238,25 +243,28 @@ void br_consul_get_kv(struct br_http_request *request)
 
 /* ------------------------------------------------------------------ writing */
 
-/* Puts a value, or deletes the key if `value` is NULL. The disk keeps the order, so only the last write is awaited. */
-static int change_key(struct br_http_request *request, struct bruit_bytes key, const struct bruit_bytes *value)
+/*
+ * Puts a value, or deletes the key if `value` is NULL. Returns 0, an error, or with `may_wait` also BRUIT_KV_AGAIN. The
+ * request has waited for the initial sync before.
+ */
+static int change_key(struct br_http_request *request, struct bruit_bytes key, const struct bruit_bytes *value,
+                      bool may_wait)
 {
-    struct bruit_kv_write how = {.struct_size = sizeof how, .ack_timeout = BR_CONSUL_DISK_TIMEOUT};
     struct bruit_engine *engine = request->agent->engine;
     struct kv_write *write = request->context;
-    bruit_time now = br_agent_now(request->agent);
-    uint32_t id;
+    bruit_time now = br_agent_now(request->agent), since = write->waits_since != 0 ? write->waits_since : now;
+    struct bruit_kv_write how = {.struct_size = sizeof how,
+                                 .ack = write->ack,
+                                 .ack_timeout = BR_CONSUL_DISK_TIMEOUT,
+                                 .policy = BRUIT_KV_SAFE_IN_SERIES,
+                                 .waited = may_wait && bruit_kv_is_synced(engine) ? now - since : BRUIT_NEVER};
     if (value == NULL && !br_kv_is_deletable(engine, key))
         return 0;
-    int error = value == NULL ? bruit_kv_delete(engine, key, &how, &id, now)
-                              : bruit_kv_put(engine, key, *value, &how, &id, now);
-    if (error != 0)
-        return error == BRUIT_ENOENT ? 0 : error; /* the value has just expired */
-    if (write->id != 0)
-        bruit_kv_forget(engine, write->id);
-    write->id = id;
-    write->is_begun = true;
-    return 0;
+    int error = value == NULL ? bruit_kv_delete(engine, key, &how, NULL, now)
+                              : bruit_kv_put(engine, key, *value, &how, NULL, now);
+    write->waits_since = error == BRUIT_KV_AGAIN ? since : 0;
+    write->is_begun |= error == 0;
+    return error == BRUIT_ENOENT ? 0 : error; /* the value has just expired */
 }
 
 /* Is it certain that the flags will find no room? A value that replaces a larger one, or several, makes room itself. */
@@ -283,37 +291,41 @@ static int put_key(struct br_http_request *request, uint64_t flags)
     char text[BR_KV_FLAGS_TEXT_MAX];
     if (flags != 0 && bruit_kv_check(engine, key, request->body, NULL, 0) == 0 && lacks_room_for_flags(request, flags))
         return BRUIT_EFULL;
-    int error = change_key(request, key, &request->body);
+    int error = change_key(request, key, &request->body, true);
     if (error != 0)
         return error;
     if (flags == 0 || bruit_kv_get(engine, key, 0, &entry) != 0)
-        return change_key(request, BR_KV_FLAGS_KEY(key), NULL);
+        return change_key(request, BR_KV_FLAGS_KEY(key), NULL, false);
     struct bruit_bytes record =
         br_kv_flags_record(entry.actor, entry.counter, flags, br_kv_flags_must_be_short(engine, key, flags), text);
-    return change_key(request, BR_KV_FLAGS_KEY(key), &record);
+    return change_key(request, BR_KV_FLAGS_KEY(key), &record, false);
 }
 
 static int delete_key(struct br_http_request *request, struct bruit_bytes key)
 {
-    int error = change_key(request, key, NULL);
-    return error != 0 ? error : change_key(request, BR_KV_FLAGS_KEY(key), NULL);
+    int error = change_key(request, key, NULL, true);
+    return error != 0 ? error : change_key(request, BR_KV_FLAGS_KEY(key), NULL, false);
 }
 
+/* A key that must wait ends this part early, and is the first of the next. */
 static int delete_next_keys(struct br_http_request *request)
 {
     struct kv_write *write = request->context;
+    uint8_t copy[BRUIT_KV_KEY_MAX];
     int error = 0;
     BR_ASSERT(write->id == 0);
-    for (size_t count = 0; error == 0 && (count < DELETES_AT_ONCE || write->id == 0); count++) {
+    for (size_t count = 0; error == 0 && count < DELETES_AT_ONCE; count++) {
         struct bruit_bytes key = br_kv_next_deletable(request->agent->engine, br_bytes_string(request->rest),
                                                       br_bytes(write->last, write->last_size));
         write->has_more = key.size > 0;
         if (!write->has_more)
             break;
+        key = br_bytes(memcpy(copy, key.data, key.size), key.size);
+        error = br_kv_is_flags_key(key) ? 0 : delete_key(request, key);
+        if (error == BRUIT_KV_AGAIN)
+            return 0;
         memcpy(write->last, key.data, key.size);
         write->last_size = key.size;
-        if (!br_kv_is_flags_key(key))
-            error = delete_key(request, br_bytes(write->last, write->last_size));
     }
     return error;
 }
@@ -331,10 +343,13 @@ static void explain_refused_change(struct br_http_request *request, int error)
     const struct kv_write *write = request->context;
     const char *cause = explain_refusal_of_store(error);
     char limit[BR_WHY_MAX];
+    bool is_unsafe = bruit_kv_safe_text(request->agent->engine, error, limit, sizeof limit);
     if (write != NULL && write->is_begun)
-        br_http_fail(request, 500, "%s. %s", cause,
+        br_http_fail(request, 500, "%s. %s", is_unsafe ? "This agent has lost the other members" : cause,
                      request->method == BR_HTTP_PUT ? "The value is written, but not its flags: repeat the request"
                                                     : DELETED_IN_PART);
+    else if (is_unsafe) /* clients know Consul's words */
+        br_http_fail(request, 500, "No cluster leader: %s", limit);
     else if (request->method == BR_HTTP_PUT &&
              br_agent_check_write(request->agent, br_bytes_string(request->rest), request->body, limit) == error)
         br_http_fail(request, error == BRUIT_ETOOBIG ? 413 : error == BRUIT_EINVAL ? 400 : 507, "%s", limit);
@@ -356,17 +371,23 @@ static void finish_kv_write(struct br_http_request *request)
     br_http_finish(request);
 }
 
-/* Finishes the request, unless it awaits a write. */
+/* Finishes the request, unless it awaits its writes. A part of a recursive delete waits only for our disk. */
 static void settle_write(struct br_http_request *request, int error)
 {
+    struct kv_write *write = request->context;
     struct bruit_kv_stat stat = {0};
-    if (error == 0 && ((struct kv_write *)request->context)->id != 0)
-        return;
-    /* A delete that finds nothing may repeat one that the disk has refused, and the key may still be there. */
-    if (error != 0)
+    if (error == 0 && (write->is_begun || write->has_more)) {
+        error = bruit_kv_end_series(request->agent->engine, write->has_more ? BRUIT_NEVER : write->began_at,
+                                    BR_CONSUL_DISK_TIMEOUT, &write->id, br_agent_now(request->agent));
+        if (error == 0)
+            return;
+        br_http_fail(request, 500, "%s. The change may still take effect: repeat the request",
+                     explain_refusal_of_store(error));
+    } else if (error != 0) {
         explain_refused_change(request, error);
-    else if (bruit_kv_stat(request->agent->engine, &stat) == 0 && stat.is_failed)
-        explain_unsaved_change(request);
+    } else if (bruit_kv_stat(request->agent->engine, &stat) == 0 && stat.is_failed) {
+        explain_unsaved_change(request); /* a delete that finds nothing may repeat one that the disk has refused */
+    }
     finish_kv_write(request);
 }
 
@@ -423,6 +444,56 @@ static bool is_shut_out_of_write(const struct br_http_request *request, bool is_
                         : !br_kv_is_deletable(engine, key);
 }
 
+/* Our import marks all its requests with ?bruit-series: "open", and in the last the age of the first in ms. */
+static bool read_series(struct br_http_request *request, bruit_time *began_at)
+{
+    const char *text = br_http_param(request, "bruit-series");
+    uint64_t age_ms = 0;
+    bool is_open = text != NULL && strcmp(text, "open") == 0;
+    if (text != NULL && !is_open && !br_number_parse(text, &age_ms)) {
+        br_http_fail(request, 400, "Invalid value for ?bruit-series: write a whole number of milliseconds, or open");
+        return false;
+    }
+    bruit_time age = br_time_mul(BRUIT_MILLISECOND, age_ms);
+    *began_at = is_open ? BRUIT_NEVER : br_time_since(age, br_agent_now(request->agent));
+    return true;
+}
+
+/* Returns the state of a request that may write, or NULL if the request has been answered or comes again. */
+static struct kv_write *admit_kv_write(struct br_http_request *request, bool is_recursive)
+{
+    struct bruit_engine *engine = request->agent->engine;
+    bruit_time began_at;
+    uint32_t ack;
+    if (!br_consul_read_ack(request, &ack) || !read_series(request, &began_at))
+        return NULL;
+    if (is_shut_out_of_write(request, is_recursive)) {
+        br_http_fail(request, 503, "Nothing was written: %s", br_gate_why_shut_out(request->agent));
+        return NULL;
+    }
+    /* A delete removes only what we hold. */
+    if (request->method == BR_HTTP_DELETE && !gate_key(request))
+        return NULL;
+    if (ack == 0 && !bruit_kv_is_synced(engine) && br_http_postpone(request, BR_GATE_PATIENCE))
+        return NULL;
+    if (ack == 0 && bruit_kv_is_synced(engine) && !br_consul_require_majority(request))
+        return NULL;
+    (void)br_consul_note_unclean_key(request); /* a write takes the key as it is */
+    struct kv_write *write = calloc(1, sizeof *write);
+    if (write == NULL) {
+        explain_refused_change(request, BRUIT_ENOMEM);
+        return NULL;
+    }
+    *write = (struct kv_write){.ack = ack, .began_at = began_at};
+    write->may_miss = request->method == BR_HTTP_DELETE &&
+                      br_doubt_of_read(engine, BR_ANSWER_WHOLE, NULL) != BR_DOUBT_NONE &&
+                      (is_recursive || !br_kv_is_deletable(engine, br_bytes_string(request->rest)));
+    request->on_close = free_kv_write;
+    if (is_recursive)
+        log_recursive_delete(request);
+    return write;
+}
+
 void br_consul_write_kv(struct br_http_request *request)
 {
     struct br_consul *consul = request->state;
@@ -432,33 +503,16 @@ void br_consul_write_kv(struct br_http_request *request)
         (request->method == BR_HTTP_DELETE && !br_consul_read_flag(request, "recurse", &is_recursive)) ||
         !check_key(request, is_recursive, BRUIT_KV_KEY_MAX - (flags == 0 ? 0 : BR_KV_FLAGS_PREFIX_SIZE)))
         return;
-    if (is_shut_out_of_write(request, is_recursive)) {
-        br_http_fail(request, 503, "Nothing was written: %s", br_gate_why_shut_out(request->agent));
+    if (request->context == NULL && (request->context = admit_kv_write(request, is_recursive)) == NULL)
         return;
-    }
-    /* A delete removes only what we hold. */
-    if (request->method == BR_HTTP_DELETE && !gate_key(request))
+    int error = request->method == BR_HTTP_PUT ? put_key(request, flags)
+                : is_recursive                 ? delete_next_keys(request)
+                                               : delete_key(request, br_bytes_string(request->rest));
+    if (error == BRUIT_KV_AGAIN && br_http_retry_soon(request))
         return;
-    (void)br_consul_note_unclean_key(request); /* a write takes the key as it is */
-    request->context = calloc(1, sizeof(struct kv_write));
-    if (request->context == NULL) {
-        explain_refused_change(request, BRUIT_ENOMEM);
-        return;
-    }
-    request->on_close = free_kv_write;
-    ((struct kv_write *)request->context)->may_miss =
-        request->method == BR_HTTP_DELETE &&
-        br_doubt_of_read(request->agent->engine, BR_ANSWER_WHOLE, NULL) != BR_DOUBT_NONE &&
-        (is_recursive || !br_kv_is_deletable(request->agent->engine, br_bytes_string(request->rest)));
-    if (is_recursive)
-        log_recursive_delete(request);
     br_json_bool(&request->json, NULL, true);
     br_http_suspend(request, &consul->kv_writes, 0, NULL); /* the module has the timeout */
-    if (request->method == BR_HTTP_PUT)
-        settle_write(request, put_key(request, flags));
-    else
-        settle_write(request,
-                     is_recursive ? delete_next_keys(request) : delete_key(request, br_bytes_string(request->rest)));
+    settle_write(request, error == BRUIT_KV_AGAIN ? BRUIT_EFULL : error);
 }
 
 void br_consul_write_records(struct br_http_request *request, json_t *changes, bool may_miss)
@@ -480,13 +534,13 @@ void br_consul_write_records(struct br_http_request *request, json_t *changes, b
         return;
     }
     request->on_close = free_kv_write;
-    write->may_miss = may_miss;
+    *write = (struct kv_write){.ack = 1, .began_at = BRUIT_NEVER, .may_miss = may_miss}; /* these are services */
     br_consul_log_unrun_checks(request->agent, changes);
     br_json_bool(&request->json, NULL, true);
     br_http_suspend(request, &consul->kv_writes, 0, NULL);
     json_object_foreach(changes, key, change) {
         struct bruit_bytes value = br_registration_value(change);
-        int error = change_key(request, br_bytes_string(key), json_is_null(change) ? NULL : &value);
+        int error = change_key(request, br_bytes_string(key), json_is_null(change) ? NULL : &value, false);
         if (error != 0) {
             br_http_fail(request, write->is_begun ? 500 : 503, "%s. %s", explain_refusal_of_store(error),
                          write->is_begun ? "Only a part is changed: repeat the request" : "Nothing was written");
@@ -507,9 +561,12 @@ bool br_consul_on_kv_done(struct br_consul *consul, const struct bruit_kv_done *
             continue;
         write->id = 0;
         /* A full disk needs the remaining deletes most. The last of them tells whether all are saved. */
-        if (done->error != BRUIT_ETIMEOUT && write->has_more)
+        if (write->has_more)
             return true;
-        if (done->error != 0)
+        char why[BR_WHY_MAX];
+        if (done->error == BRUIT_ETIMEOUT && bruit_kv_safe_text(request->agent->engine, done->error, why, sizeof why))
+            br_http_fail(request, 500, "The write has timed out: %s", why);
+        else if (done->error != 0)
             explain_unsaved_change(request);
         finish_kv_write(request);
         break;

@@ -5,6 +5,8 @@
 #include "agent/core/gate.h"
 #include "codec/addr.h"
 #include "codec/serf.h"
+#include "module/kv_hidden.h"
+#include "module/partition/remembered.h"
 
 #include <stdlib.h>
 
@@ -99,6 +101,55 @@ void br_consul_write_server_stats(struct br_json *json, const struct br_agent *a
         br_json_printf(json, "raft", "{\"num_peers\":\"%zu\",\"state\":\"%s\"}", servers.count - (servers.count > 0),
                        is_leader ? "Leader" : "Follower");
     br_blob_release(&servers.memory);
+}
+
+/* ------------------------------------------------------------------ writes in a minority */
+
+bool br_consul_read_ack(struct br_http_request *request, uint32_t *ack)
+{
+    const char *text = br_http_param(request, "ack");
+    *ack = text != NULL || br_kv_default_ack(request->agent->engine) == 1;
+    if (text == NULL || strcmp(text, "1") == 0)
+        return true;
+    br_http_fail(request, 400, "Invalid value for ?ack: this route takes only 1, and \"bruit kv put\" more");
+    return false;
+}
+
+static size_t count_reached_servers(const struct bruit_engine *engine, size_t most)
+{
+    struct bruit_status_member member;
+    size_t count = 0;
+    for (size_t at = 0; count < most && bruit_status_next(engine, &at, &member);)
+        count += member.status == BRUIT_STATUS_ALIVE && br_consul_server_port(&member) != 0 &&
+                 !bruit_status_is_out_of_reach(engine, member.name);
+    return count;
+}
+
+/* The disk does not keep the tags of members, so after our restart any member without tags may be a server. */
+static bool is_in_minority_of_servers(const struct bruit_engine *engine)
+{
+    struct bruit_status_member member;
+    size_t unreached = 0;
+    bool has_untagged = false;
+    for (uint32_t at = 0; br_status_next_unreached(engine, &at, &member);) {
+        unreached += br_consul_server_port(&member) != 0;
+        has_untagged |= member.meta.size == 0;
+    }
+    if (bruit_is_cut_off(engine) && (has_untagged || (unreached == 0 && count_reached_servers(engine, 1) == 0)))
+        return true;
+    return unreached > 0 && count_reached_servers(engine, unreached + 1) <= unreached;
+}
+
+bool br_consul_require_majority(struct br_http_request *request)
+{
+    if (!is_in_minority_of_servers(request->agent->engine))
+        return true;
+    br_http_fail(request, 500, /* clients know Consul's words */
+                 "No cluster leader: nothing was written, because this agent reaches no majority, and the other side "
+                 "could write the same key. Check the network, or force-leave the members that are gone for good. With "
+                 "?ack=1 a write needs no other member, and the setting kv_ack=1 (or BRUIT_KV_ACK=1) makes that the "
+                 "default");
+    return false;
 }
 
 /* ------------------------------------------------------------------ status */

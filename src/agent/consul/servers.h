@@ -23,6 +23,12 @@ uint16_t br_consul_server_port(const struct bruit_status_member *member);
 /* Writes the group "consul" of agent/self's Stats, and for a server also "raft". */
 void br_consul_write_server_stats(struct br_json *json, const struct br_agent *agent);
 
+/* Reads who must hold a write of keys: 1 with ?ack=1 or kv_ack, else 0. Returns false after a refusal. */
+bool br_consul_read_ack(struct br_http_request *request, uint32_t *ack);
+
+/* Consul's clients see no siblings, so their plain writes need a majority (K45). Returns false after it has refused. */
+bool br_consul_require_majority(struct br_http_request *request);
+
 br_http_fn br_consul_get_raft_configuration, br_consul_get_autopilot_health;
 
 #endif

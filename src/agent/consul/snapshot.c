@@ -6,6 +6,7 @@
  */
 #include "agent/consul/consul.h"
 
+#include "agent/consul/servers.h"
 #include "agent/core/caveat.h"
 #include "agent/http/feature.h"
 #include "agent/rpc/child.h"
@@ -255,7 +256,9 @@ static int spawn_snapshot_command(struct snapshot_job *job, const int ends[CHANN
     char address[] = "-rpc-addr=" BR_RPC_PARENT_ADDRESS;
     char *stale = br_http_param(job->request, "stale") != NULL ? "-stale" : "-stale=false";
     char *backup[] = {"bruit", "backup", address, "-rpc-auth=", stale, "-", NULL};
-    char *restore[] = {"bruit", "restore", address, "-rpc-auth=", stale, "-prune", "-prefix=", "-", NULL};
+    char *restore[] = {"bruit", "restore", address, "-rpc-auth=", stale, "-prune", "-prefix=", "-", NULL, NULL};
+    if (br_http_param(job->request, "ack") != NULL) /* it is 1, and this command takes flags behind its file */
+        restore[8] = "-ack=1";
     uv_stdio_container_t stdio[] = {
         [STDIN_FILENO] = {job->upload_fd < 0 ? UV_IGNORE : UV_INHERIT_FD, {.fd = job->upload_fd}},
         [STDOUT_FILENO] = {UV_INHERIT_FD, {.fd = ends[job->is_restore ? CHANNEL_REPORT : CHANNEL_BACKUP]}},
@@ -365,10 +368,18 @@ bool br_consul_receive_snapshot(struct br_http_request *request, struct bruit_by
     return true;
 }
 
+static bool admit_snapshot(struct br_http_request *request)
+{
+    uint32_t ack;
+    if (!br_consul_check_scope(request) || !br_gate_http(request))
+        return false;
+    return request->method != BR_HTTP_PUT ||
+           (br_consul_read_ack(request, &ack) && (ack == 1 || br_consul_require_majority(request)));
+}
+
 void br_consul_serve_snapshot(struct br_http_request *request)
 {
-    struct snapshot_job *job =
-        br_consul_check_scope(request) && br_gate_http(request) ? snapshot_job_of(request) : NULL;
+    struct snapshot_job *job = admit_snapshot(request) ? snapshot_job_of(request) : NULL;
     if (job == NULL)
         return;
     if (job->is_restore)

@@ -208,6 +208,7 @@ void br_dropin_reword(char why[BR_WHY_MAX])
         {"-tls-mode", "tls_mode"},
         {"-http-token-file", "http_token_file"},
         {"-token-file", "token_file"},
+        {" -kv-ack", " kv_ack"},
         {" -kv-memory", " kv_memory"},
         {"-rpc-addr", "rpc_addr"},
         {"-rpc-auth", "rpc_auth"},

@@ -10,6 +10,7 @@
 #include "agent/service/feature.h"
 #include "agent/service/local.h"
 #include "agent/rpc/caller.h"
+#include "driver/uv/kv_ack.h"
 #include "module/kv_hidden.h"
 
 #include <inttypes.h>
@@ -451,6 +452,7 @@ static int open_kv(struct br_agent *agent)
     uint64_t memory = agent->options.kv_memory_bytes;
     bruit_kv_options_default(&options);
     options.value_max = BRUIT_KV_LARGE_VALUE_MAX;
+    options.ack = br_uv_kv_ack((uint64_t)agent->options.kv_ack);
     options.sync_budget = agent->options.kv_rate_bytes;
     if (memory != 0) {
         options.bytes_max = memory < SIZE_MAX ? (size_t)memory : SIZE_MAX;

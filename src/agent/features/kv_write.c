@@ -1,4 +1,7 @@
-/* The RPC commands `kv-put` and `kv-delete`, which answer when disk and members have confirmed the write. */
+/*
+ * The RPC commands `kv-put` and `kv-delete`, which answer when disk and members have confirmed the write, and
+ * `kv-confirm`, which does so for a series of writes. The module says when a write must wait. We then postpone it.
+ */
 #include "agent/features/kv.h"
 
 #include "agent/consul/flag_records.h"
@@ -6,14 +9,21 @@
 #include "agent/core/gate.h"
 #include "agent/core/place.h"
 #include "agent/rpc/caller.h"
+#include "agent/rpc/server.h"
 #include "module/kv_hidden.h"
 #include "module/kv_version.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
+/* One client may have half of these, which is as many as the module sends ahead of their confirmation. */
+#define PLAIN_WRITES_MAX 8192
+
+#define WRITES_UNDER_WAY "too many writes are under way: try again later"
+
 struct kv_writes {
     struct br_calls writes; /* `id` is the module's request, `value` the key's version right after the write */
+    struct br_calls plain_writes; /* the same for those without `Ack` and `Flags`, of which more may be under way */
     uint64_t prepared_ms;   /* the loop's time when `full_member` was read */
     bruit_node full_member;
     /* A put with flags waits for two writes. Its call has the first id, and then the one that is still open. */
@@ -21,12 +31,20 @@ struct kv_writes {
         uint32_t value_id, flags_id;
     } pairs[BRUIT_KV_REQUESTS_MAX / 2];
     size_t pair_count;
+    bool has_postponed; /* a write waits for the module's event, or for the end of another write */
+};
+
+struct writing_client {
+    bruit_time waits_since; /* when its next write was first postponed; 0: it was not */
+    bruit_time series_began_at;
+    bool has_series; /* it has made writes that `kv-confirm` has not covered yet */
 };
 
 struct write_args {
     struct bruit_bytes key, lifetime, mode, value;
     struct bruit_kv_write how;
     uint64_t flags;
+    bool is_in_series;
 };
 
 static const struct br_mp_field write_fields[] = {
@@ -42,7 +60,10 @@ static const struct br_mp_field write_fields[] = {
     BR_RPC_FIELD(write_args, how.version, "Version", U64, 9),
     BR_RPC_FIELD(write_args, flags, "Flags", U64, BR_MP_NO_PLACE),
     BR_RPC_FIELD(write_args, how.ack_zones, "AckZones", U32, BR_MP_NO_PLACE),
+    BR_RPC_FIELD(write_args, is_in_series, "Series", FLAG, BR_MP_NO_PLACE),
 };
+
+static const struct br_mp_field confirm_fields[] = {BR_RPC_FIELD(write_args, how.ack_timeout, "Timeout", U64, 0)};
 
 /* In the order of enum bruit_kv_mode. */
 static const char *const modes[] = {"", "compare", "seen", NULL};
@@ -71,6 +92,8 @@ static const char *explain_refused_write(struct br_request *request, bool is_del
         return br_gate_why_shut_out(request->agent);
     if (error == BRUIT_ECLOSED)
         return "this agent is stopping and takes no more writes: ask another agent, or wait for its restart";
+    if (bruit_kv_safe_text(request->agent->engine, error, request->why, sizeof request->why))
+        return request->why;
     char limit[BR_WHY_MAX];
     if (br_agent_check_write(request->agent, args->key, args->value, limit) == error)
         return br_request_error(request, "%s", limit);
@@ -81,7 +104,8 @@ static const char *explain_refused_write(struct br_request *request, bool is_del
     if (error == BRUIT_EINVAL)
         return "a value lives from 1ms to 10 years, or for ever";
     if (error == BRUIT_EFULL)
-        return "the key has too many concurrent values, or this store is changing its actor: try again later";
+        return "the key has too many concurrent values, too many writes are under way, or this store is changing its "
+               "actor: try again later";
     return bruit_strerror(error);
 }
 
@@ -103,11 +127,13 @@ static const char *explain_missing_zones(const struct bruit_engine *engine, uint
 
 /* The answer to a finished write. It reports a shortfall in the body, because the write has happened nevertheless. */
 static void write_result(struct br_blob *out, const struct bruit_engine *engine, const struct bruit_kv_done *done,
-                         uint64_t version)
+                         uint64_t version, bool has_series)
 {
     char why[BR_WHY_MAX];
     why[0] = 0;
-    if (done->error == BRUIT_ETIMEOUT && done->zones_held < done->zones_wanted)
+    if (done->error == BRUIT_ETIMEOUT && done->is_plain != 0)
+        (void)bruit_kv_safe_text(engine, done->error, why, sizeof why);
+    else if (done->error == BRUIT_ETIMEOUT && done->zones_held < done->zones_wanted)
         (void)snprintf(why, sizeof why,
                        "only %u of %u zones confirmed it in time: it is written here, and goes on spreading. %s",
                        done->zones_held, done->zones_wanted, explain_missing_zones(engine, done->zones_wanted));
@@ -125,9 +151,11 @@ static void write_result(struct br_blob *out, const struct bruit_engine *engine,
                        "it is not on this agent's disk (%s): it spreads from memory, as does all that is "
                        "written here until the disk works again",
                        done->error == BRUIT_EFULL ? "which is full" : "which failed");
-    br_pack_map(out, NULL, 4u + (done->full_member != 0) + (done->zones_wanted > 0));
+    br_pack_map(out, NULL, 4u + has_series + (done->full_member != 0) + (done->zones_wanted > 0));
     br_pack_string(out, "Error", why);
     br_pack_uint(out, "Held", done->held);
+    if (has_series)
+        br_pack_bool(out, "Series", true);
     br_pack_uint(out, "Version", version);
     br_pack_uint(out, "Wanted", done->wanted);
     if (done->zones_wanted > 0)
@@ -174,18 +202,25 @@ static struct write_pair take_pair(struct kv_writes *kv, uint32_t id)
     return (struct write_pair){id, 0};
 }
 
-/* `awaited` is the engine's ID of a write that needs confirmation, or NULL. */
-static void answer_or_await_write(struct br_request *request, const uint32_t *awaited)
+static struct br_calls *calls_of_write(const struct br_request *request)
+{
+    const struct write_args *args = request->args;
+    struct kv_writes *kv = request->state;
+    return args->how.ack == 0 && args->how.ack_zones == 0 && args->flags == 0 ? &kv->plain_writes : &kv->writes;
+}
+
+/* `awaited` is the engine's ID of a write that needs confirmation, or 0. */
+static void answer_or_await_write(struct br_request *request, uint32_t awaited)
 {
     const struct write_args *args = request->args;
     struct bruit_engine *engine = request->agent->engine;
     struct kv_writes *kv = request->state;
-    if (awaited == NULL) {
+    if (awaited == 0) {
         struct bruit_kv_done done = {.wanted = 1, .held = 1, .full_member = kv->full_member};
-        write_result(request->out, engine, &done, br_kv_shown_version(engine, args->key));
+        write_result(request->out, engine, &done, br_kv_shown_version(engine, args->key), args->is_in_series);
         return;
     }
-    struct br_call *call = br_call_open(request, &kv->writes, BR_CALL_CONCURRENT, *awaited);
+    struct br_call *call = br_call_open(request, calls_of_write(request), BR_CALL_CONCURRENT, awaited);
     if (call != NULL)
         call->value = br_kv_shown_version(engine, args->key);
 }
@@ -219,6 +254,7 @@ static const char *check_write_args(struct br_request *request, bool has_flags)
     if (lifetime < 0)
         return "there is no such lifetime: it is empty, \"expires\" or \"owned\"";
     args->how.struct_size = sizeof args->how;
+    args->how.policy = args->is_in_series ? BRUIT_KV_SAFE_IN_SERIES : BRUIT_KV_SAFE;
     args->how.mode = (enum bruit_kv_mode)mode;
     args->how.lifetime = (enum bruit_kv_lifetime)lifetime;
     return NULL;
@@ -241,15 +277,34 @@ static const char *gate_write(struct br_request *request, bool is_delete)
     if (doubt != NULL)
         return br_request_error(request, "nothing was written, because %s", doubt);
     /* An older value that this agent has not received would show again when an ephemeral or expiring one ends. So that
-     * write waits for the initial sync. After its patience it goes ahead, or a partition would block it for good. */
-    if (args->how.lifetime != BRUIT_KV_PERMANENT && args->how.mode == BRUIT_KV_REPLACE &&
+     * write waits for the initial sync. After its patience it goes ahead, or a partition would block it for good. A
+     * plain write waits in the module. */
+    bool is_plain =
+        args->how.ack == 0 && br_kv_default_ack(request->agent->engine) == 0 && args->how.lifetime != BRUIT_KV_OWNED;
+    if (!is_plain && args->how.lifetime != BRUIT_KV_PERMANENT && args->how.mode == BRUIT_KV_REPLACE &&
         br_gate_command(request, BR_GATE_PATIENCE) != NULL && request->is_postponed)
         return BR_GATE_UNSYNCED;
     return NULL;
 }
 
+/* Returns false for a client that cannot wait, as over HTTP. */
+static bool postpone_write(struct br_request *request)
+{
+    br_request_postpone(request, BRUIT_NEVER);
+    ((struct kv_writes *)request->state)->has_postponed |= request->is_postponed;
+    return request->is_postponed;
+}
+
+static int change_store(struct br_request *request, bool is_delete, uint32_t *id, bruit_time now)
+{
+    const struct write_args *args = request->args;
+    return is_delete ? bruit_kv_delete(request->agent->engine, args->key, &args->how, id, now)
+                     : bruit_kv_put(request->agent->engine, args->key, args->value, &args->how, id, now);
+}
+
 /* Writes the value and its flags. If a disk or other members must confirm them, finish_write() answers later. */
-static const char *apply_write(struct br_request *request, bool is_delete, bool has_flags)
+static const char *apply_write(struct br_request *request, struct writing_client *client, bool is_delete,
+                               bool has_flags)
 {
     struct bruit_engine *engine = request->agent->engine;
     struct write_args *args = request->args;
@@ -259,61 +314,117 @@ static const char *apply_write(struct br_request *request, bool is_delete, bool 
     prepare_writes(request->agent, kv, now);
     struct br_flag_records records;
     br_flag_records_find(engine, args->key, &records);
-    bool needs_holders = args->how.ack > 1 || args->how.ack_zones > 0;
-    uint32_t *awaited = needs_holders || br_options_has_data(&request->agent->options) ? &id : NULL;
-    int error = is_delete ? bruit_kv_delete(engine, args->key, &args->how, awaited, now)
-                          : bruit_kv_put(engine, args->key, args->value, &args->how, awaited, now);
+    args->how.waited = client->waits_since == 0 ? 0 : br_time_since(client->waits_since, now);
+    int error = change_store(request, is_delete, &id, now);
+    if (error == BRUIT_KV_AGAIN && postpone_write(request))
+        return WRITES_UNDER_WAY;
+    if (error == BRUIT_KV_AGAIN) {
+        args->how.waited = BRUIT_NEVER;
+        error = change_store(request, is_delete, &id, now);
+    }
     if (error != 0)
         return explain_refused_write(request, is_delete, error);
+    if (args->is_in_series && !client->has_series)
+        *client = (struct writing_client){.series_began_at = now, .has_series = true};
     if (is_delete)
         count_delete(request);
     if (!has_flags || args->how.mode == BRUIT_KV_SEEN) /* otherwise the new record replaces them */
         br_flag_records_drop(engine, args->key, &records, now);
     if (has_flags)
-        error = br_flag_records_put(engine, args->key, args->value, args->flags, &args->how,
-                                    awaited == NULL ? NULL : &flags_id, now);
+        error = br_flag_records_put(engine, args->key, args->value, args->flags, &args->how, id == 0 ? NULL : &flags_id,
+                                    now);
     if (error != 0) {
-        if (awaited != NULL)
-            bruit_kv_forget(engine, id);
+        bruit_kv_forget(engine, id);
         return explain_refused_flags(request, error);
     }
     if (flags_id != 0)
         kv->pairs[kv->pair_count++] = (struct write_pair){id, flags_id};
-    answer_or_await_write(request, awaited);
+    answer_or_await_write(request, id);
     return NULL;
+}
+
+/* One client must leave room for the writes of others. Returns NULL, or the error of a write that may be postponed. */
+static const char *await_write_room(struct br_request *request, bool has_flags)
+{
+    const struct kv_writes *kv = request->state;
+    const struct br_calls *calls = calls_of_write(request);
+    if (br_calls_have_room(calls, request->client, calls == &kv->writes ? BRUIT_KV_REQUESTS_MAX : PLAIN_WRITES_MAX) &&
+        !(has_flags && kv->pair_count == BRUIT_KV_REQUESTS_MAX / 2))
+        return NULL;
+    (void)postpone_write(request);
+    return WRITES_UNDER_WAY;
 }
 
 static const char *execute_kv_write(struct br_request *request)
 {
     const struct write_args *args = request->args;
-    const struct kv_writes *kv = request->state;
+    struct writing_client *client = br_client_feature_state(request->client, request->group, sizeof *client);
     bool is_delete = strcmp(request->command->name, "kv-delete") == 0;
     bool has_flags = !is_delete && args->flags != 0;
+    if (client == NULL)
+        return br_agent_strerror(BRUIT_ENOMEM);
     const char *refusal = check_write_args(request, has_flags);
     if (refusal == NULL)
         refusal = gate_write(request, is_delete);
-    if (refusal != NULL)
-        return refusal;
-    if (!br_calls_have_room(&kv->writes, request->client, BRUIT_KV_REQUESTS_MAX) ||
-        (has_flags && kv->pair_count == BRUIT_KV_REQUESTS_MAX / 2))
-        return br_request_error(request, "too many writes are under way (%d for a client, %d in all): try again later",
-                                BRUIT_KV_REQUESTS_MAX / 2, BRUIT_KV_REQUESTS_MAX);
-    return apply_write(request, is_delete, has_flags);
+    if (refusal == NULL && (refusal = await_write_room(request, has_flags)) != NULL)
+        return refusal; /* the timeout of a write begins when its client may have another */
+    if (refusal == NULL)
+        refusal = apply_write(request, client, is_delete, has_flags);
+    if (!request->is_postponed)
+        client->waits_since = 0;
+    else if (client->waits_since == 0)
+        client->waits_since = br_agent_now(request->agent);
+    return refusal;
+}
+
+static const char *execute_kv_confirm(struct br_request *request)
+{
+    const struct write_args *args = request->args;
+    struct writing_client *client = br_client_feature_state(request->client, request->group, sizeof *client);
+    uint32_t id;
+    if (client == NULL)
+        return br_agent_strerror(BRUIT_ENOMEM);
+    if (!client->has_series) {
+        answer_or_await_write(request, 0);
+        return NULL;
+    }
+    if (await_write_room(request, false) != NULL)
+        return WRITES_UNDER_WAY;
+    int error = bruit_kv_end_series(request->agent->engine, client->series_began_at, args->how.ack_timeout, &id,
+                                    br_agent_now(request->agent));
+    if (error == BRUIT_EFULL)
+        (void)postpone_write(request);
+    if (error != 0)
+        return error == BRUIT_EFULL ? WRITES_UNDER_WAY : br_agent_strerror(error);
+    client->has_series = false;
+    answer_or_await_write(request, id);
+    return NULL;
+}
+
+static void resume_writes(struct br_agent *agent, struct kv_writes *kv)
+{
+    if (kv->has_postponed)
+        br_rpc_resume_postponed(agent->rpc);
+    kv->has_postponed = false;
 }
 
 /* Frees the module's place for a write whose client has gone. The write itself stays. */
 static void cancel_write(struct br_agent *agent, struct br_call *call)
 {
-    struct write_pair pair = take_pair(br_feature_state(agent, &br_feature_kv_writes), (uint32_t)call->id);
+    struct kv_writes *kv = br_feature_state(agent, &br_feature_kv_writes);
+    struct write_pair pair = take_pair(kv, (uint32_t)call->id);
     if (pair.flags_id != 0)
         bruit_kv_forget(agent->engine, pair.flags_id);
     bruit_kv_forget(agent->engine, (uint32_t)call->id);
+    resume_writes(agent, kv);
 }
 
 static void finish_write(struct bruit_engine *engine, struct kv_writes *kv, const struct bruit_kv_done *done)
 {
     struct write_pair pair = take_pair(kv, done->request);
     struct br_call *call = br_calls_find(&kv->writes, NULL, pair.value_id);
+    if (call == NULL)
+        call = br_calls_find(&kv->plain_writes, NULL, pair.value_id);
     struct br_blob body = BR_BLOB_EMPTY;
     uint32_t open_id = done->request == pair.value_id ? pair.flags_id : pair.value_id;
     if (open_id != 0 && call != NULL && done->error == 0) {
@@ -324,18 +435,24 @@ static void finish_write(struct bruit_engine *engine, struct kv_writes *kv, cons
         bruit_kv_forget(engine, open_id);
     if (call == NULL)
         return;
-    write_result(&body, engine, done, call->value);
+    const struct writing_client *client = br_client_feature_state(call->client, call->group, sizeof *client);
+    write_result(&body, engine, done, call->value, client->has_series); /* the write has made that state */
     br_call_finish(call, NULL, &body);
 }
 
 static void on_write_event(struct br_agent *agent, const struct bruit_event *event)
 {
     struct bruit_kv_done done;
+    if (event->type != BRUIT_EVENT_KV_DONE && event->type != BRUIT_EVENT_KV_AGAIN)
+        return;
+    struct kv_writes *kv = br_feature_state(agent, &br_feature_kv_writes);
     if (bruit_kv_done_read(event, &done) == 0)
-        finish_write(agent->engine, br_feature_state(agent, &br_feature_kv_writes), &done);
+        finish_write(agent->engine, kv, &done);
+    resume_writes(agent, kv);
 }
 
 static const struct br_rpc_command commands[] = {
+    {"kv-confirm", execute_kv_confirm, BR_RPC_BODY(confirm_fields), .rule = {BR_ANY_TOKEN}, .cancel = cancel_write},
     {"kv-delete", execute_kv_write, BR_RPC_BODY(write_fields), .rule = {BR_WRITE_KEY, "Key"}, .cancel = cancel_write,
      .is_batched = true},
     {"kv-put", execute_kv_write, BR_RPC_BODY(write_fields), .rule = {BR_WRITE_KEY, "Key"}, .cancel = cancel_write,

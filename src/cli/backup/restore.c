@@ -20,9 +20,10 @@
 #define DIFFERING "writes of other members have arrived meanwhile, and %" PRIu64 " %s from the backup again"
 
 static const struct br_flag flags[] = {
-    {"ack", BR_FLAG_INT, offsetof(struct options, ack.members), "count", "1",
+    {"ack", BR_FLAG_INT, offsetof(struct options, ack.members), "count", BR_CLI_NO_ACK_TEXT,
      "Wait until this many members have each key, 1 to 64, the asked agent included. Above 1, equal keys are written "
-     "again too, except with -missing. Default: 1."},
+     "again too, except with -missing. 1 also writes while the agent is cut off. Default: any second member, if the "
+     "cluster has one."},
     BR_CLI_ACK_ZONES_FLAG,
     {"dry-run", BR_FLAG_SWITCH, offsetof(struct options, dry_run), NULL, NULL,
      "Check the file and list every key that would change, but change nothing."},
@@ -278,7 +279,7 @@ static int restore_backup(struct br_cli *cli)
         return br_cli_error(cli, "-missing changes no key that exists, and -prune deletes some: give only one of them");
     if (options->prune && options->prefix == NULL)
         return br_cli_error(cli, "-prune deletes keys, so it needs -prefix: write -prefix= if you mean all keys");
-    if (options->ack.members < 1 || options->ack.members > BRUIT_KV_ACK_MAX)
+    if (!br_cli_ack_is_valid(options->ack))
         return br_cli_error(cli, "Invalid number for -ack: write 1 to %d", BRUIT_KV_ACK_MAX);
     if (br_cli_ack_check_zones(cli, options->ack) != 0)
         return 1;

@@ -13,7 +13,7 @@
 
 int br_backup_check_ack(struct br_backup_source *source, struct br_cli_ack ack)
 {
-    if ((uint64_t)ack.members > source->store_count)
+    if (ack.members > 0 && (uint64_t)ack.members > source->store_count)
         return br_why(source->why, BRUIT_ENOENT,
                       "-ack is %" PRId64 ", but only %" PRIu64 " alive members hold keys: wait for more, or lower it",
                       ack.members, source->store_count);
@@ -48,7 +48,7 @@ static void begin_write(struct br_backup_writer *writer, const char *command, st
         br_pack_string(&writer->requests, "Mode", "compare");
         br_pack_uint(&writer->requests, "Version", 0);
     }
-    br_cli_ack_pack(&writer->requests, writer->ack);
+    br_cli_ack_pack(&writer->requests, writer->ack, true);
     br_pack_uint(&writer->requests, "Timeout", WRITE_TIMEOUT);
 }
 
@@ -102,6 +102,7 @@ static int read_answer(struct br_backup_writer *writer)
     if (refusal.size == 0 && (error = br_session_read_reply(session, &reply)) == 0) {
         if (br_reply_type(reply, "Entries") == BR_MP_INVALID) /* else a flagged value was read back */
             refusal = br_cli_ack_shortfall(reply, writer->ack);
+        writer->has_series |= br_reply_bool(reply, "Series");
         struct bruit_bytes warning = br_reply_text(reply, "Warning");
         if (warning.size > 0)
             (void)snprintf(writer->warning, sizeof writer->warning, "%.*s", BR_PRINT_BYTES(warning));
@@ -122,7 +123,7 @@ static int exchange_batch(struct br_backup_writer *writer)
     return error;
 }
 
-int br_backup_flush(struct br_backup_writer *writer)
+static int write_batch(struct br_backup_writer *writer)
 {
     struct bruit_bytes nothing = br_bytes_text("");
     int error = exchange_batch(writer);
@@ -139,10 +140,20 @@ int br_backup_flush(struct br_backup_writer *writer)
     return error != 0 ? error : exchange_batch(writer);
 }
 
+int br_backup_flush(struct br_backup_writer *writer)
+{
+    int error = write_batch(writer);
+    writer->session.deadline = br_clock_now() + BR_BACKUP_PATIENCE;
+    if (error == 0)
+        error = br_cli_ack_end_series(&writer->session, writer->has_series, WRITE_TIMEOUT);
+    writer->has_series = false;
+    return error;
+}
+
 static int flush_if_full(struct br_backup_writer *writer)
 {
     bool is_full = writer->count >= BR_BACKUP_BATCH_MAX || writer->requests.size >= BATCH_SIZE_MAX;
-    return is_full ? br_backup_flush(writer) : 0;
+    return is_full ? write_batch(writer) : 0;
 }
 
 int br_backup_put(struct br_backup_writer *writer, const struct br_backup_record *record, bruit_time ttl,

@@ -16,6 +16,7 @@ struct br_backup_writer {
     struct br_session session;
     struct br_cli_ack ack;   /* who must hold each write */
     bool only_adds;          /* a put without `seen` has no effect if its key exists by then */
+    bool has_series;         /* the agent confirms the second copies of our writes at the end */
     uint64_t overtaken;      /* such puts */
     struct br_blob requests; /* not sent yet */
     size_t count;            /* of these */

@@ -247,7 +247,11 @@ static bool read_import_entry(struct br_invocation *call, const json_t *entry)
     return !json_is_string(value) || decode_value(json_string_value(value), &call->body, call->why);
 }
 
-static bool import_entry(struct br_invocation *call, const json_t *entry)
+/*
+ * The agent waits for a second member only at the end of the import, for which `began_at` says when it began. Before
+ * that it is BRUIT_NEVER. We add a second, because this request may take longer to arrive than the first one did.
+ */
+static bool import_entry(struct br_invocation *call, const json_t *entry, bruit_time began_at)
 {
     char number[24];
     struct br_blob key = BR_BLOB_EMPTY;
@@ -256,6 +260,9 @@ static bool import_entry(struct br_invocation *call, const json_t *entry)
                    br_schema_text(entry, import_field(entry, "key", "Key")));
     br_invocation_begin(call, "kv/", br_blob_string(&key));
     br_invocation_param(call, "flags", br_invocation_number(entry, import_field(entry, "flags", "Flags"), number));
+    if (began_at != BRUIT_NEVER)
+        (void)snprintf(number, sizeof number, "%" PRIu64, (br_clock_now() - began_at) / BRUIT_MILLISECOND + 1000);
+    br_invocation_param(call, "bruit-series", began_at != BRUIT_NEVER ? number : "open");
     bool is_written = read_import_entry(call, entry) &&
                       br_invocation_send(call, "PUT", "Error! Failed writing data for key %s", br_blob_string(&key));
     if (is_written)
@@ -264,22 +271,32 @@ static bool import_entry(struct br_invocation *call, const json_t *entry)
     return is_written;
 }
 
+#define UNCONFIRMED_IMPORT "The import is not confirmed, although its keys may take effect: run it again"
+
 /* Nothing is written unless all entries are valid. A value that is too large does not hold up the others. */
 static int import_entries(struct br_invocation *call, const json_t *entries)
 {
-    size_t count = json_array_size(entries), failures = 0;
+    size_t count = json_array_size(entries), failures = 0, last_written = SIZE_MAX;
+    bruit_time began_at = br_clock_now();
     if (!json_is_array(entries))
         return br_invocation_fail("Cannot unmarshal data: write a list, as \"consul kv export\" prints it");
     for (size_t i = 0; i < count; i++)
         if (!read_import_entry(call, json_array_get(entries, i)))
             return br_invocation_fail("Cannot unmarshal data: entry %zu: %s", i + 1, call->why);
     for (size_t i = 0; i < count; i++) {
-        if (import_entry(call, json_array_get(entries, i)))
+        if (import_entry(call, json_array_get(entries, i), i + 1 == count ? began_at : BRUIT_NEVER)) {
+            last_written = i;
             continue;
+        }
+        if (i + 1 == count && i > 0 && call->http_status == 500)
+            return br_invocation_fail(UNCONFIRMED_IMPORT);
         if (call->http_status != 400 && call->http_status != 413)
             return br_invocation_fail("%zu of %zu keys were not imported", failures + count - i, count);
         failures++;
     }
+    if (last_written < count - 1 && count > 0 && !import_entry(call, json_array_get(entries, last_written), began_at))
+        return br_invocation_fail(
+            UNCONFIRMED_IMPORT); /* the last entry was refused, so another had to end the series */
     return failures == 0 ? 0 : br_invocation_fail("%zu of %zu keys were not imported", failures, count);
 }
 

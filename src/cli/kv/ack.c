@@ -1,7 +1,7 @@
 /* The flags -ack and -ack-zones; see ack.h. */
 #include "cli/kv/ack.h"
 
-#include <bruit/kv.h>
+#include "text/why.h"
 
 int br_cli_ack_check_zones(struct br_cli *cli, struct br_cli_ack ack)
 {
@@ -10,10 +10,26 @@ int br_cli_ack_check_zones(struct br_cli *cli, struct br_cli_ack ack)
     return 0;
 }
 
-void br_cli_ack_pack(struct br_blob *out, struct br_cli_ack ack)
+void br_cli_ack_pack(struct br_blob *out, struct br_cli_ack ack, bool is_in_series)
 {
-    br_pack_uint(out, "Ack", (uint64_t)ack.members);
+    br_pack_uint(out, "Ack", ack.members == BR_CLI_NO_ACK ? 0 : (uint64_t)ack.members);
     br_pack_uint(out, "AckZones", (uint64_t)ack.zones);
+    br_pack_bool(out, "Series", is_in_series && ack.members == BR_CLI_NO_ACK);
+}
+
+int br_cli_ack_end_series(struct br_session *session, bool is_open, bruit_time timeout)
+{
+    struct br_blob body = BR_BLOB_EMPTY;
+    struct br_reply reply;
+    if (!is_open)
+        return 0;
+    br_pack_map(&body, NULL, 1);
+    br_pack_uint(&body, "Timeout", timeout);
+    int error = br_session_request(session, "kv-confirm", &body, &reply);
+    if (error != 0)
+        return error;
+    struct bruit_bytes shortfall = br_reply_text(reply, "Error");
+    return shortfall.size == 0 ? 0 : br_why(session->why, BRUIT_EREMOTE, "%.*s", BR_PRINT_BYTES(shortfall));
 }
 
 /* An older agent ignores the field "AckZones" and reports success, so an empty "Error" proves nothing. */

@@ -4,9 +4,20 @@
 
 #include "cli/command.h"
 
+#include <bruit/kv.h>
+
 struct br_cli_ack {
     int64_t members, zones;
 };
+
+/* The default of -ack, for a plain write. 0 cannot stand for that, because a script may have computed it. */
+#define BR_CLI_NO_ACK (-INT32_MAX)
+#define BR_CLI_NO_ACK_TEXT "-2147483647"
+
+static inline bool br_cli_ack_is_valid(struct br_cli_ack ack)
+{
+    return ack.members == BR_CLI_NO_ACK || (ack.members >= 1 && ack.members <= BRUIT_KV_ACK_MAX);
+}
 
 /* clang-format off */
 /* For a command whose `struct options` has a struct br_cli_ack named `ack`. */
@@ -21,9 +32,15 @@ struct br_cli_ack {
 /* Returns 0, or prints that -ack-zones is out of range and returns 1. */
 int br_cli_ack_check_zones(struct br_cli *cli, struct br_cli_ack ack);
 
-/* Adds BR_CLI_ACK_FIELDS fields to the body of a write. */
-#define BR_CLI_ACK_FIELDS 2u
-void br_cli_ack_pack(struct br_blob *out, struct br_cli_ack ack);
+/* Adds BR_CLI_ACK_FIELDS fields to the body of a write. A series must end with br_cli_ack_end_series(). */
+#define BR_CLI_ACK_FIELDS 3u
+void br_cli_ack_pack(struct br_blob *out, struct br_cli_ack ack, bool is_in_series);
+
+/*
+ * Waits until a second member holds the writes of this session. `is_open` says that the agent has answered one of them
+ * as part of a series, which an agent before 0.8 does not. Returns 0, or an error with a sentence in `session->why`.
+ */
+int br_cli_ack_end_series(struct br_session *session, bool is_open, bruit_time timeout);
 
 /* Why the answer to a write does not confirm `ack`; empty if it does. The text lives as long as the reply. */
 struct bruit_bytes br_cli_ack_shortfall(struct br_reply reply, struct br_cli_ack ack);

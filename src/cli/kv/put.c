@@ -1,6 +1,6 @@
 /*
  * bruit kv put, cas and delete: write a key. The agent answers when the write is on its disk, if it has one, and when
- * as many members as -ack requests hold it. After the timeout it reports how many hold it, and the exit code is 1.
+ * a second member holds it, or as many as -ack requests. After the timeout it reports that, and the exit code is 1.
  */
 #include "agent/core/gate.h"
 #include "cli/kv/entry.h"
@@ -28,9 +28,10 @@ struct options {
 /* clang-format off */
 #define ACK_FLAG                                                                                     \
     {                                                                                                \
-        "ack", BR_FLAG_INT, offsetof(struct options, ack.members), "count", "1",                     \
+        "ack", BR_FLAG_INT, offsetof(struct options, ack.members), "count", BR_CLI_NO_ACK_TEXT,      \
             "Wait until this many members have the write, 1 to 64, the asked agent included; those " \
-            "with a disk have it on disk. Default: 1."                                               \
+            "with a disk have it on disk. 1 also writes while the agent is cut off. Default: any "   \
+            "second member, if the cluster has one."                                                 \
     }
 #define OWNER_FLAG                                                                 \
     {                                                                              \
@@ -40,7 +41,8 @@ struct options {
 #define TIMEOUT_FLAG                                                                                      \
     {                                                                                                     \
         "timeout", BR_FLAG_DURATION, offsetof(struct options, timeout), "5s", "5s",                       \
-            "How long to wait for the disk and for -ack. Giving up does not undo the write. Default: 5s." \
+            "How long to wait for the agent's initial sync, its disk and other members. Giving up does "  \
+            "not undo a write that was made. Default: 5s."                                                \
     }
 #define TTL_FLAG                                                                   \
     {                                                                              \
@@ -117,7 +119,7 @@ static int check_write_options(struct br_cli *cli, const struct options *options
         return br_cli_error(cli, "Only one of -ttl and -owner is allowed: a value has one lifetime");
     if (options->owner != NULL && options->owner[0] == 0)
         return br_cli_error(cli, "The owner is empty: write the name of a member, or leave -owner out");
-    if (options->ack.members < 1 || options->ack.members > BRUIT_KV_ACK_MAX)
+    if (!br_cli_ack_is_valid(options->ack))
         return br_cli_error(cli, "Invalid number of members: write -ack=1 to -ack=%d", BRUIT_KV_ACK_MAX);
     if (options->version != NULL && !is_valid_version(options->version))
         return br_cli_error(
@@ -147,11 +149,11 @@ static int write_confirmation(struct br_cli *cli, struct bruit_bytes key, struct
         br_blob_printf(&cli->text, " has version %016" PRIx64, version);
         br_json_printf(&cli->json, "version", BR_KV_JSON_HEX, version);
     }
-    if (wanted > 1)
+    if (options->ack.members > 1)
         br_blob_printf(&cli->text, ", held by %" PRIu64 " members", held);
     if (options->ack.zones > 0) {
         uint64_t zones = br_reply_uint(reply, "Zones");
-        br_blob_printf(&cli->text, "%s in %" PRIu64 " zone%s", wanted > 1 ? "" : ", held", zones,
+        br_blob_printf(&cli->text, "%s in %" PRIu64 " zone%s", options->ack.members > 1 ? "" : ", held", zones,
                        zones == 1 ? "" : "s");
         br_json_uint(&cli->json, "zones", zones);
     }
@@ -178,7 +180,7 @@ static int change_key(struct br_cli *cli)
     if (options->recurse)
         return br_cli_delete_prefix(cli, key, options->ack, options->timeout);
     br_pack_map(&cli->request, NULL, BR_CLI_ACK_FIELDS + 8);
-    br_cli_ack_pack(&cli->request, options->ack);
+    br_cli_ack_pack(&cli->request, options->ack, false);
     br_pack_bin(&cli->request, "Key", key);
     br_pack_string(&cli->request, "Lifetime", options->owner != NULL ? "owned" : expires ? "expires" : "");
     br_pack_string(&cli->request, "Mode", options->version != NULL ? "compare" : "");
@@ -215,7 +217,7 @@ const struct br_command br_command_kv_put = {
     .synopsis = "Writes a value",
     .usage = "Usage: bruit kv put [options] key value|@FILE|-\n\n"
              "  Writes a value. It replaces all values of the key that the asked agent has.\n\n" VALUE_HELP,
-    .example = "bruit kv put -ack=2 app/color blue",
+    .example = "bruit kv put app/color blue",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(put_flags),
     .arity = KEY_AND_VALUE,

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/phrases.h"
+#include "driver/uv/kv_ack.h"
 #include "driver/uv/memory.h"
 
 #include <stdio.h>
@@ -24,6 +25,8 @@ const char *br_thread_check_limits(const struct bruit_thread_options *options)
 {
     if (!is_default_or_within(options->kv_memory, 64 << 10, MEMORY_LIMIT_MAX))
         return "kv_memory is a number of bytes: at least 65536, and no more than a process can address";
+    if (br_uv_kv_ack(options->kv_ack) > 1)
+        return BR_UV_KV_ACK_RANGE;
     if (!is_default_or_within(options->topic_memory, 64 << 10, MEMORY_LIMIT_MAX))
         return "topic_memory is a number of bytes: at least 65536, and no more than a process can address";
     if (!is_default_or_within(options->topic_keep, BRUIT_SECOND, 1800 * BRUIT_SECOND))
@@ -68,7 +71,8 @@ static void configure_state(struct bruit_engine *engine, const struct bruit_thre
 {
     struct bruit_kv_options state;
     bruit_kv_options_default(&state);
-    state.holds_large_values = true;
+    state.holds_large_values = state.is_in_program = true;
+    state.ack = br_uv_kv_ack(options->kv_ack);
     if (options->takes_large_values)
         state.value_max = BRUIT_KV_LARGE_VALUE_MAX;
     state.bytes_max = (size_t)limit_or(options->kv_memory, state.bytes_max);
@@ -179,7 +183,7 @@ int br_thread_check_service(struct bruit_engine *engine, const char *id)
 void br_thread_explain_write(const struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value,
                              int error, char *why)
 {
-    if (error == 0)
+    if (error >= 0 || bruit_kv_safe_text(engine, error, why, BR_THREAD_WHY_MAX))
         return;
     if (bruit_kv_check(engine, key, value, why, BR_THREAD_WHY_MAX) != error)
         why[0] = '\0';

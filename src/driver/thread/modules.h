@@ -9,7 +9,7 @@
 #include <bruit/thread.h>
 
 /* The size of each `why` in this folder. */
-#define BR_THREAD_WHY_MAX (BRUIT_KV_WHY_MAX + 128)
+#define BR_THREAD_WHY_MAX BRUIT_KV_SAFE_TEXT_MAX
 
 /* NULL, or a static sentence about the first limit that is out of its range. */
 const char *br_thread_check_limits(const struct bruit_thread_options *options);

@@ -136,51 +136,66 @@ int bruit_thread_ask(struct bruit_thread *thread, const char *name, struct bruit
 
 /* ---- replicated state ---- */
 
+/* The module's limit for a plain write whose timeout is 0. */
+#define PLAIN_TIMEOUT (5 * BRUIT_SECOND)
+
 struct write {
+    struct bruit_thread *thread;
     struct bruit_bytes key;
     const struct bruit_bytes *value; /* NULL: a delete */
     struct bruit_kv_write how;
-    bool is_awaited;
-    uint32_t request;
+    bool may_wait;
+    bruit_time began_at; /* 0: not yet */
+    uint32_t request;    /* 0: the write has not been made */
     char *why;
 };
 
 static int start_write(void *context, struct bruit_engine *engine, bruit_time now)
 {
     struct write *write = context;
-    uint32_t *request = write->is_awaited ? &write->request : NULL;
+    uint32_t *request = write->may_wait ? &write->request : NULL;
+    write->began_at = write->began_at != 0 ? write->began_at : now;
+    write->how.waited = br_time_since(write->began_at, now);
     int error = write->value == NULL ? bruit_kv_delete(engine, write->key, &write->how, request, now)
                                      : bruit_kv_put(engine, write->key, *write->value, &write->how, request, now);
     br_thread_explain_write(engine, write->key, write->value == NULL ? bruit_text("") : *write->value, error,
                             write->why);
-    return error != 0 || request == NULL ? error : BR_THREAD_WAITS;
+    return error == BRUIT_KV_AGAIN || (error == 0 && write->request != 0) ? BR_THREAD_WAITS : error;
 }
 
-static int check_written(void *context, struct bruit_engine *engine, const struct bruit_event *event)
+static int follow_write(void *context, struct bruit_engine *engine, const struct bruit_event *event)
 {
     const struct write *write = context;
     struct bruit_kv_done done;
-    (void)engine;
-    return bruit_kv_done_read(event, &done) == 0 && done.request == write->request ? done.error : BR_THREAD_WAITS;
+    if (write->request == 0 && event->type == BRUIT_EVENT_KV_AGAIN)
+        return start_write(context, engine, bruit_uv_now(write->thread->uv));
+    if (bruit_kv_done_read(event, &done) != 0 || done.request != write->request)
+        return BR_THREAD_WAITS;
+    if (done.error == BRUIT_ETIMEOUT && done.is_plain != 0)
+        (void)bruit_kv_safe_text(engine, done.error, write->why, BR_THREAD_WHY_MAX);
+    return done.error;
 }
 
+/* A callback cannot wait. Its write is the engine's own, unless it asks for other members, which is refused. */
 static int write_key(struct bruit_thread *thread, struct bruit_bytes key, const struct bruit_bytes *value, uint32_t ack,
                      uint32_t ack_zones, bruit_time timeout)
 {
-    struct write write = {.key = key,
+    bool may_wait = ack > 1 || ack_zones > 0 || !br_thread_is_current(thread);
+    struct write write = {.thread = thread,
+                          .key = key,
                           .value = value,
                           .how = {.struct_size = sizeof write.how,
                                   .ack = ack,
                                   .ack_zones = ack_zones,
-                                  .ack_timeout = module_timeout(timeout)},
-                          .is_awaited =
-                              ack > 1 || ack_zones > 0 || (thread->disk != NULL && !br_thread_is_current(thread)),
+                                  .ack_timeout = module_timeout(timeout),
+                                  .policy = may_wait ? BRUIT_KV_SAFE : BRUIT_KV_AT_ONCE},
+                          .may_wait = may_wait,
                           .why = br_thread_why()};
     struct br_thread_call call = {.start = start_write,
-                                  .on_event = check_written,
+                                  .on_event = follow_write,
                                   .context = &write,
-                                  .may_wait = write.is_awaited,
-                                  .timeout = write.how.ack_timeout + EVENT_GRACE};
+                                  .may_wait = may_wait,
+                                  .timeout = br_time_max(write.how.ack_timeout, PLAIN_TIMEOUT) + EVENT_GRACE};
     return br_thread_call_run(thread, &call);
 }
 

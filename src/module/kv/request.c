@@ -29,6 +29,7 @@
 #define SLOW_BYTES_A_SECOND 125000
 #define EMIT_AGAIN (100 * BRUIT_MILLISECOND)
 #define ASKED_MAX 128
+#define REQUEST_SLOTS_MAX (BRUIT_KV_REQUESTS_MAX + BR_KV_COPY_REQUESTS_MAX)
 /* A very short timeout means "do not wait for others". It must not fail on a healthy disk. */
 #define DISK_TIMEOUT_MIN BRUIT_SECOND
 /* The first round lasts this long plus three usual answer times. Later rounds double it, up to ASK_AGAIN. */
@@ -70,7 +71,7 @@ struct br_kv_request {
 /* A number combines the slot with a serial number, so that a late answer matches no later request. */
 static struct br_kv_request *find_request(const struct br_kv *kv, uint64_t number)
 {
-    uint64_t slot = number % BRUIT_KV_REQUESTS_MAX;
+    uint64_t slot = number % REQUEST_SLOTS_MAX;
     if (number == 0 || slot >= kv->requests.capacity || kv->requests.slots[slot].number != number)
         return NULL;
     return &kv->requests.slots[slot];
@@ -94,19 +95,17 @@ static struct br_kv_request *find_free(struct br_kv *kv, uint32_t *number)
     uint32_t slot = kv->requests.last % kv->requests.capacity; /* requests mostly end in order */
     while (kv->requests.slots[slot].number != 0)
         slot = (slot + 1) % kv->requests.capacity;
-    if (++kv->requests.last > UINT32_MAX / BRUIT_KV_REQUESTS_MAX)
+    if (++kv->requests.last > UINT32_MAX / REQUEST_SLOTS_MAX - 1)
         kv->requests.last = 1;
-    *number = kv->requests.last * BRUIT_KV_REQUESTS_MAX + slot;
+    *number = kv->requests.last * REQUEST_SLOTS_MAX + slot;
     return &kv->requests.slots[slot];
 }
 
-uint32_t br_kv_request_new(struct br_kv *kv, uint32_t wanted, uint32_t zones_wanted, bruit_time timeout)
+static uint32_t open_request(struct br_kv *kv, uint32_t wanted, uint32_t zones_wanted, bruit_time timeout)
 {
     BR_ASSERT(zones_wanted <= BRUIT_KV_ACK_MAX);
     BR_ASSERT(wanted <= BRUIT_KV_ACK_MAX);
     uint32_t number = 0;
-    if (kv->requests.count >= BRUIT_KV_REQUESTS_MAX)
-        return 0;
     struct br_kv_request *r = find_free(kv, &number);
     if (r == NULL)
         return 0;
@@ -123,11 +122,19 @@ uint32_t br_kv_request_new(struct br_kv *kv, uint32_t wanted, uint32_t zones_wan
     return number;
 }
 
+uint32_t br_kv_request_new(struct br_kv *kv, uint32_t wanted, uint32_t zones_wanted, bruit_time timeout)
+{
+    bool is_full = kv->requests.count - kv->requests.copy_count >= BRUIT_KV_REQUESTS_MAX;
+    return is_full ? 0 : open_request(kv, wanted, zones_wanted, timeout);
+}
+
 uint32_t br_kv_request_new_for_copy(struct br_kv *kv, bruit_time timeout)
 {
-    uint32_t number = br_kv_request_new(kv, 2, 0, timeout);
-    if (number != 0)
-        find_request(kv, number)->needs_copy = true;
+    uint32_t number = kv->requests.copy_count >= BR_KV_COPY_REQUESTS_MAX ? 0 : open_request(kv, 2, 0, timeout);
+    if (number == 0)
+        return 0;
+    find_request(kv, number)->needs_copy = true;
+    kv->requests.copy_count++;
     return number;
 }
 
@@ -137,6 +144,7 @@ static void free_request(struct br_kv *kv, struct br_kv_request *r)
     BR_ASSERT(kv->requests.count > 0);
     br_buf_drop(kv->alloc, r->item);
     br_alloc_free(kv->alloc, r->asked, r->asked_capacity * sizeof *r->asked);
+    kv->requests.copy_count -= r->needs_copy;
     *r = (struct br_kv_request){0};
     kv->requests.count--;
 }
@@ -176,7 +184,8 @@ static void report_result(struct br_kv *kv, struct br_kv_request *r, int error)
     done.full_member = br_kv_health_full_peer(kv);
     struct bruit_event event = {
         .type = BRUIT_EVENT_KV_DONE, .request = r->number, .error = r->error, .data = br_bytes(&done, sizeof done)};
-    if (bruit_host_emit(kv->host, &event) == 0) {
+    /* One answer may end more plain writes than the queue of events takes. */
+    if ((r->needs_copy ? br_host_conclude(kv->host, &event) : bruit_host_emit(kv->host, &event)) == 0) {
         free_request(kv, r);
         return;
     }
@@ -354,7 +363,7 @@ static void choose_zone_holders(struct br_kv *kv, struct br_kv_request *r, const
 /* How many peers this round asks for each missing holder. A large write needs a stream for each, and those are few. */
 static uint32_t round_width(const struct br_kv *kv, const struct br_kv_request *r)
 {
-    if (r->round == 0 || kv->requests.count > WIDENING_MAX)
+    if (r->round == 0 || kv->requests.count - kv->requests.copy_count > WIDENING_MAX)
         return 1;
     return br_kv_fits_datagram(kv, br_kv_item_bytes(r->item)) ? 1u << 2 * r->round : 2;
 }

@@ -10,6 +10,11 @@
 struct br_kv;
 
 #define BR_KV_RESPONDERS_MAX 16
+/*
+ * The requests that wait for a second copy, beside the BRUIT_KV_REQUESTS_MAX others. With fewer, a fast writer would
+ * stand still for each round trip. The sum is a power of two, as is the size of the table.
+ */
+#define BR_KV_COPY_REQUESTS_MAX (7 * BRUIT_KV_REQUESTS_MAX)
 
 struct br_kv_responders {
     bruit_node nodes[BR_KV_RESPONDERS_MAX]; /* peers that confirmed their last write; 0: a free place */
@@ -17,9 +22,10 @@ struct br_kv_responders {
 };
 
 struct br_kv_requests {
-    struct br_kv_request *slots; /* owned; at most BRUIT_KV_REQUESTS_MAX */
+    struct br_kv_request *slots; /* owned */
     uint32_t capacity;
     uint32_t count;
+    uint32_t copy_count; /* of those, the ones that wait for a second copy */
     uint32_t last;     /* counts requests, to make their numbers unique */
     bruit_time due_at; /* no request has a timer before this */
     /* Writes with `ack_zones` use the second. With one for both, plain writes would wait for far members. */

@@ -67,6 +67,26 @@ bruit_node br_status_next_leaving(const struct bruit_engine *engine, uint32_t *p
     return 0;
 }
 
+bool br_status_next_unreached(const struct bruit_engine *engine, uint32_t *position, struct bruit_status_member *out)
+{
+    const struct br_status *s = br_status_of(engine);
+    if (s == NULL || (s->roll.count[BRUIT_STATUS_FAILED] == 0 && !s->reach.may_miss_live && !s->reach.is_minority))
+        return false;
+    while (*position < s->roll.used) {
+        uint32_t entry = (*position)++;
+        const struct br_roll_entry *e = &s->roll.entries[entry];
+        bool has_failed = e->used && e->status == BRUIT_STATUS_FAILED;
+        if (has_failed ? e->has_announced : br_reach_standing(s, entry) != BR_OUT_OF_REACH)
+            continue;
+        br_roll_describe(&s->roll, entry, out);
+        bruit_time since = has_failed ? out->leave_time : bruit_host_now(s->host);
+        bruit_time until = e->counts_until != 0 ? e->counts_until : br_time_add(since, s->options.cut_off_timeout);
+        if (until > bruit_host_now(s->host) && !(has_failed && out->cause == BRUIT_CAUSE_CRASHED))
+            return true;
+    }
+    return false;
+}
+
 bool br_status_is_never_cut_off(const struct bruit_engine *engine)
 {
     const struct br_status *s = br_status_of(engine);

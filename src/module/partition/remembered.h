@@ -85,4 +85,12 @@ bool br_remembered_read(struct br_remembered *out, struct bruit_bytes key, struc
 #define BR_REMEMBERED_NO_WALL (UINT64_C(1) << 48)
 int br_remembered_load(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value);
 
+/* ---- while the member runs ---- */
+
+/*
+ * Finds the next member that may be running although we do not reach it, for less than cut_off_timeout so far. Unlike
+ * the count of bruit_reach_get(), this includes a failure that a majority has settled. Start with *position 0.
+ */
+bool br_status_next_unreached(const struct bruit_engine *engine, uint32_t *position, struct bruit_status_member *out);
+
 #endif

@@ -18,7 +18,7 @@
     "read reader\n"
 
 /* Each entry of these lists stands between bars. */
-#define COMMANDS_OF_ANYBODY "|members|members-filtered|readiness|stop|"
+#define COMMANDS_OF_ANYBODY "|kv-confirm|members|members-filtered|readiness|stop|"
 #define COMMANDS_OF_CATALOGUE "|service-list|service-local|service-show|"
 #define COMMANDS_OF_SERVICES "|service-register|service-wrap|service-process|check-update|"
 #define COMMANDS_READING_DATA "|kv-get|kv-list|kv-watch|topic-list|topic-subscribe|"

@@ -300,8 +300,8 @@ static void test_acknowledgements_that_do_not_come_are_told(void **state)
 }
 
 /*
- * One client begins a thousand writes that will wait for an hour, since nobody is there to confirm them. It is told
- * when it has enough; somebody else can write all the same.
+ * One client begins a thousand writes that will wait for an hour, since nobody is there to confirm them. Half of them
+ * must wait for room; somebody else can write all the same.
  */
 static void test_one_client_leaves_room_for_the_writes_of_others(void **state)
 {
@@ -321,10 +321,7 @@ static void test_one_client_leaves_room_for_the_writes_of_others(void **state)
     receive(&greedy);
     ASK(&other, "kv-put", 1, TEXT("Key", "color"), TEXT("Value", "red"));
     (void)expect_done(&other, 1, 1, 1, "");
-    assert_true(take_header(&greedy, &seq, error));
-    assert_int_equal(seq, BRUIT_KV_REQUESTS_MAX / 2 + 1);
-    assert_string_equal(error,
-                        "too many writes are under way (512 for a client, 1024 in all): try again later");
+    assert_false(take_header(&greedy, &seq, error)); /* its other writes wait, and do not fail */
     close_client(&greedy);
     close_client(&other);
 }

@@ -335,7 +335,7 @@ static void test_any_member_stands_in_for_a_paused_holder(void **state)
 /* Writes as a program does that has `count` writes at once. Returns the datagrams and messages that this took. */
 static uint64_t write_at_once(uint32_t count, size_t size)
 {
-    static uint32_t requests[3000];
+    static uint32_t requests[6000];
     static const uint8_t value[BRUIT_KV_VALUE_MAX];
     uint64_t before = w->datagrams + w->stream_sends;
     for (uint32_t i = 0; i < count;) {
@@ -361,7 +361,7 @@ static void test_many_writes_wait_for_room_and_share_messages(void **state)
 {
     (void)state;
     w = kv_cluster(1, 2);
-    assert_in_range(write_at_once(3000, 20), 1, 300);
+    assert_in_range(write_at_once(6000, 20), 1, 600);
     assert_true(count_wakes() > 0);
     (void)write_at_once(100, 60000);
 }

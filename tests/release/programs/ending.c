@@ -28,7 +28,7 @@ static void send_last_data(struct bruit_thread *member)
     char key[20];
     for (int i = 0; i < 10; i++) {
         (void)snprintf(key, sizeof key, "last/%d", i);
-        check(bruit_thread_put(member, bruit_text(key), bruit_text("stored"), 1, TIMEOUT));
+        check(bruit_thread_put(member, bruit_text(key), bruit_text("stored"), 0, TIMEOUT));
     }
     for (int i = 0; i < 3; i++)
         check(bruit_thread_send(member, "last", bruit_text("sent")));

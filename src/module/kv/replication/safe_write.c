@@ -98,7 +98,9 @@ int br_kv_safe_await_sync(struct br_kv *kv, const struct bruit_kv_write *how, bo
 
 static bool has_many_open_writes(const struct br_kv *kv)
 {
-    return kv->requests.count >= BRUIT_KV_REQUESTS_MAX - SAFE_SPARE_REQUESTS || br_kv_copies_are_behind(kv);
+    const struct br_kv_requests *requests = &kv->requests;
+    return requests->count - requests->copy_count >= BRUIT_KV_REQUESTS_MAX - SAFE_SPARE_REQUESTS ||
+           requests->copy_count >= BR_KV_COPY_REQUESTS_MAX - SAFE_SPARE_REQUESTS || br_kv_copies_are_behind(kv);
 }
 
 bool br_kv_has_many_open_writes(const struct bruit_engine *engine)
