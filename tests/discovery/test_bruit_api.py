@@ -164,6 +164,34 @@ def test_the_pages_of_a_folder_have_each_name_once(lab):
 
 
 @discovery()
+def test_a_write_takes_the_options_of_the_command(lab):
+    alpha, beta = cluster(lab, 2)
+
+    def entry(key):
+        [only] = beta.read("bruit/key/" + key)["Entries"]
+        return only
+    for value in "old", "new":
+        answer = alpha.put("bruit/key/k", value).json
+        same((entry("k")["Value"], entry("k")["VersionText"]), (value, answer["VersionText"]))
+    alpha.put("bruit/key/k?ttl=1h&version=" + answer["VersionText"], "brief")
+    assert entry("k")["Lifetime"] == "expires" and 3500e9 < entry("k")["TTL"] <= 3600e9
+    alpha.put("bruit/key/k", "lasting")
+    same(entry("k")["Lifetime"], "")
+    same(alpha.put("bruit/key/online?owner=beta&ack=2", "1").json["Held"], 2)
+    same(entry("online")["Owner"], "beta")
+    for method in "PUT", "DELETE":
+        for key, option, reason in ("a", "ack=3", "of 3 members"), ("b", "ack-zones=1", "0 of 1 zones"):
+            alpha.request(method, f"bruit/key/{key}?timeout=100ms&{option}").expect(500, reason)
+    for wrong in "ttl=30 ttl=0s ttl= ack=0 ack=65 ack-zones=x owner= owner=beta&ttl=1s version=".split():
+        alpha.request("PUT", "bruit/key/k?" + wrong, "wrong").expect(400, wrong.partition("=")[0])
+    alpha.request("DELETE", "bruit/key/k?ttl=1s").expect(400, "ttl")
+    same(alpha.read("bruit/key/k")["Entries"][0]["Value"], "lasting")
+    alpha.request("DELETE", "bruit/key/k").expect(200)
+    beta.get("bruit/key/k").expect(404)
+    alpha.request("DELETE", "bruit/key/k").expect(404)
+
+
+@discovery()
 def test_an_edit_changes_only_the_bytes_of_the_version_that_it_names(lab):
     tokens = write_file(lab, "tokens", "write all\nwrite team key:a/\n")
     node = Node(lab, flags=["-data-dir=" + os.path.dirname(tokens) + "/data", "-http-token-file=" + tokens])
@@ -209,7 +237,6 @@ def test_mistakes_get_a_sentence(lab):
         ("GET", "aggregate/load?what=quantile&quantile=nan", 400, "0 to 1"),
         ("GET", "key/nothing", 404, "no such key"),
         ("DELETE", "key/nothing?version=0", 404, "no such key"),
-        ("PUT", "key/x", 400, "'version' must be"),
         ("PUT", "key/x?version=-1", 400, "'version' must be"),
         ("PUT", "key/x?version=%d" % 2**64, 400, "'version' must be"),
         ("PUT", "key/?version=0", 400, "1 to 512 bytes"),

@@ -227,9 +227,10 @@ static const struct br_http_route routes[] = {
     {"/v1/bruit/keys", serve_command, BR_HTTP_GET, .variant = KEYS, .rule = {BR_READ_KEY, "prefix"},
      .params = "prefix|after|limit|values"},
     {"/v1/bruit/key/*", serve_command, BR_HTTP_GET, .variant = KEY, .rule = {BR_READ_KEY, "key"}, .params = "key|all"},
-    {"/v1/bruit/key/*", br_api_serve_edit, BR_HTTP_PUT, .rule = {BR_WRITE_KEY, "key"}, .params = "key|version",
-     .takes_body = true},
-    {"/v1/bruit/key/*", br_api_serve_edit, BR_HTTP_DELETE, .rule = {BR_WRITE_KEY, "key"}, .params = "key|version"},
+    {"/v1/bruit/key/*", br_api_serve_edit, BR_HTTP_PUT, .rule = {BR_WRITE_KEY, "key"},
+     .params = "key|version|ttl|owner|ack|ack-zones|timeout", .takes_body = true},
+    {"/v1/bruit/key/*", br_api_serve_edit, BR_HTTP_DELETE, .rule = {BR_WRITE_KEY, "key"},
+     .params = "key|version|ack|ack-zones|timeout"},
     {"/v1/bruit/folder", br_api_serve_folder, BR_HTTP_GET, .rule = {BR_READ_KEY, "prefix"}, .params = "prefix|page"},
     {0},
 };

@@ -1,4 +1,4 @@
-/* Keys as a person handles them: one folder at a time, and edits that replace only what that person has seen. */
+/* The routes for keys that are more than one command: folders, and writes. */
 #ifndef BR_AGENT_API_KEYS_H
 #define BR_AGENT_API_KEYS_H
 
@@ -7,7 +7,10 @@
 /* Answers with one page of the keys and folders directly below ?prefix. Its cost does not grow with their contents. */
 void br_api_serve_folder(struct br_http_request *request);
 
-/* Puts or deletes a key if it has ?version here. A new value keeps the flags, expiry and owner of the winning one. */
+/*
+ * edit.c: puts or deletes a key. With ?version the key must have that version here, and a new value keeps the flags of
+ * the winning one, and its expiry or owner unless the request names another.
+ */
 void br_api_serve_edit(struct br_http_request *request);
 
 #endif
