@@ -46,9 +46,9 @@ Row = tuple[str, str]  # what is measured, and its limit
 Seconds = dict[Row, float]
 
 
-def timed(work: Callable[[], object]) -> float:
+def timed(work: Callable[..., object], *arguments: object) -> float:
     begun = time.monotonic()
-    work()
+    work(*arguments)
     return time.monotonic() - begun
 
 
@@ -116,7 +116,7 @@ def put_over_http(address: tuple[str, int]) -> float:
             line.request("PUT", f"/v1/kv/http/{number}", VALUE)
             if (answer := line.getresponse().read()).strip() != b"true":
                 raise Failure(answer.decode())
-        return statistics.median(timed(lambda: put(i)) for i in range(SINGLE_WRITES))
+        return statistics.median(timed(put, i) for i in range(SINGLE_WRITES))
 
 
 def run_command(agent: Agent, *words: str) -> float:
@@ -154,7 +154,7 @@ def measure_three(program: str, is_old: bool, has_disks: bool) -> Seconds:
     with start_cluster(program, 3, has_disks) as agents:
         if has_disks:
             column["one write after the other by RPC, with disks; 0.7 with `-ack=2`", "1"] = statistics.median(
-                timed(lambda: write_one(agents[0], f"one/{i}", 2 * is_old)) for i in range(SINGLE_WRITES))
+                timed(write_one, agents[0], f"one/{i}", 2 * is_old) for i in range(SINGLE_WRITES))
         if has_disks and not is_old:
             column["one PUT after the other, with disks", "Consul"] = put_over_http(agents[0].http_address)
         await_equal_stores(agents)
@@ -175,9 +175,10 @@ def measure_fault(program: str, fault: signal.Signals, name: str) -> Seconds:
         for agent in agents:
             write_one(agent, "first")
         agents[-1].process.send_signal(fault)
-        times, end = [], time.monotonic() + FAULT_SECONDS
+        times: list[float] = []
+        end = time.monotonic() + FAULT_SECONDS
         while time.monotonic() < end:
-            times += [timed(lambda: write_one(agent, f"{agent}/{len(times)}")) for agent in agents[:-1]]
+            times += [timed(write_one, agent, f"{agent}/{len(times)}") for agent in agents[:-1]]
             time.sleep(FAULT_PAUSE)
     return {(f"a write while one of five members is {name}: 99th percentile", "500 ms"):
             statistics.quantiles(times, n=100)[-1],
@@ -228,21 +229,21 @@ def main() -> None:
     common.enter_own_network()
     samples: dict[Row, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
 
-    def take(part: str, column: str, measure: Callable[[], Seconds]) -> None:
-        for row, seconds in measure().items() if options.only in (None, part) else ():
+    def take(part: str, column: str, measure: Callable[..., Seconds], *arguments: object) -> None:
+        for row, seconds in measure(*arguments).items() if options.only in (None, part) else ():
             samples[row][column].append(seconds)
 
     for run in range(options.runs):
         common.progress(f"run {run + 1}")
         for index, (column, program) in enumerate([("new", options.new), ("old", options.old)]):
-            take("disks", column, lambda: measure_three(program, column == "old", True))
-            take("memory", column, lambda: measure_three(program, column == "old", False))
+            take("disks", column, measure_three, program, column == "old", True)
+            take("memory", column, measure_three, program, column == "old", False)
             if options.python:
-                take("asyncio", column, lambda: measure_asyncio(program, options.python[index]))
+                take("asyncio", column, measure_asyncio, program, options.python[index])
         if options.consul:
-            take("disks", "consul", lambda: measure_consul(options.consul))
-    take("faults", "new", lambda: measure_fault(options.new, signal.SIGSTOP, "paused"))
-    take("faults", "new", lambda: measure_fault(options.new, signal.SIGKILL, "dead"))
+            take("disks", "consul", measure_consul, options.consul)
+    take("faults", "new", measure_fault, options.new, signal.SIGSTOP, "paused")
+    take("faults", "new", measure_fault, options.new, signal.SIGKILL, "dead")
     print_table(samples)
 
 

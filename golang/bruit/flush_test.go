@@ -36,7 +36,7 @@ func gatedSeed(t *testing.T, seed *bruit.Member) (name string, open func()) {
 func stranded(ctx context.Context, t *testing.T, config bruit.Config) *bruit.Member {
 	config.Name, config.Seeds = "job", []string{mute(t)}
 	job := start(t, config)
-	expect(t, job.Put(ctx, "report", []byte("done"), nil), nil)
+	expect(t, job.Put(ctx, "report", []byte("done"), atOnce), nil)
 	return job
 }
 
@@ -49,7 +49,7 @@ func TestFlushesOfManyGoroutinesEachDeliverTheirOwn(t *testing.T) {
 		results = append(results, inBackground(func() (err error) {
 			for task := 0; task < 5 && err == nil; task++ {
 				name := fmt.Sprint(worker, "/", task)
-				err = errors.Join(b.Put(ctx, name, make([]byte, 20000), nil), b.Flush(ctx), errorOf(a.Get(ctx, name)))
+				err = errors.Join(b.Put(ctx, name, make([]byte, 20000), atOnce), b.Flush(ctx), errorOf(a.Get(ctx, name)))
 			}
 			return err
 		}))
@@ -67,7 +67,7 @@ func TestAFlushWaitsForTheJoinAndACrashThenLosesNothing(t *testing.T) {
 	reports := seed.Subscribe("reports")
 	name, open := gatedSeed(t, seed)
 	job := start(t, bruit.Config{Name: "job", Seeds: []string{name}, TrustSeeds: true})
-	expect(t, job.Put(ctx, "report", []byte("done"), nil), nil)
+	expect(t, job.Put(ctx, "report", []byte("done"), atOnce), nil)
 	expect(t, job.Publish(ctx, "reports", []byte("done")), nil)
 	expect(t, job.Send(ctx, "done", nil), nil)
 	flushed := inBackground(func() error { return job.Flush(context.Background()) })
@@ -95,7 +95,7 @@ func TestAFailedFlushNamesWhatIsUnsentAndTheMemberStays(t *testing.T) {
 	expectError(t, err, bruit.ErrUnsent, "writes: 1")
 	expectError(t, err, context.Canceled, "canceled")
 	expect(t, strings.Contains(err.Error(), "stop"), false)
-	expect(t, job.Put(ctx, "more", nil, nil), nil)
+	expect(t, job.Put(ctx, "more", nil, atOnce), nil)
 }
 
 func TestAFlushWithNothingAtStakeNeedsNoTime(t *testing.T) {
@@ -193,7 +193,7 @@ func TestAFirewallsRejectionIsNoProofThatThePeerIsDown(t *testing.T) {
 		"add rule ip t in tcp flags syn reject; add rule ip t in meta l4proto { tcp, udp } drop"
 	expect(t, exec.Command("nft", rules).Run(), nil)
 	nextChange(ctx, t, job, "peer", bruit.Failed)
-	expect(t, job.Put(ctx, "report", []byte("done"), nil), nil)
+	expect(t, job.Put(ctx, "report", []byte("done"), atOnce), nil)
 	for _, flush := range []func(context.Context) error{job.Flush, job.Leave} {
 		brief, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()

@@ -2,6 +2,7 @@ package bruit_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -19,7 +20,7 @@ func runJobs(t *testing.T, count int) {
 	for n := 0; n < count; n++ {
 		name, form := fmt.Sprint("job", n), []string{"", "exec://sleep 0.05; echo "}[n%2]
 		job := start(t, bruit.Config{Name: name, Seeds: []string{form + seed.Addr().String()}, TrustSeeds: true})
-		expect(t, job.Put(ctx, name, []byte("done"), nil), nil)
+		expect(t, job.Put(ctx, name, []byte("done"), atOnce), nil)
 		expect(t, job.Publish(ctx, "reports", []byte(name)), nil)
 		expect(t, job.Leave(ctx), nil)
 		expect(t, errorOf(seed.Get(ctx, name)), nil)
@@ -34,8 +35,36 @@ func TestBurstOfJobsLosesNothing(t *testing.T) { runJobs(t, 200) }
 func TestJobFailsIfItsSeedIsDown(t *testing.T) {
 	ctx := begin(t)
 	job := start(t, bruit.Config{Name: "job", Seeds: []string{"127.63.0.2:9"}})
-	expect(t, job.Put(ctx, "report", []byte("done"), nil), nil)
+	expectError(t, job.Put(soon(t), "report", []byte("done"), nil), context.DeadlineExceeded, "nothing was written")
+	expect(t, job.Put(ctx, "report", []byte("done"), atOnce), nil)
 	expectError(t, job.Leave(ctx), bruit.ErrUnsent, "could not join")
+}
+
+// Each job writes before it has joined, and ends without a flush.
+func TestAJobReplacesTheValueOfTheLastOne(t *testing.T) {
+	ctx := begin(t)
+	seed := start(t, bruit.Config{Name: "seed"})
+	for _, name := range []string{"first", "second"} {
+		job := start(t, bruit.Config{Name: name, Seeds: []string{seed.Addr().String()}})
+		expect(t, job.Put(ctx, "password", []byte(name), nil), nil)
+		job.Close()
+		entry := must(seed.Get(ctx, "password"))
+		expect(t, len(entry.Siblings), 0)
+		expect(t, string(entry.Value), name)
+	}
+}
+
+func TestAJobThatHasLostItsSeedWritesOnlyWithKVAck(t *testing.T) {
+	ctx := begin(t)
+	for ack, wanted := range []error{bruit.ErrUnreachable, nil} {
+		seed := start(t, bruit.Config{Name: "seed"})
+		job := start(t, bruit.Config{Name: "job", Seeds: []string{seed.Addr().String()}, KVAck: ack})
+		expect(t, job.WaitSynced(ctx), nil)
+		expect(t, seed.Leave(ctx), nil)
+		nextChange(ctx, t, job, "seed", bruit.Left)
+		expect(t, errors.Is(job.Put(ctx, "report", nil, nil), wanted), true)
+		expect(t, errorOf(job.Get(ctx, "report")) == nil, wanted == nil)
+	}
 }
 
 func TestJobWithNothingToDeliverDoesNotWait(t *testing.T) {

@@ -72,7 +72,7 @@ func TestAMemberThatHoldsOnlySomeInstancesSaysSo(t *testing.T) {
 	services, keys := small.WatchService("web"), small.Watch("")
 	expect(t, len(must(services.Next(ctx))), 1)
 	expect(t, must(keys.Next(ctx)).All, true)
-	expect(t, seed.Put(ctx, "large", make([]byte, 100_000), nil), nil)
+	expect(t, seed.Put(ctx, "large", make([]byte, 100_000), atOnce), nil)
 	for _, err := range []error{errorOf(services.Next(ctx)), errorOf(keys.Next(ctx)),
 		errorOf(small.Lookup(ctx, "web")), errorOf(small.Instances(ctx, "web"))} {
 		expectError(t, err, bruit.ErrFull, "raise Config.KVMemory")

@@ -38,7 +38,7 @@ func TestALaterStopWaitsForTheFirstWithinItsOwnContext(t *testing.T) {
 	seed := start(t, bruit.Config{Name: "seed"})
 	name, open := gatedSeed(t, seed)
 	job := start(t, bruit.Config{Name: "job", Seeds: []string{name}, TrustSeeds: true})
-	expect(t, job.Put(ctx, "report", []byte("done"), nil), nil)
+	expect(t, job.Put(ctx, "report", []byte("done"), atOnce), nil)
 	first := beginLeave(ctx, t, job)
 	patient := inBackground(func() error { return job.CloseForRestart(ctx) })
 	for _, stop := range stops {
@@ -87,7 +87,7 @@ func TestAStopWithAnEndedContextInventsNoLoss(t *testing.T) {
 	var log bytes.Buffer
 	seed := start(t, bruit.Config{Name: "seed"})
 	job := start(t, bruit.Config{Name: "job", Seeds: []string{seed.Addr().String()}, Logger: warnings(&log)})
-	expect(t, job.Put(ctx, "report", []byte("done"), nil), nil)
+	expect(t, job.Put(ctx, "report", []byte("done"), atOnce), nil)
 	expect(t, job.Publish(ctx, "reports", nil), nil)
 	expect(t, job.Flush(ctx), nil)
 	server := start(t, bruit.Config{Name: "server", Seeds: []string{seed.Addr().String()}, DataDir: t.TempDir()})

@@ -36,6 +36,9 @@ func soon(t *testing.T) context.Context {
 	return ctx
 }
 
+// atOnce makes a write that waits for no other member, so that a flush or a stop has to deliver it.
+var atOnce = &bruit.WriteOptions{Ack: 1}
+
 func expect(t *testing.T, got, want any) {
 	t.Helper()
 	if !reflect.DeepEqual(got, want) {

@@ -24,7 +24,7 @@ async def test_a_crash_after_a_flush_loses_nothing() -> None:
         topic = b.topic("t")
         for round in "12":
             for number in range(50):
-                await a.kv.put(f"{round}/{number}", "x" * 20_000)
+                await a.kv.put(f"{round}/{number}", "x" * 20_000, ack=1)
             await a.topic("t").publish(round)
             await a.send(round)
             await a.flush()
@@ -42,7 +42,7 @@ async def test_a_flush_with_nothing_to_send_needs_no_time_and_no_join(tmp_path: 
 
 async def test_a_flush_waits_for_the_join_and_survives_failure_and_cancellation(tmp_path: Path) -> None:
     async with member("seed") as seed, unjoined(tmp_path) as job:
-        await job.kv.put("report", "done")
+        await job.kv.put("report", "done", ack=1)
         with pytest.raises(bruit.Unsent, match=r"^no other member has confirmed all that job .*\(writes: 1; .*seeds"):
             await job.flush(0.05)
         cancelled, patient = (asyncio.create_task(job.flush(PATIENCE)) for _ in range(2))
@@ -93,7 +93,7 @@ async def test_a_flush_covers_a_write_that_waits_for_the_sync(tmp_path: Path, op
 @pytest.mark.parametrize("leaves", [True, False])
 async def test_a_stop_ends_a_flush(tmp_path: Path, leaves: bool) -> None:
     job = await unjoined(tmp_path).start()
-    await job.kv.put("report", "done")
+    await job.kv.put("report", "done", ack=1)
     flush = asyncio.create_task(job.flush(None))
     await until(lambda: job._inbox.flushes)
     await asyncio.gather(job.leave(0.05) if leaves else job.close(), return_exceptions=True)
@@ -131,7 +131,7 @@ async def test_a_flush_looks_beyond_the_workers_of_its_pool(ack: int) -> None:
 
 def test_each_thread_gets_its_own_writes_flushed() -> None:
     def write(number: int) -> bytes | None:
-        a.kv.put(str(number), "x")
+        a.kv.put(str(number), "x", ack=1)
         a.flush(PATIENCE)
         return b.kv.get(str(number))
 

@@ -23,12 +23,12 @@ options = dict(bind="{HOST}:0", join=sys.argv[1:])
 def work(name="job", **more):
     job = bruit.BlockingMember(name, **options, **more).start()
     for n in range(50):
-        job.kv.put(f"flags/{{n}}", "on" * 2000)
+        job.kv.put(f"flags/{{n}}", "on" * 2000, ack=1)
     return job
 async def work_on_a_loop():
     job = await bruit.Member("job", **options).start()
     for n in range(50):
-        await job.kv.put(f"flags/{{n}}", "on" * 2000)
+        await job.kv.put(f"flags/{{n}}", "on" * 2000, ack=1)
 """
 
 
@@ -133,7 +133,8 @@ def test_jobs_in_a_row_lose_nothing(seed: bruit.BlockingMember, count: int) -> N
     reports = seed.topic("reports", timeout=PATIENCE)
     for n in range(count):
         result = run(f"job = bruit.BlockingMember('job{n}', **options, join_in_background=True).start()\n"
-                     "job.kv.put(job.name, 'done'); job.topic('reports').publish(job.name)" + "; job.leave()" * (n % 2),
+                     "job.kv.put(job.name, 'done', ack=1); job.topic('reports').publish(job.name)" +
+                     "; job.leave()" * (n % 2),
                      f"exec://sleep 0.05; echo {seed.addr}" if n & 2 else seed.addr)
         assert (result.returncode, result.stderr) == (0, "")
         assert seed.kv.get(f"job{n}") == b"done"
@@ -143,8 +144,8 @@ def test_jobs_in_a_row_lose_nothing(seed: bruit.BlockingMember, count: int) -> N
 def test_a_job_with_nothing_to_deliver_does_not_wait() -> None:
     with blocking_member("job", join="exec://sleep 20", join_in_background=True) as job:
         job.kv.put("online/job", "", owned=True)
-        job.kv.put("draft", "")
-        job.kv.delete("draft")
+        job.kv.put("draft", "", ack=1)
+        job.kv.delete("draft", ack=1)
         job.services.register("web", port=80)
         begun = time.monotonic()
     assert time.monotonic() - begun < 6
@@ -152,7 +153,7 @@ def test_a_job_with_nothing_to_deliver_does_not_wait() -> None:
 
 def test_a_disk_excuses_writes_but_no_messages(tmp_path: Path) -> None:
     with blocking_member("job", join=NOBODY, join_in_background=True, data_dir=tmp_path) as job:
-        job.kv.put("report", "done")
+        job.kv.put("report", "done", ack=1)
     job = blocking_member("job", join=NOBODY, join_in_background=True, data_dir=tmp_path).start()
     job.topic("reports").publish("done")
     with pytest.raises(bruit.Unsent, match=r"\(messages on topics: 1"):
@@ -162,13 +163,13 @@ def test_a_disk_excuses_writes_but_no_messages(tmp_path: Path) -> None:
 def test_a_seed_is_excused_also_at_another_address_than_it_advertises() -> None:
     own = f"{HOST}:17958"
     with blocking_member("job", bind=own, advertise="127.61.0.3", join=[own, NOBODY], join_in_background=True) as job:
-        job.kv.put("report", "done")
+        job.kv.put("report", "done", ack=1)
 
 
 def test_a_stop_finishes_a_running_lookup(seed: bruit.BlockingMember, tmp_path: Path) -> None:
     command = f"exec://echo run >>{tmp_path}/runs; sleep 1.2; echo {seed.addr}"
     with blocking_member("job", join=command, join_in_background=True) as job:
-        job.kv.put("report", "done")
+        job.kv.put("report", "done", ack=1)
     assert seed.kv.get("report") == b"done" and (tmp_path / "runs").read_text() == "run\n"
 
 
@@ -200,5 +201,5 @@ def test_a_wide_range_that_is_silent_hides_no_seed_from_a_stop() -> None:
         for port in range(18100, 18200):
             servers.enter_context(socket.create_server((HOST, port)))
         with blocking_member("job", join=[f"{HOST}:18100-18199", seed.addr], join_in_background=True) as job:
-            job.kv.put("color", "red")
+            job.kv.put("color", "red", ack=1)
         assert seed.kv.get("color") == b"red"

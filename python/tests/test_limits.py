@@ -100,7 +100,7 @@ async def test_a_member_that_holds_only_some_instances_says_so():
         watch = small.services.watch("web")
         assert len(await anext(watch)) == 1
         waiting = asyncio.ensure_future(anext(watch))
-        await seed.kv.put("large", bytes(100 * KIB))
+        await seed.kv.put("large", bytes(100 * KIB), ack=1)
         with pytest.raises(bruit.Incomplete, match="raise kv_memory"):
             await waiting
         with pytest.raises(bruit.Incomplete):

@@ -41,7 +41,7 @@ async def test_a_lone_member_whose_seed_is_down_stops_and_logs_its_keys(tmp_path
         address = seed.addr
     with contextlib.nullcontext() if has_disk else pytest.raises(bruit.Unsent, match="could not join"):
         async with member("a", join=address, join_in_background=True, data_dir=tmp_path if has_disk else None) as a:
-            await a.kv.put("only", "here", timeout=PATIENCE)
+            await a.kv.put("only", "here", ack=1, timeout=PATIENCE)
     where = "its disk keeps" if has_disk else "it has only in memory"
     assert [record.levelname for record in caplog.records if f"keys, which {where}: 1" in record.message] == ["WARNING"]
 
@@ -51,7 +51,7 @@ async def test_the_last_member_stops_after_a_newcomer_was_closed(caplog):
         await a.kv.put("color", "red")
         b = await member("b", join=a.addr, config={}).start()
         await b.close()
-        await a.kv.put("color", "green")
+        await a.kv.put("color", "green", ack=1)
     assert "keys, which it has only in memory: 1" in caplog.text
 
 

@@ -89,6 +89,10 @@ def test_a_write_waits_for_the_sync_and_replaces_the_value(lab: Any) -> None:
     same([entry["Value"] for entry in seed.read("bruit/key/limit?all=true")["Entries"]], ["new"])
 
 
+def await_failures(node: Node, others: list[Node]) -> None:
+    becomes(lambda: {node.members()[other.name].status for other in others}, {"failed"})
+
+
 def split(lab: Any, first: str, second: str, **config: Any) -> tuple[list[Node], list[Node]]:
     """Each letter is an agent on that side, and an S is a server. Returns when all know of the partition."""
     network, sides = Network(), ([], [])
@@ -106,7 +110,7 @@ def split(lab: Any, first: str, second: str, **config: Any) -> tuple[list[Node],
     becomes(lambda: [node.get("kv/old").status for node in nodes], [200] * len(nodes))
     network.cut()
     for here, there in sides, sides[::-1]:
-        becomes(lambda: {here[0].members()[node.name].status for node in there}, {"failed"})
+        await_failures(here[0], there)
     return sides
 
 

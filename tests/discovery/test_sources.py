@@ -245,7 +245,7 @@ def certificate_flags(authority: Pair, name: str, mode: str) -> list[str]:
 def test_members_with_a_secret_meet_at_public_addresses(lab: Any, secret: str) -> None:
     hosts, authority = Hosts(), Pair(lab)
     nodes: list[Node] = []
-    for name, namespace, address in zip(("alpha", "beta"), (hosts.ours, hosts.theirs), PUBLIC[0]):
+    for name, namespace, address in zip(("alpha", "beta"), (hosts.ours, hosts.theirs), PUBLIC[0], strict=True):
         flags = [KEY] if secret == "key" else certificate_flags(authority, name, secret)
         nodes.append(Node(lab, name, flags, dns=True, address=address, namespace=namespace,
                           join=next(iter(nodes), None)))

@@ -22,9 +22,9 @@
 #define WRITES_UNDER_WAY "too many writes are under way: try again later"
 
 struct kv_writes {
-    struct br_calls writes; /* `id` is the module's request, `value` the key's version right after the write */
+    struct br_calls writes;       /* `id` is the module's request, `value` the key's version right after the write */
     struct br_calls plain_writes; /* the same for those without `Ack` and `Flags`, of which more may be under way */
-    uint64_t prepared_ms;   /* the loop's time when `full_member` was read */
+    uint64_t prepared_ms;         /* the loop's time when `full_member` was read */
     bruit_node full_member;
     /* A put with flags waits for two writes. Its call has the first id, and then the one that is still open. */
     struct write_pair {
@@ -452,7 +452,8 @@ static void on_write_event(struct br_agent *agent, const struct bruit_event *eve
 }
 
 static const struct br_rpc_command commands[] = {
-    {"kv-confirm", execute_kv_confirm, BR_RPC_BODY(confirm_fields), .rule = {BR_ANY_TOKEN}, .cancel = cancel_write},
+    {"kv-confirm", execute_kv_confirm, BR_RPC_BODY(confirm_fields), .rule = {.right = BR_ANY_TOKEN},
+     .cancel = cancel_write},
     {"kv-delete", execute_kv_write, BR_RPC_BODY(write_fields), .rule = {BR_WRITE_KEY, "Key"}, .cancel = cancel_write,
      .is_batched = true},
     {"kv-put", execute_kv_write, BR_RPC_BODY(write_fields), .rule = {BR_WRITE_KEY, "Key"}, .cancel = cancel_write,

@@ -26,8 +26,8 @@ struct br_kv_requests {
     uint32_t capacity;
     uint32_t count;
     uint32_t copy_count; /* of those, the ones that wait for a second copy */
-    uint32_t last;     /* counts requests, to make their numbers unique */
-    bruit_time due_at; /* no request has a timer before this */
+    uint32_t last;       /* counts requests, to make their numbers unique */
+    bruit_time due_at;   /* no request has a timer before this */
     /* Writes with `ack_zones` use the second. With one for both, plain writes would wait for far members. */
     struct br_kv_responders responders[2];
 };

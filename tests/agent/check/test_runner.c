@@ -222,7 +222,7 @@ static void test_only_the_public_part_of_a_url_is_shown(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
         assert_string_equal(BR_PUBLIC_URL(cases[i][0]), cases[i][1]);
-    for (int kind = 0; kind < BR_RUNNER_KIND_COUNT; kind++) {
+    for (enum br_runner_kind kind = 0; kind < BR_RUNNER_KIND_COUNT; kind++) {
         for (const char *const *url = ARGS("h/?secret", "http://h:x?secret", "me:secret@h:80"); *url != NULL; url++) {
             assert_int_equal(br_runner_validate(&(struct br_runner_config){.kind = kind, .target = *url}, why),
                              BRUIT_EINVAL);

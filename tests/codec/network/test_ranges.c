@@ -115,7 +115,7 @@ static void test_the_number_of_ranges_has_a_limit(void **state)
     char list[4 * BRUIT_OPEN_TO_MAX + 1] = "", why[200];
     struct bruit_cidr ranges[BRUIT_OPEN_TO_MAX];
     for (size_t i = 0; i < BRUIT_OPEN_TO_MAX; i++)
-        memcpy(list + 4 * i, "::9,", 4);
+        memcpy(list + 4 * i, "::9,", sizeof "::9,");
     assert_int_equal(br_ranges_read(ranges, &(struct bruit_sources){.open_to = list}, why, sizeof why), COUNT(ranges));
     assert_int_equal(
         br_ranges_read(ranges, &(struct bruit_sources){.open_to = list, .variable = "::8"}, why, sizeof why),

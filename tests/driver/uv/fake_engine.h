@@ -21,6 +21,7 @@
 
 #include <bruit/kv.h>
 
+#include <bruit/sources.h>
 #include <bruit/status.h>
 
 #include <stdio.h>
@@ -172,6 +173,12 @@ void bruit_engine_free(struct bruit_engine *engine)
     if (engine == fake)
         fake = NULL;
     free(engine);
+}
+
+int bruit_sources_limit(struct bruit_engine *engine, const struct bruit_sources *sources, char *why, size_t why_size)
+{
+    (void)engine, (void)sources, (void)why, (void)why_size;
+    return 0;
 }
 
 const char *bruit_config_check(const struct bruit_config *config)

@@ -1,0 +1,52 @@
+"""A write without `ack` survives the loss of any one member."""
+import asyncio
+
+import pytest
+from support import NOBODY, PATIENCE, cluster, member, until
+
+import bruit
+
+
+async def test_a_job_replaces_the_value_of_the_last_one() -> None:
+    async with member("seed") as seed:
+        for name in "first", "second":
+            job = await member(name, join=seed.addr, join_in_background=True).start()
+            await job.kv.put("password", name, timeout=PATIENCE)
+            await job.close()
+            assert [entry.value for entry in seed.kv.entries("password")] == [name.encode()]
+
+
+async def test_nothing_is_written_before_the_sync() -> None:
+    async with member("job", join=NOBODY, join_in_background=True) as job:
+        with pytest.raises(bruit.Unsynced, match="nothing was written.*ack=1.*kv_ack"):
+            await job.kv.put("report", "done", timeout=0.05)
+
+
+@pytest.mark.parametrize("kv_ack", [0, 1])
+async def test_a_job_that_has_lost_its_seed_writes_only_with_kv_ack(kv_ack: int) -> None:
+    seed = await member("seed").start()
+    job = await member("job", join=seed.addr, config={"kv_ack": kv_ack}).start()
+    await job.kv.wait_synced(PATIENCE)
+    await seed.leave()
+    await until(lambda: len(job.alive) == 1)
+    [outcome] = await asyncio.gather(job.kv.put("report", "done"), return_exceptions=True)
+    assert (type(outcome), job.kv.get("report")) == ((type(None), b"done") if kv_ack else (bruit.Unreachable, None))
+    await job.close()
+
+
+async def test_a_flush_fails_for_a_write_that_only_the_job_holds() -> None:
+    seed = await member("seed").start()
+    job = await member("job", join=seed.addr).start()
+    await job.kv.wait_synced(PATIENCE)
+    await seed.leave()
+    await until(lambda: len(job.alive) == 1)
+    await job.kv.put("report", "done", ack=1)
+    with pytest.raises(bruit.Unsent, match="writes: 1"):
+        await job.flush(0.5)
+    await job.close()
+
+
+async def test_writes_beyond_the_queue_wait() -> None:
+    async with cluster("a", "b") as (a, b):
+        await asyncio.gather(*(a.kv.put(str(number), "x", timeout=PATIENCE) for number in range(10_000)))
+        assert len(list(b.kv)) == 10_000
