@@ -19,7 +19,11 @@
 #define WINDOW_ROUND_TRIPS 6
 #define STEP_MAX (100 * BRUIT_MILLISECOND)
 #define BEAT_INTERVAL (200 * BRUIT_MILLISECOND)
-/* We wait so long before we choose new successors, or a burst of joins would make us dial for each of them. */
+/*
+ * We wait so long before we choose new successors, or a burst of joins would make us dial for each of them. The first
+ * one gets its link at once. Otherwise we could not tell the end of a short job from a partition, and would refuse
+ * writes.
+ */
 #define RELINK_DELAY (20 * BRUIT_MILLISECOND)
 /* Our queue must hold one step of 256 confirmations, each with a ping and five asks. */
 #define WATCH_SENDS_MAX 4096
@@ -231,7 +235,7 @@ void br_watch_member_changed(struct br_watch *w, uint32_t slot)
         br_watch_set_timer(w, &w->relink_at, 0); /* its failure must reach our next successor */
     else if (!is_successor && w->relink_at == BRUIT_NEVER && br_watch_takes_part(w, slot) &&
              (!br_watch_takes_part(w, w->successors[1]) || br_watch_is_nearer(w->core, slot, w->successors[1])))
-        br_watch_set_timer(w, &w->relink_at, RELINK_DELAY);
+        br_watch_set_timer(w, &w->relink_at, w->successors[0] == 0 ? 0 : RELINK_DELAY);
 }
 
 static void beat(struct br_watch *w)
