@@ -53,8 +53,9 @@ static void take_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint
     struct br_topic_edge *edge = &feed->edges[peer];
     int64_t now = br_topic_now(t);
     note_offered_birth(t, feed, have);
+    /* A neighbour that keeps nothing has only skipped messages, which is no sign that it will get our next one. */
     if (edge->offer != 0 && edge->offer < have->offer && have->offer <= br_topic_got(feed) &&
-        edge->mode != BR_TOPIC_PUSH)
+        edge->mode != BR_TOPIC_PUSH && (have->kept > 0 || have->offer % BR_TOPIC_POSITION_STEP != 0))
         feed->hope_at = now;
     edge->offer = have->offer;
     edge->floor = br_topic_position(br_topic_messages_at(have->offer) - have->kept, 0);
