@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* Less unused room stays in a file, because ordinary folds of the table `log` would soon take it again. */
+/* We leave unused room below this size in a file, because ordinary folds of the table `log` would soon fill it. */
 #define WASTE_SIZE_MIN (16 << 20)
 
 int br_copy_write(struct br_sqlite *store, const char *path)

@@ -29,7 +29,7 @@
  */
 #define FILLING_LOG_SIZE_MAX (48u << 20)
 #define FILLING_LOG_OPS_MAX 262144
-/* The rows that come between the slices of a fold never make it so long. Release 0.7 did, when its folds failed. */
+/* The table `log` reaches this size only if folds keep failing, as they did in release 0.7 without a writable /tmp. */
 #define OVERGROWN_LOG_SIZE (2 * FILLING_LOG_SIZE_MAX)
 /* A driver repeats a failed write each second. A fold that keeps failing then runs about twice a minute. */
 #define FOLD_PAUSE_MAX 31

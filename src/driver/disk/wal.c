@@ -158,7 +158,7 @@ static uint64_t size_of_reserve(const struct br_sqlite *store, uint64_t volume_s
     return needed > usual ? needed : usual;
 }
 
-/* Room that the log has already counts towards the reserve. */
+/* The free bytes of the volume, less the part of our reserve that the file of the write-ahead log does not hold yet. */
 uint64_t br_wal_measure_room(const struct br_sqlite *store)
 {
     struct statvfs volume;
