@@ -216,14 +216,6 @@ func (m *Member) Delete(ctx context.Context, key string, options *WriteOptions) 
 	return inOp("delete", err)
 }
 
-// awaitFirstSync gives up in silence, because a member that stays cut off still writes.
-func (m *Member) awaitFirstSync(ctx context.Context) {
-	const patience = 3 * time.Second
-	brief, cancel := context.WithTimeout(ctx, min(patience, time.Duration(timeLeft(ctx, 2*patience))/2))
-	defer cancel()
-	_ = m.whenSynced(brief, func() error { return nil }) // the write meets any other error too
-}
-
 // writesMax keeps the writes under way below the engine's limit. Each event would wake all those that wait there.
 const writesMax = 1000
 
@@ -252,8 +244,6 @@ func (m *Member) write(ctx context.Context, key string, value []byte, isDelete b
 		if err != nil {
 			return err
 		}
-	} else if how.lifetime != C.BRUIT_KV_PERMANENT && how.mode == C.BRUIT_KV_REPLACE {
-		m.awaitFirstSync(ctx) // a value that this one has not replaced would show again at its end
 	}
 	return m.makeWrite(ctx, key, value, isDelete, how, began)
 }

@@ -54,8 +54,11 @@ void br_kv_compare_with_rest(struct bruit_engine *engine, bruit_time now);
 
 /* options.ack. The engine must have the kv module. */
 uint64_t br_kv_default_ack(const struct bruit_engine *engine);
-/* Would a safe write wait until earlier ones are confirmed or have timed out? The engine must have the kv module. */
-bool br_kv_has_many_open_writes(const struct bruit_engine *engine);
+/*
+ * Would a safe write wait for earlier ones? `missing_key` is that of a delete which finds no value, and else empty. The
+ * engine must have the kv module.
+ */
+bool br_kv_would_wait(struct bruit_engine *engine, struct bruit_bytes missing_key, bool is_plain);
 
 /* The zones of the live members with a store, ours included, up to BRUIT_KV_ACK_MAX. Cost: parses all their tags. */
 uint32_t br_kv_count_zones(const struct bruit_engine *engine);

@@ -1,6 +1,7 @@
 """A write without -ack survives the loss of any one member (K39 to K45), in the commands, RPC and HTTP."""
 import json
 import os
+import select
 import subprocess
 from typing import Any
 
@@ -52,6 +53,25 @@ def test_each_way_to_write_waits_for_the_second_member(lab: Any) -> None:
         same(run(lab, alpha, words)[0], 0)
     alpha.put("kv/a?ack=1", "4")
     alpha.request("PUT", "kv/a?ack=2", "5").expect(400, "takes only 1")
+
+
+@discovery()
+def test_a_repeat_that_finds_nothing_to_change_waits_for_the_first_attempt(lab: Any) -> None:
+    alpha = Node(lab, flags=["-watch=off", "-profile=wan"])
+    beta = Node(lab, "beta", flags=["-watch=off", "-profile=wan"], join=alpha)
+    lab.meet()
+    alpha.put("kv/app/1", "secret")
+    beta.pause()
+    for words in ["kv delete -recurse -timeout=100ms app/"] * 2 + ["kv delete -timeout=100ms app/1"]:
+        fails(run(lab, alpha, words), "may still take effect")
+    alpha.request("DELETE", "bruit/key/app/1?timeout=100ms").expect(500, "may still take effect")
+    repeat = alpha.send("DELETE", "kv/app/1")
+    alpha.read("status/leader")  # the agent has taken the delete when it answers a later request
+    same(select.select([repeat.connection.sock], [], [], 0.1)[0], [])
+    beta.resume()
+    same((repeat.connection.getresponse().status, beta.get("kv/app/1").status), (200, 404))
+    same(run(lab, alpha, "kv delete -recurse app/")[0], 0)
+    alpha.request("PUT", "kv/a?ttl=1s", "1").expect(400, "/v1/bruit/key/")
 
 
 @discovery()

@@ -1,5 +1,4 @@
 """Replicated key-value state; docs/concepts/keys.md has the guarantees."""
-import contextlib
 import time
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass, field
@@ -14,7 +13,6 @@ T = TypeVar("T")
 Change = tuple[str, bytes | None]
 Mark = tuple[None, None]
 
-SYNC_PATIENCE = 3  # seconds that a value with a lifetime waits for the first sync, as in the agent
 
 
 @dataclass(frozen=True, slots=True)
@@ -150,7 +148,7 @@ class Store(LocalStore):
             raise Invalid("pass version or seen, not both")
         if ttl is not None and (owned or ttl < 0.001):
             raise Invalid("ttl must be at least 0.001 seconds, and an owned value cannot have one")
-        arena, began_at = Arena(), time.monotonic()
+        arena = Arena()
         how = write_options(ack, ack_zones, timeout, version)
         if seen is not None:
             how.mode, how.seen = lib.BRUIT_KV_SEEN, arena.borrow(seen)
@@ -158,18 +156,13 @@ class Store(LocalStore):
             how.lifetime, how.ttl = lib.BRUIT_KV_EXPIRES, to_nanoseconds("ttl", ttl)
         if owned:
             how.lifetime = lib.BRUIT_KV_OWNED
-        if (ttl is not None or owned) and version is None and seen is None and not self.synced:
-            self._inbox.require_open()
-            # A member that stays cut off still writes.
-            with self._inbox.before_engine("writes"), contextlib.suppress(Timeout):
-                await within(min(timeout, SYNC_PATIENCE), self._until_synced, str)
-        await self._write("put", key, value, how, began_at)
+        await self._write("put", key, value, how)
 
     async def delete(self, key: Data, *, ack: int = 0, ack_zones: int = 0, timeout: float = 5,
                      version: int | None = None) -> bool:
         """Deletes a key, with options as for put(). Returns whether the key had a value."""
         try:
-            await self._write("delete", key, b"", write_options(ack, ack_zones, timeout, version), time.monotonic())
+            await self._write("delete", key, b"", write_options(ack, ack_zones, timeout, version))
         except Error as error:
             if error.code != "BRUIT_ENOENT":
                 raise
@@ -201,8 +194,9 @@ class Store(LocalStore):
         while type(self._doubt()) is Unsynced:
             await self._inbox.news()
 
-    async def _write(self, operation: str, key: Data, value: Data, how: Any, began_at: float) -> None:
+    async def _write(self, operation: str, key: Data, value: Data, how: Any) -> None:
         self._inbox.require_open()
+        began_at = time.monotonic()
         is_missing = operation == "delete" and not self._held_entries(key)
         if (how.mode == lib.BRUIT_KV_COMPARE or is_missing) and not self.synced:
             with self._inbox.before_engine("writes"):

@@ -128,19 +128,22 @@ static void pack_edit(struct br_blob *body, const struct br_http_request *reques
 }
 
 /*
- * Waits for the initial sync, which the command cannot do for us, and refuses what has a status of its own. Returns
- * false if the request has been answered or comes again.
+ * Waits for the initial sync and for earlier writes, which the command cannot do for us, and refuses what has a status
+ * of its own. Returns false if the request has been answered or comes again.
  */
 static bool admit_edit(struct br_http_request *request, const struct edit *edit)
 {
     char why[BR_WHY_MAX];
-    const struct bruit_engine *engine = request->agent->engine;
+    struct bruit_engine *engine = request->agent->engine;
     uint64_t version = br_kv_shown_version(engine, edit->key);
     bool misses_key = request->method == BR_HTTP_DELETE && version == 0 && !br_kv_is_deletable(engine, edit->key);
     bool is_plain = edit->ack == 0 && br_kv_default_ack(engine) == 0 && edit->owner == NULL;
     bool needs_sync = edit->has_version || misses_key || is_plain || edit->owner != NULL || edit->ttl != 0;
     if (needs_sync && !br_agent_is_synced(request->agent) &&
-        br_http_postpone(request, br_time_min(edit->timeout, BR_GATE_PATIENCE)))
+        br_http_postpone(request, is_plain ? edit->timeout : br_time_min(edit->timeout, BR_GATE_PATIENCE)))
+        return false;
+    bool must_wait = br_kv_would_wait(engine, misses_key ? edit->key : br_bytes_text(""), is_plain);
+    if (must_wait && br_http_retry_within(request, edit->timeout))
         return false;
     if (!br_agent_is_synced(request->agent) && (edit->has_version || misses_key))
         br_http_fail(request, 503, "Nothing was written: %s", br_gate_why_unsynced(request->agent, why));
@@ -148,7 +151,7 @@ static bool admit_edit(struct br_http_request *request, const struct edit *edit)
         br_http_fail(request, 503, "%s", why);
     else if (edit->has_version && version != edit->version)
         br_http_fail(request, 409, "Nothing was written, because the key has another version: read it again");
-    else if (misses_key && br_gate_why_missing(request->agent, BR_GATE_MAY_LACK_KEYS) == NULL)
+    else if (misses_key && !must_wait && br_gate_why_missing(request->agent, BR_GATE_MAY_LACK_KEYS) == NULL)
         br_http_fail(request, 404, "There is no such key");
     return request->status == 200;
 }
@@ -161,8 +164,6 @@ void br_api_serve_edit(struct br_http_request *request)
     struct edit edit;
     BR_ASSERT(request->method == BR_HTTP_PUT || request->method == BR_HTTP_DELETE);
     if (!read_edit(request, &edit))
-        return;
-    if (br_kv_has_many_open_writes(request->agent->engine) && br_http_retry_soon(request))
         return;
     /* The engine counts the time that a value has left from its last input. An idle agent would prolong the value. */
     br_agent_set_wall_time(request->agent, br_agent_now(request->agent));

@@ -376,7 +376,7 @@ static void settle_write(struct br_http_request *request, int error)
 {
     struct kv_write *write = request->context;
     struct bruit_kv_stat stat = {0};
-    if (error == 0 && (write->is_begun || write->has_more)) {
+    if (error == 0 && (write->is_begun || write->has_more || write->began_at == 0)) {
         error = bruit_kv_end_series(request->agent->engine, write->has_more ? BRUIT_NEVER : write->began_at,
                                     BR_CONSUL_DISK_TIMEOUT, &write->id, br_agent_now(request->agent));
         if (error == 0)
@@ -419,6 +419,9 @@ static bool read_write_params(struct br_http_request *request, uint64_t *flags)
         br_http_fail(request, 400, "Conflicting flags: cas, acquire and release exclude each other");
     else if (conditions > 0)
         br_consul_refuse(request, has_cas ? BR_LACKS_CAS : BR_LACKS_LOCKS);
+    else if (br_http_param(request, "ttl") != NULL || br_http_param(request, "owner") != NULL ||
+             br_http_param(request, "ack-zones") != NULL)
+        br_http_fail(request, 400, "This route has no ?ttl, ?owner or ?ack-zones: write to /v1/bruit/key/ instead");
     else if (text != NULL && !br_number_parse(text, flags))
         br_http_fail(request, 400, "Invalid value for ?flags: write a whole number below 2^64");
     else
@@ -484,10 +487,11 @@ static struct kv_write *admit_kv_write(struct br_http_request *request, bool is_
         explain_refused_change(request, BRUIT_ENOMEM);
         return NULL;
     }
-    *write = (struct kv_write){.ack = ack, .began_at = began_at};
-    write->may_miss = request->method == BR_HTTP_DELETE &&
-                      br_doubt_of_read(engine, BR_ANSWER_WHOLE, NULL) != BR_DOUBT_NONE &&
-                      (is_recursive || !br_kv_is_deletable(engine, br_bytes_string(request->rest)));
+    /* A delete skips the keys that an earlier attempt has deleted here, so it must wait for that attempt too. */
+    bool may_skip_keys = request->method == BR_HTTP_DELETE &&
+                         (is_recursive || !br_kv_is_deletable(engine, br_bytes_string(request->rest)));
+    *write = (struct kv_write){.ack = ack, .began_at = ack == 1 ? BRUIT_NEVER : may_skip_keys ? 0 : began_at};
+    write->may_miss = may_skip_keys && br_doubt_of_read(engine, BR_ANSWER_WHOLE, NULL) != BR_DOUBT_NONE;
     request->on_close = free_kv_write;
     if (is_recursive)
         log_recursive_delete(request);

@@ -36,8 +36,6 @@ struct kv_writes {
 
 struct writing_client {
     bruit_time waits_since; /* when its next write was first postponed; 0: it was not */
-    bruit_time series_began_at;
-    bool has_series; /* it has made writes that `kv-confirm` has not covered yet */
 };
 
 struct write_args {
@@ -127,7 +125,7 @@ static const char *explain_missing_zones(const struct bruit_engine *engine, uint
 
 /* The answer to a finished write. It reports a shortfall in the body, because the write has happened nevertheless. */
 static void write_result(struct br_blob *out, const struct bruit_engine *engine, const struct bruit_kv_done *done,
-                         uint64_t version, bool has_series)
+                         uint64_t version)
 {
     char why[BR_WHY_MAX];
     why[0] = 0;
@@ -151,11 +149,9 @@ static void write_result(struct br_blob *out, const struct bruit_engine *engine,
                        "it is not on this agent's disk (%s): it spreads from memory, as does all that is "
                        "written here until the disk works again",
                        done->error == BRUIT_EFULL ? "which is full" : "which failed");
-    br_pack_map(out, NULL, 4u + has_series + (done->full_member != 0) + (done->zones_wanted > 0));
+    br_pack_map(out, NULL, 4u + (done->full_member != 0) + (done->zones_wanted > 0));
     br_pack_string(out, "Error", why);
     br_pack_uint(out, "Held", done->held);
-    if (has_series)
-        br_pack_bool(out, "Series", true);
     br_pack_uint(out, "Version", version);
     br_pack_uint(out, "Wanted", done->wanted);
     if (done->zones_wanted > 0)
@@ -217,7 +213,7 @@ static void answer_or_await_write(struct br_request *request, uint32_t awaited)
     struct kv_writes *kv = request->state;
     if (awaited == 0) {
         struct bruit_kv_done done = {.wanted = 1, .held = 1, .full_member = kv->full_member};
-        write_result(request->out, engine, &done, br_kv_shown_version(engine, args->key), args->is_in_series);
+        write_result(request->out, engine, &done, br_kv_shown_version(engine, args->key));
         return;
     }
     struct br_call *call = br_call_open(request, calls_of_write(request), BR_CALL_CONCURRENT, awaited);
@@ -276,14 +272,6 @@ static const char *gate_write(struct br_request *request, bool is_delete)
     const char *doubt = compares && misses_key ? br_gate_why_missing(request->agent, BR_GATE_MAY_LACK_KEYS) : NULL;
     if (doubt != NULL)
         return br_request_error(request, "nothing was written, because %s", doubt);
-    /* An older value that this agent has not received would show again when an ephemeral or expiring one ends. So that
-     * write waits for the initial sync. After its patience it goes ahead, or a partition would block it for good. A
-     * plain write waits in the module. */
-    bool is_plain =
-        args->how.ack == 0 && br_kv_default_ack(request->agent->engine) == 0 && args->how.lifetime != BRUIT_KV_OWNED;
-    if (!is_plain && args->how.lifetime != BRUIT_KV_PERMANENT && args->how.mode == BRUIT_KV_REPLACE &&
-        br_gate_command(request, BR_GATE_PATIENCE) != NULL && request->is_postponed)
-        return BR_GATE_UNSYNCED;
     return NULL;
 }
 
@@ -303,7 +291,7 @@ static int change_store(struct br_request *request, bool is_delete, uint32_t *id
 }
 
 /* Writes the value and its flags. If a disk or other members must confirm them, finish_write() answers later. */
-static const char *apply_write(struct br_request *request, struct writing_client *client, bool is_delete,
+static const char *apply_write(struct br_request *request, const struct writing_client *client, bool is_delete,
                                bool has_flags)
 {
     struct bruit_engine *engine = request->agent->engine;
@@ -324,8 +312,6 @@ static const char *apply_write(struct br_request *request, struct writing_client
     }
     if (error != 0)
         return explain_refused_write(request, is_delete, error);
-    if (args->is_in_series && !client->has_series)
-        *client = (struct writing_client){.series_began_at = now, .has_series = true};
     if (is_delete)
         count_delete(request);
     if (!has_flags || args->how.mode == BRUIT_KV_SEEN) /* otherwise the new record replaces them */
@@ -377,26 +363,19 @@ static const char *execute_kv_write(struct br_request *request)
     return refusal;
 }
 
+/* A series that runs again skips what its first run has changed. So we wait for all plain writes so far. */
 static const char *execute_kv_confirm(struct br_request *request)
 {
     const struct write_args *args = request->args;
-    struct writing_client *client = br_client_feature_state(request->client, request->group, sizeof *client);
     uint32_t id;
-    if (client == NULL)
-        return br_agent_strerror(BRUIT_ENOMEM);
-    if (!client->has_series) {
-        answer_or_await_write(request, 0);
-        return NULL;
-    }
     if (await_write_room(request, false) != NULL)
         return WRITES_UNDER_WAY;
-    int error = bruit_kv_end_series(request->agent->engine, client->series_began_at, args->how.ack_timeout, &id,
-                                    br_agent_now(request->agent));
+    int error =
+        bruit_kv_end_series(request->agent->engine, 0, args->how.ack_timeout, &id, br_agent_now(request->agent));
     if (error == BRUIT_EFULL)
         (void)postpone_write(request);
     if (error != 0)
         return error == BRUIT_EFULL ? WRITES_UNDER_WAY : br_agent_strerror(error);
-    client->has_series = false;
     answer_or_await_write(request, id);
     return NULL;
 }
@@ -435,8 +414,7 @@ static void finish_write(struct bruit_engine *engine, struct kv_writes *kv, cons
         bruit_kv_forget(engine, open_id);
     if (call == NULL)
         return;
-    const struct writing_client *client = br_client_feature_state(call->client, call->group, sizeof *client);
-    write_result(&body, engine, done, call->value, client->has_series); /* the write has made that state */
+    write_result(&body, engine, done, call->value);
     br_call_finish(call, NULL, &body);
 }
 

@@ -137,6 +137,7 @@ static void reset_request(struct br_http_connection *connection)
     br_http_answer_release(connection->answer);
     connection->answer = NULL;
     connection->was_postponed = connection->is_stream = false;
+    connection->retries_since = 0;
     connection->http->held -= connection->held;
     connection->held = connection->discarded = connection->backlog_sent = connection->static_body.size = 0;
     connection->request = (struct br_http_request){.agent = connection->http->options.agent,

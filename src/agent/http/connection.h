@@ -96,6 +96,7 @@ struct br_http_connection {
     br_http_fn *on_timeout;
     bool (*step)(struct br_http_request *request);
     bool was_postponed;
+    bruit_time retries_since; /* of br_http_retry_within(); 0: none yet */
     struct br_blob headers; /* of the answer: names and values as C strings */
     struct bruit_bytes static_body;
     bool is_stream;

@@ -181,6 +181,9 @@ bool br_http_postpone(struct br_http_request *request, bruit_time timeout);
 /* The same for a wait of a few milliseconds, which the handler may repeat. Returns false for a request of local.h. */
 bool br_http_retry_soon(struct br_http_request *request);
 
+/* Also returns false once `patience` has passed since the request's first call. */
+bool br_http_retry_within(struct br_http_request *request, bruit_time patience);
+
 /*
  * At the end of a handler of GET: calls `step`, which appends a small part of the answer, until that returns true. The
  * loop runs every few milliseconds, so `step` must keep its place by a name or number, and not by a pointer.

@@ -53,6 +53,15 @@ bool br_http_retry_soon(struct br_http_request *request)
     return true;
 }
 
+bool br_http_retry_within(struct br_http_request *request, bruit_time patience)
+{
+    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
+    bruit_time now = uv_hrtime();
+    if (connection->retries_since == 0)
+        connection->retries_since = now;
+    return now - connection->retries_since < patience && br_http_retry_soon(request);
+}
+
 void br_http_resume_postponed(struct br_http *http)
 {
     while (!br_list_is_empty(&http->postponed))

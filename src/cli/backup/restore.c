@@ -219,7 +219,7 @@ static int refuse_empty_backup(struct restoring *r)
         return 0;
     return br_why(r->source.why, BRUIT_EINVAL,
                   "the backup has no keys, so its restore would only delete keys (%" PRIu64
-                  "): restore another file, or delete them with \"kv delete -recurse\"",
+                  "): restore another file, or delete them with \"bruit consul kv delete -recurse /\"",
                   r->planned[CHANGE_DELETE]);
 }
 
@@ -252,6 +252,8 @@ static int plan_and_restore(struct restoring *r)
         error = br_restore_walk(r, WALK_WRITE);
     if (error == 0)
         error = check_after_writing(r);
+    if (error == 0 && (error = br_backup_confirm(&r->writer)) != 0)
+        (void)br_backup_source_blame(&r->source, &r->writer.session, error);
     if (error != 0)
         return br_cli_error(r->cli, "The restore is unfinished: %s. Mend that, and run it again", r->source.why);
     r->written -= r->writer.overtaken;

@@ -102,7 +102,6 @@ static int read_answer(struct br_backup_writer *writer)
     if (refusal.size == 0 && (error = br_session_read_reply(session, &reply)) == 0) {
         if (br_reply_type(reply, "Entries") == BR_MP_INVALID) /* else a flagged value was read back */
             refusal = br_cli_ack_shortfall(reply, writer->ack);
-        writer->has_series |= br_reply_bool(reply, "Series");
         struct bruit_bytes warning = br_reply_text(reply, "Warning");
         if (warning.size > 0)
             (void)snprintf(writer->warning, sizeof writer->warning, "%.*s", BR_PRINT_BYTES(warning));
@@ -123,7 +122,7 @@ static int exchange_batch(struct br_backup_writer *writer)
     return error;
 }
 
-static int write_batch(struct br_backup_writer *writer)
+int br_backup_flush(struct br_backup_writer *writer)
 {
     struct bruit_bytes nothing = br_bytes_text("");
     int error = exchange_batch(writer);
@@ -140,20 +139,17 @@ static int write_batch(struct br_backup_writer *writer)
     return error != 0 ? error : exchange_batch(writer);
 }
 
-int br_backup_flush(struct br_backup_writer *writer)
+int br_backup_confirm(struct br_backup_writer *writer)
 {
-    int error = write_batch(writer);
+    BR_ASSERT(writer->count == 0);
     writer->session.deadline = br_clock_now() + BR_BACKUP_PATIENCE;
-    if (error == 0)
-        error = br_cli_ack_end_series(&writer->session, writer->has_series, WRITE_TIMEOUT);
-    writer->has_series = false;
-    return error;
+    return br_cli_ack_end_series(&writer->session, writer->ack, WRITE_TIMEOUT);
 }
 
 static int flush_if_full(struct br_backup_writer *writer)
 {
     bool is_full = writer->count >= BR_BACKUP_BATCH_MAX || writer->requests.size >= BATCH_SIZE_MAX;
-    return is_full ? write_batch(writer) : 0;
+    return is_full ? br_backup_flush(writer) : 0;
 }
 
 int br_backup_put(struct br_backup_writer *writer, const struct br_backup_record *record, bruit_time ttl,

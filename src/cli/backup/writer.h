@@ -16,7 +16,6 @@ struct br_backup_writer {
     struct br_session session;
     struct br_cli_ack ack;   /* who must hold each write */
     bool only_adds;          /* a put without `seen` has no effect if its key exists by then */
-    bool has_series;         /* the agent confirms the second copies of our writes at the end */
     uint64_t overtaken;      /* such puts */
     struct br_blob requests; /* not sent yet */
     size_t count;            /* of these */
@@ -45,5 +44,7 @@ int br_backup_delete(struct br_backup_writer *writer, struct bruit_bytes key, co
 
 /* Waits until the agent has confirmed all writes. */
 int br_backup_flush(struct br_backup_writer *writer);
+/* After the last flush: waits for the second member. The session may be closed afterwards. */
+int br_backup_confirm(struct br_backup_writer *writer);
 
 #endif

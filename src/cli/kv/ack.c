@@ -17,17 +17,17 @@ void br_cli_ack_pack(struct br_blob *out, struct br_cli_ack ack, bool is_in_seri
     br_pack_bool(out, "Series", is_in_series && ack.members == BR_CLI_NO_ACK);
 }
 
-int br_cli_ack_end_series(struct br_session *session, bool is_open, bruit_time timeout)
+int br_cli_ack_end_series(struct br_session *session, struct br_cli_ack ack, bruit_time timeout)
 {
     struct br_blob body = BR_BLOB_EMPTY;
     struct br_reply reply;
-    if (!is_open)
+    if (ack.members != BR_CLI_NO_ACK)
         return 0;
     br_pack_map(&body, NULL, 1);
     br_pack_uint(&body, "Timeout", timeout);
     int error = br_session_request(session, "kv-confirm", &body, &reply);
-    if (error != 0)
-        return error;
+    if (error != 0) /* an agent of 0.7 has answered each write in its own way */
+        return br_session_refusal(session, error) == BR_RPC_UNSUPPORTED ? 0 : error;
     struct bruit_bytes shortfall = br_reply_text(reply, "Error");
     return shortfall.size == 0 ? 0 : br_why(session->why, BRUIT_EREMOTE, "%.*s", BR_PRINT_BYTES(shortfall));
 }

@@ -37,10 +37,10 @@ int br_cli_ack_check_zones(struct br_cli *cli, struct br_cli_ack ack);
 void br_cli_ack_pack(struct br_blob *out, struct br_cli_ack ack, bool is_in_series);
 
 /*
- * Waits until a second member holds the writes of this session. `is_open` says that the agent has answered one of them
- * as part of a series, which an agent before 0.8 does not. Returns 0, or an error with a sentence in `session->why`.
+ * Without -ack, waits until a second member holds the agent's plain writes. Call it also if there was nothing to write,
+ * and as the session's last request. Returns 0, or an error with a sentence in `session->why`.
  */
-int br_cli_ack_end_series(struct br_session *session, bool is_open, bruit_time timeout);
+int br_cli_ack_end_series(struct br_session *session, struct br_cli_ack ack, bruit_time timeout);
 
 /* Why the answer to a write does not confirm `ack`; empty if it does. The text lives as long as the reply. */
 struct bruit_bytes br_cli_ack_shortfall(struct br_reply reply, struct br_cli_ack ack);

@@ -20,7 +20,6 @@ struct deletion {
     struct br_blob last_key;
     uint64_t count;
     bool is_done;
-    bool has_series; /* deletes that the agent confirms at the end */
 };
 
 static void pack_delete(struct deletion *d, struct br_blob *out, struct bruit_bytes key)
@@ -45,7 +44,6 @@ static int count_answers(struct deletion *d, size_t awaited)
         int error = br_session_read_header(d->session, &seq, &refusal);
         if (error == 0 && refusal.size == 0 && (error = br_session_read_reply(d->session, &reply)) == 0) {
             refusal = br_cli_ack_shortfall(reply, d->ack); /* the key is deleted, but that is not confirmed */
-            d->has_series |= br_reply_bool(reply, "Series");
             d->count++;
         }
         if (error != 0)
@@ -107,7 +105,7 @@ int br_cli_delete_prefix(struct br_cli *cli, struct bruit_bytes prefix, struct b
     br_blob_release(&d.last_key);
     cli->session.deadline = br_time_add(br_clock_now(), patience);
     if (error == 0)
-        error = br_cli_ack_end_series(&cli->session, d.has_series, d.timeout);
+        error = br_cli_ack_end_series(&cli->session, ack, d.timeout);
     if (error != 0)
         return br_cli_error(cli, "Error deleting keys, after %" PRIu64 " of them: %s", d.count, cli->session.why);
     br_blob_printf(&cli->text, "Deleted %" PRIu64 " key%s with the prefix ", d.count, d.count == 1 ? "" : "s");

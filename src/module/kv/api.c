@@ -393,6 +393,8 @@ static int write_local(struct bruit_engine *engine, struct bruit_bytes key, stru
         status = br_kv_safe_await_sync(kv, how, is_ephemeral);
     if (status == 0)
         status = compare_version(kv, key, how, is_delete);
+    if (status == BRUIT_ENOENT && how->policy == BRUIT_KV_SAFE)
+        return br_kv_safe_miss_key(kv, key, how);
     if (status == 0 && how->policy != BRUIT_KV_AT_ONCE)
         status = br_kv_safe_admit(kv, how, is_ephemeral, &awaited);
     if (status == 0)

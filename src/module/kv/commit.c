@@ -108,14 +108,15 @@ static int commit_put(struct br_kv *kv, const struct br_kv_put *put, struct br_k
     }
     BR_ASSERT(write.dot.counter == kv->store.counter);
     br_kv_item_fill(item, &write);
+    struct br_kv_wait wait = {.kind = BR_KV_WAIT_WRITE,
+                              .item = item,
+                              .dot = write.dot,
+                              .request = waiter.request,
+                              .is_delete = put->is_delete,
+                              .hash = put->is_delete ? br_kv_hash(write.key) : 0};
     if (waiter.copy_time != 0)
-        br_kv_copies_add(kv, write.dot, item, waiter.awaits_copy ? waiter.request : 0, waiter.copy_time);
-    br_kv_wait(kv, &(struct br_kv_wait){.kind = BR_KV_WAIT_WRITE,
-                                        .item = item,
-                                        .dot = write.dot,
-                                        .request = waiter.request,
-                                        .is_delete = put->is_delete,
-                                        .hash = put->is_delete ? br_kv_hash(write.key) : 0});
+        br_kv_copies_add(kv, &wait, waiter.awaits_copy ? waiter.request : 0, waiter.copy_time);
+    br_kv_wait(kv, &wait);
     return 0;
 }
 

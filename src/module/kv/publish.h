@@ -120,13 +120,17 @@ bool br_kv_count_load(struct br_kv *kv, struct bruit_bytes item);
 /* The `ack` with which a copy goes to a peer that takes no batches. The numbers of requests are higher. */
 #define BR_KV_COPY_ACK 1
 
+struct br_kv_wait;
+struct br_kv_context;
+
 struct br_kv_copies {
     struct br_kv_copy *items; /* owned; in the order of the writes */
     uint32_t count, capacity;
     size_t bytes;      /* of their encoded writes */
     bool is_under_way; /* the holder has yet to confirm some of them */
     bruit_time due_at;
-    bruit_time lost_at; /* when the newest write of a series was made that no peer has confirmed in time; 0: none */
+    struct br_kv_dot lost; /* the newest write whose copy is lost, */
+    bruit_time lost_at;    /* and when it was made; 0: there is none */
 
     bruit_node holder; /* the peer that gets all copies, or 0 */
     bruit_time chosen_at;
@@ -145,11 +149,14 @@ void br_kv_copies_verify(const struct br_kv *kv);
 bool br_kv_copies_are_behind(const struct br_kv *kv);
 /* Makes room for one call of the next two functions. Returns 0, BRUIT_EFULL or BRUIT_ENOMEM. */
 int br_kv_copies_reserve(struct br_kv *kv);
-/* Adds our newest write, and holds `item`. `request` ends with the confirmation; 0: the write is one of a series. */
-void br_kv_copies_add(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item, uint32_t request,
-                      bruit_time timeout);
-/* `request` ends when all our writes so far are durable, and those of a series since that time are confirmed. */
+/* Adds our newest write, and holds its item. `request` ends with the confirmation; 0: the write is one of a series. */
+void br_kv_copies_add(struct br_kv *kv, const struct br_kv_wait *write, uint32_t request, bruit_time timeout);
+/* `request` ends when all our writes so far are durable, and the plain ones since that time are confirmed. */
 void br_kv_copies_add_end(struct br_kv *kv, bruit_time since, uint32_t request, bruit_time timeout);
+/* May a plain delete of this key be on no second member yet? */
+bool br_kv_copies_may_lack_delete(struct br_kv *kv, struct bruit_bytes key);
+/* As br_kv_flush_on_context(). */
+void br_kv_copies_on_context(struct br_kv *kv, const struct br_kv_context *theirs);
 /* Our disk has answered, or a member has come or gone. */
 void br_kv_copies_review(struct br_kv *kv);
 

@@ -436,14 +436,13 @@ void br_kv_request_durable(struct br_kv *kv, uint32_t number, struct br_kv_dot d
     ask_holders(kv, r);
 }
 
-void br_kv_request_copied(struct br_kv *kv, uint32_t number, bool has_peer, int error)
+void br_kv_request_copied(struct br_kv *kv, uint32_t number, bool has_peer)
 {
     struct br_kv_request *r = find_request(kv, number);
     if (r == NULL || r->state != COPYING)
         return;
-    if (error == 0)
-        r->wanted = r->held = has_peer ? 2 : 1;
-    report_result(kv, r, error);
+    r->wanted = r->held = has_peer ? 2 : 1;
+    report_result(kv, r, 0);
 }
 
 void br_kv_request_acked(struct br_kv *kv, uint64_t ack, struct br_kv_dot dot, bruit_node node, uint8_t status)

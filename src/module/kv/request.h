@@ -43,7 +43,7 @@ void br_kv_requests_verify(const struct br_kv *kv);
 uint32_t br_kv_request_new(struct br_kv *kv, uint32_t wanted, uint32_t zones_wanted, bruit_time timeout);
 /* The same for a request that br_kv_request_copied() ends, after br_kv_request_durable(). */
 uint32_t br_kv_request_new_for_copy(struct br_kv *kv, bruit_time timeout);
-void br_kv_request_copied(struct br_kv *kv, uint32_t number, bool has_peer, int error);
+void br_kv_request_copied(struct br_kv *kv, uint32_t number, bool has_peer);
 /* Ends a request without an event. */
 void br_kv_request_drop(struct br_kv *kv, uint32_t number);
 /* The result of our disk. The request holds `item` while it asks others. */
@@ -56,7 +56,7 @@ void br_kv_request_acked(struct br_kv *kv, uint64_t ack, struct br_kv_dot dot, b
 /* The writers that have been told BRUIT_KV_AGAIN, and have not had BRUIT_EVENT_KV_AGAIN since. */
 struct br_kv_writers {
     bruit_time wake_at; /* the first of them gives up then; BRUIT_NEVER: there are none */
-    bool awaits_sync, awaits_room;
+    bool awaits_sync, awaits_room, awaits_room_for_copy;
 };
 
 /* The rows of K39, of which the first that fits decides. */
@@ -70,6 +70,10 @@ enum br_kv_safe_standing {
 enum br_kv_safe_standing br_kv_safe_standing(const struct br_kv *kv);
 /* Would a plain write fail if all other live stores had gone? Never with options.ack 1. */
 bool br_kv_safe_fails_alone(const struct br_kv *kv);
+/* Is this a program without a disk that has joined others? It counts on them to keep its writes. */
+bool br_kv_safe_is_guest(const struct br_kv *kv);
+/* The result of a delete with BRUIT_KV_SAFE that finds no value: BRUIT_ENOENT, BRUIT_KV_AGAIN or BRUIT_ETIMEOUT. */
+int br_kv_safe_miss_key(struct br_kv *kv, struct bruit_bytes key, const struct bruit_kv_write *how);
 
 /* What a write waits for once it is made. */
 struct br_kv_awaited {

@@ -436,6 +436,45 @@ static void test_a_series_fails_for_its_own_unconfirmed_write(void **state)
     assert_int_equal(end_series(w->now).error, 0);
 }
 
+static int delete_key(const char *key, const struct bruit_kv_write *how)
+{
+    return bruit_kv_delete(writer(), bruit_text(key), how, &request, w->now);
+}
+
+static void test_a_repeated_delete_finds_no_key_only_when_a_peer_holds_the_first(void **state)
+{
+    (void)state;
+    w = kv_cluster(1, 2);
+    kv_put(w, 0, "k", "v");
+    world_run(w, S);
+    world_pause(w, 1);
+    assert_int_equal(delete_key("k", SAFE(.ack_timeout = 100 * MS)), 0);
+    assert_int_equal(delete_key("k", PLAIN), BRUIT_KV_AGAIN);
+    assert_int_equal(delete_key("other", PLAIN), BRUIT_ENOENT);
+    world_run(w, 700 * MS); /* the first has timed out */
+    assert_int_equal(delete_key("k", SAFE(.waited = BRUIT_NEVER)), BRUIT_ETIMEOUT);
+    assert_int_equal(delete_key("k", SAFE(.ack = 1)), BRUIT_ENOENT);
+    assert_int_equal(end_series(0).error, BRUIT_ETIMEOUT);
+    world_resume(w, 1);
+    for (bruit_time end = w->now + 4 * S; delete_key("k", PLAIN) == BRUIT_KV_AGAIN && w->now < end;)
+        await_wake(S);
+    assert_int_equal(delete_key("k", PLAIN), BRUIT_ENOENT);
+    assert_false(kv_has(w, 1, "k", "v"));
+    assert_int_equal(end_series(0).error, 0);
+}
+
+static void test_writes_that_need_no_copy_do_not_wait_for_those_of_others(void **state)
+{
+    struct bruit_kv_write how = {.struct_size = sizeof how, .policy = BRUIT_KV_SAFE_IN_SERIES};
+    (void)state;
+    w = kv_cluster(1, 2);
+    for (uint32_t i = 0; put(name_of_key(i), &how) == 0;)
+        i++;
+    assert_int_equal(put("plain", PLAIN), BRUIT_KV_AGAIN);
+    assert_int_equal(put("at once", SAFE(.ack = 1)), 0);
+    assert_int_equal(put("owned", SAFE(.lifetime = BRUIT_KV_OWNED)), 0);
+}
+
 static void test_the_end_of_a_series_waits_for_our_disk(void **state)
 {
     struct bruit_kv_write how = {.struct_size = sizeof how, .policy = BRUIT_KV_SAFE_IN_SERIES};
@@ -471,6 +510,8 @@ int main(void)
         TEST(test_a_full_peer_confirms_only_what_it_takes),
         TEST(test_the_end_of_a_series_waits_for_all_its_writes),
         TEST(test_a_series_fails_for_its_own_unconfirmed_write),
+        TEST(test_a_repeated_delete_finds_no_key_only_when_a_peer_holds_the_first),
+        TEST(test_writes_that_need_no_copy_do_not_wait_for_those_of_others),
         TEST(test_the_end_of_a_series_waits_for_our_disk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

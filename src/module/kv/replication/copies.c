@@ -9,6 +9,10 @@
  * The writes of a series, such as an import, have no request that waits. They travel in larger batches, and an entry
  * without a write marks the end of the series.
  *
+ * A copy that times out is *lost*: its writer has got an error, and the write goes on spreading. A writer that tries
+ * again may find nothing left to change. It must not hear of success until a comparison shows that a peer has
+ * the write.
+ *
  *     copies   u8 is_gossiped, writes with keys     of one actor, by ascending counter
  *     held     actor, (first last)...               the runs of counters that the peer has merged
  *
@@ -51,6 +55,7 @@
 struct br_kv_copy {
     struct br_buf *item;  /* held; NULL: the end of a series */
     struct br_kv_dot dot; /* of the write */
+    uint64_t deleted;     /* of a delete: the hash of its key; else 0 */
     uint64_t token;       /* of an end: the operation of our disk that it waits for */
     bruit_time added_at;  /* of an end: when its series began */
     bruit_time until;
@@ -106,16 +111,20 @@ int br_kv_copies_reserve(struct br_kv *kv)
     return 0;
 }
 
-void br_kv_copies_add(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item, uint32_t request, bruit_time timeout)
+void br_kv_copies_add(struct br_kv *kv, const struct br_kv_wait *write, uint32_t request, bruit_time timeout)
 {
     struct br_kv_copies *c = &kv->copies;
     bruit_time now = br_kv_now(kv);
     BR_ASSERT(c->count < c->capacity);
     if (c->count == 0 && br_time_since(c->chosen_at, now) >= COPY_HOLDER_KEPT)
         c->holder = 0;
-    c->items[c->count++] = (struct br_kv_copy){
-        .item = br_buf_hold(item), .dot = dot, .added_at = now, .until = br_time_add(now, timeout), .request = request};
-    c->bytes += br_kv_item_bytes(item).size;
+    c->items[c->count++] = (struct br_kv_copy){.item = br_buf_hold(write->item),
+                                               .dot = write->dot,
+                                               .deleted = write->hash,
+                                               .added_at = now,
+                                               .until = br_time_add(now, timeout),
+                                               .request = request};
+    c->bytes += br_kv_item_bytes(write->item).size;
     if (c->count % COPY_GATHERED == 0 || br_kv_copies_are_behind(kv))
         plan_copies(kv, 0);
     else
@@ -140,7 +149,37 @@ void br_kv_copies_review(struct br_kv *kv)
 
 /* ------------------------------------------------------------------ ending */
 
-/* `newest_open` is when the last unconfirmed write of a series before this end was made; 0: there is none. */
+void br_kv_copies_on_context(struct br_kv *kv, const struct br_kv_context *theirs)
+{
+    struct br_kv_copies *c = &kv->copies;
+    bool was_in_ours = c->lost.actor != kv->store.actor || c->lost.counter <= kv->handover.asked_counter;
+    if (c->lost_at == 0 ||
+        !(theirs == NULL ? was_in_ours : br_kv_context_base(theirs, c->lost.actor) >= c->lost.counter))
+        return;
+    c->lost_at = 0;
+    br_kv_copies_review(kv);
+}
+
+/* Has a write since that time lost its copy? If so, we plan the comparison that can tell whether a peer has it now. */
+static bool seek_lost_copies(struct br_kv *kv, bruit_time since)
+{
+    if (kv->copies.lost_at < since || br_kv_safe_standing(kv) == BR_KV_SAFE_ALONE)
+        return false;
+    br_kv_sync_soon(kv, 0, COPY_ROUND_MIN);
+    return true;
+}
+
+bool br_kv_copies_may_lack_delete(struct br_kv *kv, struct bruit_bytes key)
+{
+    const struct br_kv_copies *c = &kv->copies;
+    uint64_t hash = br_kv_hash(key);
+    for (uint32_t i = 0; i < c->count; i++)
+        if (c->items[i].deleted == hash && is_open_copy(&c->items[i]))
+            return true;
+    return seek_lost_copies(kv, 1);
+}
+
+/* `newest_open` is when the last unconfirmed write before this end was made; 0: there is none. */
 static void review_series_end(struct br_kv *kv, struct br_kv_copy *end, bruit_time newest_open)
 {
     bruit_time since = br_time_max(end->added_at, 1);
@@ -148,10 +187,9 @@ static void review_series_end(struct br_kv *kv, struct br_kv_copy *end, bruit_ti
     if (kv->disk.state == BR_KV_DISK_WORKING && kv->disk.stored < end->token)
         return;
     br_kv_request_durable(kv, end->request, end->dot, NULL, is_failed ? BRUIT_EIO : 0);
-    end->is_over = is_failed || kv->copies.lost_at >= since || newest_open < since;
+    end->is_over = is_failed || (newest_open < since && !seek_lost_copies(kv, since));
     if (end->is_over)
-        br_kv_request_copied(kv, end->request, br_kv_next_peer(kv, 0) != 0,
-                             kv->copies.lost_at >= since ? BRUIT_ETIMEOUT : 0);
+        br_kv_request_copied(kv, end->request, br_kv_next_peer(kv, 0) != 0);
 }
 
 /*
@@ -168,13 +206,16 @@ static void remove_ended_copies(struct br_kv *kv)
         if (copy->item == NULL) {
             review_series_end(kv, copy, newest_open);
         } else if (is_last_store && !copy->is_over && br_kv_is_exposed(kv, copy->dot)) {
-            br_kv_request_copied(kv, copy->request, false, 0);
+            br_kv_request_copied(kv, copy->request, false);
             copy->is_over = true;
         }
         bool is_late = copy->until <= br_kv_now(kv); /* its request has a timer of its own */
-        if (is_open_copy(copy) && copy->request == 0) {
-            bruit_time *newest = is_late ? &c->lost_at : &newest_open;
-            *newest = br_time_max(*newest, br_time_max(copy->added_at, 1));
+        bruit_time made_at = br_time_max(copy->added_at, 1);
+        if (is_open_copy(copy) && !is_late) {
+            newest_open = made_at;
+        } else if (is_open_copy(copy) && made_at >= c->lost_at) {
+            c->lost_at = made_at;
+            c->lost = copy->dot;
         }
         if (!copy->is_over && !is_late) {
             c->items[kept++] = *copy;
@@ -230,7 +271,7 @@ static uint32_t confirm_copies(struct br_kv *kv, bruit_node from, uint32_t place
             restart_copy_rounds(kv);
         }
         br_kv_flush_on_ack(kv, copy->dot);
-        br_kv_request_copied(kv, copy->request, true, 0);
+        br_kv_request_copied(kv, copy->request, true);
         plan_copies(kv, 0);
     }
     return place;

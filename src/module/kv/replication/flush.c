@@ -83,6 +83,7 @@ static bool doubts_receipts(const struct br_kv *kv)
 void br_kv_flush_on_context(struct br_kv *kv, const struct br_kv_context *theirs)
 {
     struct br_kv_flush *h = &kv->handover;
+    br_kv_copies_on_context(kv, theirs);
     if (doubts_receipts(kv) || (theirs != NULL && h->has_many_actors))
         return;
     uint64_t held = theirs != NULL ? br_kv_context_base(theirs, h->written.actor) : h->asked_counter;

@@ -12,7 +12,7 @@
 
 #include <bruit/status.h>
 
-/* A write with `ack` waits at most so long for the initial sync, and at most half of its timeout. */
+/* A write that is not plain waits at most so long for the initial sync, and at most half of its timeout. */
 #define SAFE_SYNC_PATIENCE (3 * BRUIT_SECOND)
 /* A write that has used up its timeout before it was made still gets so long for its confirmation. */
 #define SAFE_TIME_LEFT_MIN (500 * BRUIT_MILLISECOND)
@@ -28,8 +28,7 @@ static bool has_other_store(const struct br_kv *kv)
     return bruit_host_is_peer(kv->host, kv->copies.holder) || br_kv_next_peer(kv, 0) != 0;
 }
 
-/* A program without a disk that has joined others counts on them to keep its writes. */
-static bool is_guest_store(const struct br_kv *kv)
+bool br_kv_safe_is_guest(const struct br_kv *kv)
 {
     return kv->options.is_in_program != 0 && kv->disk.state == BR_KV_DISK_NONE && br_host_is_no_seed(kv->host);
 }
@@ -42,7 +41,7 @@ static enum br_kv_safe_standing standing_with(const struct br_kv *kv, bool has_p
         return BR_KV_SAFE_WITH_PEER;
     if (bruit_is_cut_off(bruit_host_engine(kv->host)))
         return BR_KV_SAFE_CUT_OFF;
-    return is_guest_store(kv) ? BR_KV_SAFE_GUEST : BR_KV_SAFE_ALONE;
+    return br_kv_safe_is_guest(kv) ? BR_KV_SAFE_GUEST : BR_KV_SAFE_ALONE;
 }
 
 enum br_kv_safe_standing br_kv_safe_standing(const struct br_kv *kv)
@@ -92,25 +91,40 @@ int br_kv_safe_await_sync(struct br_kv *kv, const struct bruit_kv_write *how, bo
     bruit_time timeout = safe_timeout(kv, how->ack_timeout);
     if (is_plain_write(kv, how, is_ephemeral))
         return let_writer_wait(kv, how, timeout, &kv->writers.awaits_sync) ? BRUIT_KV_AGAIN : BRUIT_EBUSY;
-    bruit_time patience = how->ack > 1 && how->ack_timeout != 1 ? br_time_min(timeout / 2, SAFE_SYNC_PATIENCE) : 0;
+    /* The cluster's value would show again when an ephemeral or expiring one ends that has not replaced it. */
+    bool needs_sync = how->ack > 1 || (how->lifetime != BRUIT_KV_PERMANENT && how->mode == BRUIT_KV_REPLACE);
+    bruit_time patience = needs_sync && how->ack_timeout != 1 ? br_time_min(timeout / 2, SAFE_SYNC_PATIENCE) : 0;
     return let_writer_wait(kv, how, patience, &kv->writers.awaits_sync) ? BRUIT_KV_AGAIN : 0;
 }
 
-static bool has_many_open_writes(const struct br_kv *kv)
+/* A client that repeats a delete after a timeout finds no value, and would take that to mean that the key is gone. */
+int br_kv_safe_miss_key(struct br_kv *kv, struct bruit_bytes key, const struct bruit_kv_write *how)
+{
+    bruit_time timeout = safe_timeout(kv, how->ack_timeout);
+    if (!is_plain_write(kv, how, false) || !br_kv_copies_may_lack_delete(kv, key))
+        return BRUIT_ENOENT;
+    if (how->waited >= timeout)
+        return BRUIT_ETIMEOUT;
+    bruit_time pause = br_time_min(timeout - how->waited, SAFE_WAKE_AGAIN);
+    kv->writers.wake_at = br_time_min(kv->writers.wake_at, br_time_add(br_kv_now(kv), pause));
+    return BRUIT_KV_AGAIN;
+}
+
+static bool lacks_room_for_write(const struct br_kv *kv, bool needs_copy)
 {
     const struct br_kv_requests *requests = &kv->requests;
-    return requests->count - requests->copy_count >= BRUIT_KV_REQUESTS_MAX - SAFE_SPARE_REQUESTS ||
-           requests->copy_count >= BR_KV_COPY_REQUESTS_MAX - SAFE_SPARE_REQUESTS || br_kv_copies_are_behind(kv);
+    if (requests->count - requests->copy_count >= BRUIT_KV_REQUESTS_MAX - SAFE_SPARE_REQUESTS ||
+        br_kv_disk_is_busy(&kv->disk))
+        return true;
+    return needs_copy &&
+           (requests->copy_count >= BR_KV_COPY_REQUESTS_MAX - SAFE_SPARE_REQUESTS || br_kv_copies_are_behind(kv));
 }
 
-bool br_kv_has_many_open_writes(const struct bruit_engine *engine)
+bool br_kv_would_wait(struct bruit_engine *engine, struct bruit_bytes missing_key, bool is_plain)
 {
-    return has_many_open_writes(br_kv_of(engine));
-}
-
-static bool lacks_room_for_writers(const struct br_kv *kv)
-{
-    return has_many_open_writes(kv) || br_kv_disk_is_busy(&kv->disk);
+    struct br_kv *kv = br_kv_of(engine);
+    return missing_key.size > 0 ? is_plain && br_kv_copies_may_lack_delete(kv, missing_key)
+                                : lacks_room_for_write(kv, is_plain);
 }
 
 int br_kv_safe_admit(struct br_kv *kv, const struct bruit_kv_write *how, bool is_ephemeral, struct br_kv_awaited *out)
@@ -123,7 +137,8 @@ int br_kv_safe_admit(struct br_kv *kv, const struct bruit_kv_write *how, bool is
     if (standing == BR_KV_SAFE_CUT_OFF || standing == BR_KV_SAFE_GUEST)
         return BRUIT_EUNREACHABLE;
     /* A writer whose time is up may use the spare room. If that is taken too, the write fails as the engine's does. */
-    if (lacks_room_for_writers(kv) && let_writer_wait(kv, how, timeout, &kv->writers.awaits_room))
+    if (lacks_room_for_write(kv, is_plain) &&
+        let_writer_wait(kv, how, timeout, is_plain ? &kv->writers.awaits_room_for_copy : &kv->writers.awaits_room))
         return BRUIT_KV_AGAIN;
     *out = (struct br_kv_awaited){.ack = how->ack, .timeout = how->ack_timeout};
     if (standing == BR_KV_SAFE_WITH_PEER) {
@@ -162,7 +177,8 @@ bruit_time br_kv_safe_deadline(const struct br_kv *kv)
 {
     const struct br_kv_writers *w = &kv->writers;
     bool may_go_on = (w->awaits_sync && (kv->is_leaving || !br_kv_catchup_is_awaited(kv))) ||
-                     (w->awaits_room && (kv->is_leaving || !lacks_room_for_writers(kv)));
+                     (w->awaits_room && (kv->is_leaving || !lacks_room_for_write(kv, false))) ||
+                     (w->awaits_room_for_copy && (kv->is_leaving || !lacks_room_for_write(kv, true)));
     return may_go_on ? 0 : w->wake_at;
 }
 
@@ -199,7 +215,7 @@ static void write_why_unconfirmed(const struct br_kv *kv, struct br_text *t)
 {
     br_text_string(t,
                    "no other member has confirmed the write in time. It may still take effect: it is written here, ");
-    br_text_string(t, br_kv_health_full_peer(kv) != 0 ? "but the store of another member is full"
+    br_text_string(t, br_kv_health_full_peer(kv) != 0 ? "but the store of another member is full: raise its kv_memory"
                                                       : "and goes on spreading");
 }
 
