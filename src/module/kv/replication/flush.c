@@ -257,6 +257,18 @@ static bool awaits_outsider(struct br_kv *kv)
     return has_coworker && has_outsider;
 }
 
+/* With the seed and all other hosts gone, the writes of a pool would end with its job, whoever has confirmed them. */
+static bool is_left_to_coworkers(struct br_kv *kv)
+{
+    bruit_node peer = br_kv_next_peer(kv, 0);
+    if (peer == 0 || kv->is_leaving || kv->options.ack == 1 || !kv->handover.has_lasting_writes ||
+        !br_kv_safe_is_guest(kv))
+        return false;
+    while (peer != 0 && (!is_outsider(kv, peer) && !br_kv_counts_as_disk(kv, peer)))
+        peer = br_kv_next_peer(kv, peer);
+    return peer == 0;
+}
+
 /* Does a flush rely on the receipts of anti-entropy? Not after a stop nearby: its member may have given them. */
 static bool is_confirmed_for_flush(const struct br_kv *kv)
 {
@@ -269,7 +281,7 @@ void br_kv_on_flush(void *self)
     struct br_kv_flush *h = &kv->handover;
     h->is_owed = h->has_new_writes || (h->is_owed && !h->is_done);
     h->has_new_writes = false;
-    h->is_done = !h->is_owed || (is_confirmed_for_flush(kv) && !awaits_outsider(kv));
+    h->is_done = !h->is_owed || (is_confirmed_for_flush(kv) && !awaits_outsider(kv) && !is_left_to_coworkers(kv));
     if (!h->is_done)
         begin_kv_flush(kv);
     if (is_confirmed_for_flush(kv)) /* so this flush cannot fail */
@@ -389,6 +401,12 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
     }
     if (h->is_done)
         return;
+    if (is_left_to_coworkers(kv)) {
+        out->what = "writes that only programs on this host hold, since no seed and no other host can be reached";
+        out->count = h->unconfirmed > 0 ? h->unconfirmed : 1;
+        out->fails_alone = true;
+        return;
+    }
     if (!has_disk) /* a disk that seems to be back may fail again at its first real write */
         h->disk_test = 0;
     else if (h->disk_test == 0 && may_hold_writes_of_programs(kv)) /* test the disk before we report it */
