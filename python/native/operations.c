@@ -139,8 +139,9 @@ static int write_key(struct br_py_context *c, bool is_delete)
         how.waited = (bruit_time)(call->real * BRUIT_SECOND);
         request = &number;
     }
-    int error = is_delete ? bruit_kv_delete(c->engine, call->name, &how, request, c->now)
-                          : bruit_kv_put(c->engine, call->name, call->value, &how, request, c->now);
+    int error = call->number != 0 && bruit_kv_is_synced(c->engine) ? BRUIT_KV_AGAIN
+                : is_delete ? bruit_kv_delete(c->engine, call->name, &how, request, c->now)
+                            : bruit_kv_put(c->engine, call->name, call->value, &how, request, c->now);
     br_thread_explain_write(c->engine, call->name, call->value, error, c->why);
     if (error == BRUIT_KV_AGAIN)
         br_pack_nil(c->out, NULL);
@@ -242,7 +243,8 @@ static const struct br_py_operation operations[] = {
     /* name, number: a miss must be certain -> entries, the winner first */
     {"get", read_key, &bruit_kv_module},
     /*
-     * name, value, options: bruit_kv_write, real: seconds waited -> request or nil for BRUIT_KV_AGAIN, is synced.
+     * name, value, options: bruit_kv_write, real: seconds waited, number: only while the store is not synced
+     * -> request or nil for BRUIT_KV_AGAIN, is synced.
      * Without options it is the engine's own write, for simulated members.
      */
     {"put", put_key, &bruit_kv_module},

@@ -50,3 +50,31 @@ async def test_writes_beyond_the_queue_wait() -> None:
     async with cluster("a", "b") as (a, b):
         await asyncio.gather(*(a.kv.put(str(number), "x", timeout=PATIENCE) for number in range(10_000)))
         assert len(list(b.kv)) == 10_000
+
+
+async def test_writes_keep_their_order_across_the_sync() -> None:
+    async with member("seed") as seed:
+        for name in map(str, range(10)):
+            async with member(name, join=seed.addr, join_in_background=True) as job:
+                writes = []
+                was_synced = False
+                while not was_synced:
+                    was_synced = job.kv.synced
+                    writes.append(asyncio.create_task(job.kv.put(name, str(len(writes)), timeout=PATIENCE)))
+                    await asyncio.sleep(0)
+                await asyncio.gather(*writes)
+                assert seed.kv[name] == str(len(writes) - 1).encode()
+
+
+async def test_a_flush_fails_if_only_the_workers_of_a_pool_are_left() -> None:
+    seed = await member("seed").start()
+    worker, other = await member("worker", join=seed.addr).start(), await member("other", join=seed.addr).start()
+    await worker.wait(3)
+    await worker.kv.put("first", "done", timeout=PATIENCE)
+    await worker.flush(PATIENCE)
+    await seed.leave()
+    await until(lambda: len(worker.alive) == 2)
+    await worker.kv.put("second", "done", timeout=PATIENCE)
+    with pytest.raises(bruit.Unsent, match="only programs on this host"):
+        await worker.flush(PATIENCE)
+    await asyncio.gather(worker.close(), other.close())

@@ -34,7 +34,7 @@ class Writes:
 
     async def write(self, operation: str, key: Data, value: Data, how: Any, began_at: float) -> Outcome | None:
         write = Write(operation, key, value, how, began_at, asyncio.get_running_loop().create_future())
-        if self._full_since is not None or not self._make(write):
+        if self._full_since is not None or not self._make(write, bool(self._queue)):
             self._queue.append(write)
             self._waiting_calls[write] = "writes"
         elif write.done.done():
@@ -50,13 +50,16 @@ class Writes:
                     self._engine.call("forget write", number=write.request)
             raise
 
-    def _make(self, write: Write) -> bool:
-        """Returns False if the write must wait. The time in which others have stood before it does not count."""
+    def _make(self, write: Write, is_behind: bool) -> bool:
+        """Returns False if the write must wait. The time in which others have stood before it does not count.
+
+        `is_behind` says that earlier writes wait for the sync. If that has just come, this one must not overtake them.
+        """
         now = time.monotonic()
         waited = now - (write.began_at if self._full_since is None else self._full_since)
         try:
             request, is_synced = self._engine.call(write.operation, write.key, write.value, real=waited,
-                                                   options=write.how)
+                                                   number=is_behind, options=write.how)
         except Exception as error:  # also a key of the wrong type: its own task must get that
             write.done.set_exception(error)
             return True
@@ -70,17 +73,17 @@ class Writes:
 
     def repeat(self) -> None:
         """Before the sync we try them all, because each has a timeout of its own."""
-        for _ in range(len(self._queue)):
+        waiting: list[Write] = []
+        while self._queue and not (waiting and self._full_since is not None):
             write = self._queue.popleft()
-            if write.done.done() or self._make(write):
+            if write.done.done() or self._make(write, bool(waiting)):
                 self._waiting_calls.pop(write, None)
                 self._full_since = self._full_since and time.monotonic()
-            elif self._full_since is None:
-                self._queue.append(write)
             else:
-                self._queue.appendleft(write)
-                return
-        self._full_since = None
+                waiting.append(write)
+        self._queue.extendleft(reversed(waiting))
+        if not self._queue:
+            self._full_since = None
 
     def finish(self, request: int, outcome: Outcome) -> None:
         write = self._made.pop(request, None)
