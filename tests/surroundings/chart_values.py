@@ -97,6 +97,8 @@ def objects_of(values: str, release: str = "bruit", chart: Path = CHART) -> dict
 
 
 def check_usual_values() -> None:
+    for settings, is_open in ("", True), ("rpc_addr: ':7373'", False), ("rpc_addr: ':7373', rpc_auth: a", True):
+        assert ("BRUIT_OPEN_TO" in render(f"settings: {{{settings}}}").stdout) == is_open, settings
     digest = "sha256:" + "a" * 64
     objects = objects_of(f"{USUAL}{ALL_OBJECTS}kind: StatefulSet\nimage: {{digest: '{digest}'}}")
     for name, each in objects.items():

@@ -184,7 +184,8 @@ spec:
             {{- end }}
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
-            {{- if not (hasKey .Values.settings "open_to") }}
+            {{- $hasOpenRPC := and .Values.settings.rpc_addr (not (or .Values.settings.rpc_auth .Values.settings.token_file)) }}
+            {{- if not (or (hasKey .Values.settings "open_to") $hasOpenRPC) }}
             # Pods often have global IPv6 addresses. This opens only DNS, because gossip and HTTP have their secrets.
             - {name: BRUIT_OPEN_TO, value: "2000::/3"}
             {{- end }}
