@@ -290,7 +290,7 @@ int bruit_stream_sent(struct bruit_engine *engine, uint32_t number, bruit_time n
 /*
  * When there are as many streams as there may be, drops the one that has been waiting for its message for longest, if
  * it has had its time. Otherwise somebody who dials 13 times a second and sends nothing would keep everybody from
- * joining. False: none may be dropped.
+ * joining. A stream from a refused address goes first, and gets no time. False: none may be dropped.
  */
 static bool make_stream_room(struct bruit_engine *engine)
 {
@@ -299,11 +299,11 @@ static bool make_stream_room(struct bruit_engine *engine)
     for (uint32_t i = 0; i < engine->streams.count; i++) {
         struct br_stream *stream = engine->streams.items[i];
         if (stream->purpose == BR_STREAM_THEIRS && stream->stage == BR_STREAM_READING &&
-            (oldest == NULL || stream->deadline < oldest->deadline))
+            (oldest == NULL || stream->is_refused || (!oldest->is_refused && stream->deadline < oldest->deadline)))
             oldest = stream;
     }
-    if (oldest == NULL ||
-        br_time_add(oldest->deadline, PATIENCE) > br_time_add(core->now, core->config.stream_timeout))
+    if (oldest == NULL || (!oldest->is_refused && br_time_add(oldest->deadline, PATIENCE) >
+                                                      br_time_add(core->now, core->config.stream_timeout)))
         return false;
     br_stream_drop(engine, oldest, BRUIT_DROP_STREAMS_FULL, BRUIT_EFULL);
     return true;

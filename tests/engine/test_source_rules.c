@@ -78,6 +78,19 @@ static void test_a_stranger_pushes_no_stream_of_a_member_out(void **state)
     assert_int_equal(engine->streams.theirs, 1);
 }
 
+static void test_a_stranger_keeps_no_stream_of_a_member_out(void **state)
+{
+    (void)state;
+    uint32_t number;
+    struct bruit_addr member = address_of(1);
+    w->config.streams_max = 1;
+    begin_limited((struct bruit_sources){0});
+    (void)world_dial(w, 0, &stranger);
+    world_settle(w, 0);
+    assert_int_equal(engine->streams.theirs, 1);
+    assert_int_equal(bruit_stream_accepted(engine, &member, &number, w->now), 0);
+}
+
 static void test_a_join_dials_no_public_address(void **state)
 {
     (void)state;
@@ -183,6 +196,7 @@ int main(void)
         TEST(test_no_datagram_goes_to_a_public_address),
         TEST(test_a_stream_from_a_public_address_gets_the_ways_out_and_no_state),
         TEST(test_a_stranger_pushes_no_stream_of_a_member_out),
+        TEST(test_a_stranger_keeps_no_stream_of_a_member_out),
         TEST(test_a_join_dials_no_public_address),
         TEST(test_a_member_that_advertises_a_public_address_is_not_listed),
         TEST(test_the_hosts_own_address_and_an_opened_range_are_served),
