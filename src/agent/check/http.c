@@ -26,7 +26,7 @@ static int validate_http(const struct br_runner_config *config, char why[BR_WHY_
     return br_transfer_validate(config, config->target, why);
 }
 
-/* The whole cluster reads the output, so it has no user, password or query. */
+/* The whole cluster reads the output. So we leave out user, password and query, also where the server quotes that. */
 static void judge_http(struct br_transfer *transfer, const char *error)
 {
     struct br_runner *runner = transfer->runner;
@@ -41,13 +41,14 @@ static void judge_http(struct br_transfer *transfer, const char *error)
         br_blob_printf(&runner->output, ": %s", error != NULL ? error : "the response ends within its headers");
         return;
     }
+    size_t answer_start = runner->output.size;
     struct br_reader line;
     br_reader_init(&line, br_transfer_head_line(transfer, "HTTP/"));
     while (br_read_u8(&line) > ' ') /* skips the version */
         continue;
     br_blob_printf(&runner->output, ": %.*s Output: ", BR_PRINT_BYTES(br_reader_rest(&line)));
     br_blob_add(&runner->output, br_blob_bytes(&transfer->body));
-    br_url_drop_quoted_queries(&runner->output, runner->config.target);
+    br_url_drop_quoted_queries(&runner->output, answer_start, runner->config.target);
 }
 
 static void prepare_http(struct br_transfer *transfer)

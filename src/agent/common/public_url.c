@@ -55,28 +55,44 @@ const char *br_url_public(const char *url, char out[BR_PUBLIC_URL_MAX])
     return out;
 }
 
-/* The size of the query that `text` begins with, with its '?'; or 0. One without a '=' must begin like our own. */
-static size_t quoted_query_size(struct bruit_bytes text, struct bruit_bytes own_start)
-{
-    size_t size = 1;
-    if (text.data[0] != '?')
-        return 0;
-    while (size < text.size && text.data[size] > ' ' && strchr("\"<>", text.data[size]) == NULL)
-        size++;
-    return memchr(text.data, '=', size) != NULL || br_bytes_has_prefix(text, own_start) ? size : 0;
-}
+/* A shorter value of a parameter is hardly a secret, and may well be an ordinary word of the answer. */
+#define QUOTED_VALUE_MIN 8
 
-void br_url_drop_quoted_queries(struct br_blob *text, const char *url)
+/* Removes each word from its '?' on, if that has a '=' or begins like our own query. */
+static void drop_queries(struct br_blob *text, const char *own_query)
 {
-    const char *query = strchr(url, '?');
-    if (query == NULL || query[1] == 0)
-        return;
     size_t kept = 0;
-    for (size_t at = 0; at < text->size;) {
-        size_t size = quoted_query_size(br_bytes(text->data + at, text->size - at), br_bytes(query, 2));
-        if (size == 0)
-            text->data[kept++] = text->data[at++];
-        at += size;
+    for (size_t at = 0, size; at < text->size; at += size) {
+        const uint8_t *word = text->data + at;
+        size = 1;
+        while (word[0] == '?' && at + size < text->size && word[size] > ' ' && strchr("\"<>", word[size]) == NULL)
+            size++;
+        if (word[0] == '?' && (memchr(word, '=', size) != NULL || memmem(word, size, own_query, 2) != NULL))
+            continue;
+        memmove(text->data + kept, word, size);
+        kept += size;
     }
     text->size = kept;
+}
+
+static void mask_value(struct br_blob *text, size_t from, struct bruit_bytes value)
+{
+    uint8_t *end = text->data + text->size;
+    for (uint8_t *at = text->data + from; (at = memmem(at, (size_t)(end - at), value.data, value.size)) != NULL;
+         at += value.size)
+        memset(at, '*', value.size);
+}
+
+void br_url_drop_quoted_queries(struct br_blob *text, size_t from, const char *url)
+{
+    const char *query = strchr(url, '?');
+    if (query == NULL || query[1] == 0 || from >= text->size)
+        return;
+    for (const char *at = query; *at == '?' || *at == '&'; at += 1 + strcspn(at + 1, "&#")) {
+        const char *value = at + 1 + strcspn(at + 1, "=&#");
+        value = *value == '=' ? value + 1 : at + 1;
+        if (strcspn(value, "&#") >= QUOTED_VALUE_MIN)
+            mask_value(text, from, br_bytes(value, strcspn(value, "&#")));
+    }
+    drop_queries(text, query);
 }

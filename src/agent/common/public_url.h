@@ -14,8 +14,9 @@ const char *br_url_public(const char *url, char out[BR_PUBLIC_URL_MAX]);
 
 /*
  * Removes query strings from what a server has answered to a request for `url`, because error pages and redirects
- * quote the request. If `url` has no query, the text stays as it is.
+ * quote the request. In the answer, which begins at `from`, it also masks the longer values of the URL's parameters.
+ * If `url` has no query, the text stays as it is.
  */
-void br_url_drop_quoted_queries(struct br_blob *text, const char *url);
+void br_url_drop_quoted_queries(struct br_blob *text, size_t from, const char *url);
 
 #endif

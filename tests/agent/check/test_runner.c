@@ -231,6 +231,17 @@ static void test_only_the_public_part_of_a_url_is_shown(void **state)
     }
 }
 
+static void test_an_answer_shows_no_value_of_the_query(void **state)
+{
+    struct br_blob text = BR_BLOB_EMPTY;
+    (void)state;
+    br_blob_text(&text, "GET /p4ssw0rd: {\"key\": \"p4ssw0rd\", \"full\": 1} %3Fkey%3Dp4ssw0rd /a?b=c Why?");
+    br_url_drop_quoted_queries(&text, strlen("GET /p4ssw0rd"), "http://h/p4ssw0rd?full=1&key=p4ssw0rd#end");
+    assert_string_equal(br_blob_string(&text),
+                        "GET /p4ssw0rd: {\"key\": \"********\", \"full\": 1} %3Fkey%3D******** /a Why?");
+    br_blob_release(&text);
+}
+
 static void test_script_gets_its_arguments_unchanged(void **state)
 {
     (void)state;
@@ -360,6 +371,7 @@ int main(void)
         TEST(test_urls_that_go_accepts_are_valid),
         TEST(test_failed_requests_name_the_reason_but_no_password),
         TEST(test_only_the_public_part_of_a_url_is_shown),
+        TEST(test_an_answer_shows_no_value_of_the_query),
         TEST(test_script_gets_its_arguments_unchanged),
         TEST(test_stop_kills_a_script_with_its_children),
         TEST(test_first_run_comes_soon_and_later_ones_keep_the_interval),
