@@ -80,7 +80,7 @@ def test_tokens_change_beside_a_broken_file_and_the_doctor_knows_of_a_failed_rel
 def test_the_doctor_knows_of_a_setting_that_needs_a_restart(lab: Any) -> None:
     settings = Volume(lab, rpc_json="{}")
     node = Node(lab, flags=["-config-dir=" + settings.path])
-    for text, wanted in (('{"rpc_auth": "new"}', ["settings that need a restart ('rpc_auth')"]), ("{}", [])):
+    for text, wanted in (('{"label": "new"}', ["settings that need a restart ('label')"]), ("{}", [])):
         settings.update(rpc_json=text)
         node.put("agent/reload")
         same(not_applied(node), wanted)
@@ -148,6 +148,17 @@ def test_a_reload_that_would_ignore_the_key_applies_nothing(lab: Any) -> None:
     volume.update(key_json='{"service": {"name": "late"}}\n' + settings_of(OLD))
     assert "'encrypt_key' in line 2" in refusal_of_reload(node)
     same((listed_keys(node), node.instances("late")), ({OLD: 1}, []))
+
+
+@discovery()
+def test_a_reload_fails_for_a_secret_that_needs_a_restart(lab: Any) -> None:
+    volume = Volume(lab, new_json="{}", tokens="write a-long-enough-secret\n", keyring=json.dumps([OLD]))
+    node = Node(lab, flags=["-config-dir=" + volume.path])
+    for key, value in {"rpc_auth": "secret", "token_file": volume.path + "/tokens", "http_writers": ["10.0.0.0/8"],
+                       "keyring_file": volume.path + "/keyring"}.items():
+        volume.update(new_json=json.dumps({key: value}), tokens="write a-long-enough-secret\n",
+                      keyring=json.dumps([OLD]))
+        assert f"'{key}' protects nothing yet" in refusal_of_reload(node)
 
 
 @discovery()

@@ -41,18 +41,39 @@ static bool is_same_value(enum br_flag_kind kind, const void *a, const void *b)
     }
 }
 
+static bool needs_restart(const struct br_options *running, const struct br_options *fresh,
+                          const struct br_option *option)
+{
+    size_t offset = option->flag.offset;
+    return option->key != NULL && !br_option_is_reloaded(option->key) &&
+           offset != offsetof(struct br_options, ignored) &&
+           !is_same_value(option->flag.kind, (const char *)running + offset, (const char *)fresh + offset) &&
+           !(offset == offsetof(struct br_options, rpc_auth) && br_options_reload_rpc_auth(running, fresh));
+}
+
 void br_options_note_restarts(const struct br_options *running, const struct br_options *fresh, br_options_note_fn note,
                               void *context)
 {
     const struct br_option *option;
-    for (size_t i = 0; (option = br_option_at(i)) != NULL; i++) {
-        size_t offset = option->flag.offset;
-        if (option->key == NULL || br_option_is_reloaded(option->key) ||
-            offset == offsetof(struct br_options, ignored) ||
-            is_same_value(option->flag.kind, (const char *)running + offset, (const char *)fresh + offset))
-            continue;
-        if (offset == offsetof(struct br_options, rpc_auth) && br_options_reload_rpc_auth(running, fresh))
-            continue;
-        br_tell(note, context, "Warning: the new '%s' " BR_NEEDS_RESTART, option->key);
-    }
+    for (size_t i = 0; (option = br_option_at(i)) != NULL; i++)
+        if (needs_restart(running, fresh, option))
+            br_tell(note, context, "Warning: the new '%s' " BR_NEEDS_RESTART, option->key);
+}
+
+static bool keeps_anybody_out(const struct br_options *options, const struct br_option *option)
+{
+    size_t offset = option->flag.offset;
+    if (option->guard != BR_GUARD_NONE)
+        return *(const char *const *)((const char *)options + offset) != NULL;
+    return (offset == offsetof(struct br_options, http_writers) && options->http_writers.count > 0) ||
+           (offset == offsetof(struct br_options, require_encryption) && options->require_encryption);
+}
+
+const char *br_options_pending_guard(const struct br_options *running, const struct br_options *fresh)
+{
+    const struct br_option *option;
+    for (size_t i = 0; (option = br_option_at(i)) != NULL; i++)
+        if (needs_restart(running, fresh, option) && keeps_anybody_out(fresh, option))
+            return fresh->consul != NULL && strcmp(option->key, "keyring_file") == 0 ? "encrypt" : option->key;
+    return NULL;
 }

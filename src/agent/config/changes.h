@@ -20,4 +20,7 @@ void br_options_note_restarts(const struct br_options *running, const struct br_
  */
 bool br_options_reload_rpc_auth(const struct br_options *running, const struct br_options *fresh);
 
+/* The key of a new or changed security setting that needs a restart, or NULL. A reload with one must fail. */
+const char *br_options_pending_guard(const struct br_options *running, const struct br_options *fresh);
+
 #endif

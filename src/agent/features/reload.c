@@ -323,6 +323,9 @@ static void on_options_read(void *context)
         attempt->why[0] = 0;
         br_options_note_restarts(&agent->options, &attempt->fresh, keep_warning, attempt);
         br_dropin_note_unapplied(agent, &attempt->fresh);
+        const char *guard = br_options_pending_guard(&agent->options, &attempt->fresh);
+        if (guard != NULL)
+            br_reload_fail(agent, "The new '%s' protects nothing yet: restart the agent", guard);
     }
     for (const char *warning = NULL; (warning = next_warning(attempt, warning)) != NULL;)
         br_log_note(&agent->log, "%s", warning);
