@@ -285,7 +285,6 @@ int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
                             .word_count = flags.word_count,
                             .joined_addrs = {flags.joined_addrs[0], flags.joined_addrs[1], flags.joined_addrs[2]},
                             .is_strict = flags.is_strict,
-                            .scripts.is_for_log = flags.scripts.is_for_log,
                             .files = flags.files};
     flags.joined_addrs[0] = flags.joined_addrs[1] = flags.joined_addrs[2] = BR_BLOB_EMPTY;
     flags.files = (struct br_config_files){.values = NULL};

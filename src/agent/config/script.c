@@ -35,24 +35,13 @@ static void split_name(struct br_script *script)
     }
 }
 
-static int refuse_script(const struct br_script *script, char why[BR_WHY_MAX])
-{
-    return br_why(
-        why, BRUIT_EINVAL,
-        "Invalid event script: Event '%.*s%s%.*s' invoking '%.200s': the event is one of member-join, "
-        "member-leave, member-failed, member-update, member-reap, user, user:NAME, query, query:NAME "
-        "and *",
-        (int)(script->event.size > 100 ? 100 : script->event.size), (const char *)script->event.data,
-        script->name.size > 0 ? ":" : "", (int)(script->name.size > 100 ? 100 : script->name.size),
-        (const char *)script->name.data, script->command);
-}
-
-/* In "notify --token=SECRET", the text on both sides of the '=' belongs to the arguments. */
-static int refuse_script_for_log(const char *text, char why[BR_WHY_MAX])
+/* In "notify --token=SECRET", the text on both sides of the '=' belongs to the arguments, so we quote neither. */
+static int refuse_script(const char *text, char why[BR_WHY_MAX])
 {
     return br_why(why, BRUIT_EINVAL,
                   "Invalid event script: the handler that begins with '%.*s' has no valid filter before its first "
-                  "'=': write one such as member-join=COMMAND or user:NAME=COMMAND, or *=COMMAND for all events",
+                  "'=': the event is one of member-join, member-leave, member-failed, member-update, member-reap, "
+                  "user, user:NAME, query, query:NAME and *",
                   BR_PRINT_BYTES(br_script_name(text)));
 }
 
@@ -60,7 +49,7 @@ static int add_script(struct br_scripts *scripts, const struct br_script *script
 {
     BR_ASSERT(script->command != NULL);
     if (!is_kind(script->event))
-        return refuse_script(script, why);
+        return BRUIT_EINVAL;
     struct br_script *items = NULL;
     if (scripts->count < BR_SCRIPTS_MAX)
         items = realloc(scripts->items, (scripts->count + 1) * sizeof *items);
@@ -89,7 +78,7 @@ int br_scripts_add(struct br_scripts *scripts, const char *text, char why[BR_WHY
             break;
         at = comma;
     }
-    return error == BRUIT_EINVAL && scripts->is_for_log ? refuse_script_for_log(text, why) : error;
+    return error == BRUIT_EINVAL ? refuse_script(text, why) : error;
 }
 
 void br_scripts_release(struct br_scripts *scripts)

@@ -19,7 +19,6 @@ struct br_script {
 struct br_scripts {
     struct br_script *items;
     size_t count;
-    bool is_for_log; /* the caller logs errors, so they quote no arguments, as Serf's sentence would */
 };
 
 /* More filters than anybody has; the list is walked for each event. */

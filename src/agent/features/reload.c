@@ -134,7 +134,6 @@ static void read_fresh_options(void *context)
     attempt->has_tokens =
         attempt->token_file != NULL && br_agent_read_tokens(&attempt->tokens, &agent->options, tokens_why) == 0;
     bool is_parsed = agent->parse_options(&attempt->fresh, agent->argc, agent->argv, why) == BR_FLAGS_OK;
-    attempt->fresh.scripts.is_for_log = true;
     attempt->has_options = is_parsed && br_options_read(&attempt->fresh, keep_warning, attempt, why) == 0;
     attempt->has_keys = has_tried_keys(attempt) &&
                         br_keyring_read(attempt->keyring_file, &attempt->fresh, &attempt->keys, attempt->keys_why) == 0;

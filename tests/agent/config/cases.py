@@ -29,6 +29,8 @@ PATIENCE = 30.0
 # Cases that cannot be the same, and what must hold instead: a line we say, and the exit code.
 OTHERWISE = {
     "config-unknown-flag": ("flag provided but not defined: -zzz", 1, "one sentence instead of the whole usage"),
+    **dict.fromkeys(("config-bad-handler", "config-bad-handler2", "config-handler-equals"),
+                    ("==> Invalid event script: the handler that begins with", 1, "Serf quotes its arguments")),
     "config-validate-names": ("==> mDNS interface specified without enabling mDNS discovery", 1,
                               "newer Serf has these keys, and so have we; the case was recorded with an older one"),
 }
