@@ -215,6 +215,7 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
         error = br_options_check_open_to(options, why);
     if (error == 0)
         error = br_options_check_trust(options, why);
+    br_ignored_note_join_token(options);
     if (error == 0)
         error = br_ignored_judge(options, why);
     if (error == 0 && options->stray != NULL) /* second, because the error above names a secret that was dropped */

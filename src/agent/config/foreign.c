@@ -44,9 +44,11 @@ bool br_hcl_is_foreign(const struct br_options *options, const char *path)
     char why[BR_WHY_MAX];
     const char *key, *unknown = NULL;
     json_t *value;
-    int error = br_json_file_read(&file, path, why);
-    if (error == 0)
-        error = br_hcl_file_parse(&file, why); /* after an error, the root has the keys up to there */
+    if (br_json_file_read(&file, path, why) != 0) { /* it may have our key, so the caller must fail at it */
+        br_json_file_release(&file);
+        return false;
+    }
+    int error = br_hcl_file_parse(&file, why); /* after an error, the root has the keys up to there */
     bool fails_at_first_key = error != 0 && json_object_size(file.root) == 0;
     bool is_vital = fails_at_first_key && has_vital_line(br_blob_string(&file.text)), has_ours = false;
     json_object_foreach(file.root, key, value) {

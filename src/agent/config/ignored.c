@@ -16,8 +16,9 @@
 /* A larger file that is ignored is a log or data, and would slow each reload. */
 #define SKIMMED_SIZE_MAX (256 * 1024)
 
-/* Consul's keys that guard something, and that no option of ours takes unchanged. They also stand within tls { }. */
-#define CONSUL_SECRETS "cert_file|key_file|verify_incoming|verify_incoming_https|verify_incoming_rpc"
+/* Consul's keys that guard something, and that no option of ours takes unchanged. They also stand within blocks. */
+#define CONSUL_SECRETS \
+    "cert_file|key_file|verify_incoming|verify_incoming_https|verify_incoming_rpc|default_policy|acl_default_policy"
 
 /* ------------------------------------------------------------------ names */
 
@@ -83,7 +84,8 @@ static void note_setting(void *context, const struct br_skimmed *setting)
     (void)snprintf(value, sizeof value, "%.*s", BR_PRINT_BYTES(setting->value));
     /* Within a block, the same name is a tag, or a setting of another program. */
     const struct br_option *option = setting->is_nested ? NULL : find_secret(key, strlen(key));
-    if (br_word_is_one_of(value, "null|false|off|~") || (option == NULL && !br_word_is_one_of(key, CONSUL_SECRETS)))
+    if (br_word_is_one_of(value, "null|false|off|allow|~") ||
+        (option == NULL && !br_word_is_one_of(key, CONSUL_SECRETS)))
         return;
     (void)snprintf(sentence, sizeof sentence, "'%s' in line %d of '%.300s' is ignored, because %s", key, setting->line,
                    skimming->path, skimming->cause);
@@ -200,6 +202,18 @@ int br_ignored_check_flag(struct br_config_files *files, const struct br_option 
             note_word(files, at + 1, "", "it is within the value of another flag: quote each flag by itself");
     }
     return 0;
+}
+
+/* `bruit agent` has unpacked and removed a variable that had a line. */
+void br_ignored_note_join_token(struct br_options *options)
+{
+    const char *line = getenv("BRUIT_JOIN_TOKEN");
+    if (line != NULL && (options->consul != NULL || is_blank(line)))
+        keep_secret(&options->files, "join-token",
+                    json_string(is_blank(line)
+                                    ? "$BRUIT_JOIN_TOKEN is empty: give it the line of \"bruit invite\", "
+                                      "or unset it"
+                                    : "only \"bruit agent\" reads $BRUIT_JOIN_TOKEN: run that, or unset it"));
 }
 
 /* ------------------------------------------------------------------ the verdict */

@@ -29,6 +29,9 @@ void br_ignored_note_rest(struct br_config_files *files, const char *path, struc
 void br_ignored_note_file(struct br_config_files *files, const char *path, const char *cause);
 #define BR_IGNORED_ENDING "only *.json and *.hcl are read: rename the file, or move it out of the directory"
 
+/* Looks at the variable BRUIT_JOIN_TOKEN. */
+void br_ignored_note_join_token(struct br_options *options);
+
 /* Returns 0, or BRUIT_EINVAL with a sentence that names the place and the setting, but not its value. */
 int br_ignored_judge(const struct br_options *options, char why[BR_WHY_MAX]);
 

@@ -190,8 +190,8 @@ static int merge_entry(struct br_options *options, const char *path, char *why)
         br_config_note_input(&options->files, path);
     if (br_has_suffix(path, ".hcl") && br_hcl_is_foreign(options, path)) {
         br_ignored_note_file(&options->files, path,
-                             "the file has a key that bruit lacks, and so counts as another program's: correct that "
-                             "key, or move the file out of the directory");
+                             "a key or a syntax that bruit lacks makes the file count as another program's: correct "
+                             "that key or the encoding, or move the file out of the directory");
         return 0;
     }
     if (has_config_suffix(path))

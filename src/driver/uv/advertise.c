@@ -315,7 +315,7 @@ int br_advertise_find(const struct bruit_addr *bind, const struct bruit_addr *ad
             return refuse(BRUIT_ENOENT,
                           "this host has no private address to advertise: "
                           "bind to, or advertise, one that the other members can reach. "
-                          "With an encryption key, a public address is taken too",
+                          "With an encryption key or certificates, a public address is taken too",
                           why, why_size);
         map(&result);
     }

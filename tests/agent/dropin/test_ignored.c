@@ -177,6 +177,22 @@ static void test_a_secret_stands_in_only_for_one_that_guards_the_same(void **sta
     assert_string_equal(OWN("-config-dir=."), "");
 }
 
+static void test_an_empty_variable_or_an_unreadable_file_drops_no_secret(void **state)
+{
+    (void)state;
+    put_file("acl.conf", "acl {\n  enabled = true\n  default_policy = `deny`\n}");
+    assert_has(CONSUL("-config-dir=."), "'default_policy' in line 3");
+    assert_int_equal(symlink("gone", "key.hcl"), 0);
+    assert_has(OWN("-config-dir=."), "key.hcl");
+    assert_int_equal(unlink("key.hcl"), 0);
+    assert_int_equal(setenv("BRUIT_JOIN_TOKEN", "", 1), 0);
+    assert_has(OWN("-node=a"), "$BRUIT_JOIN_TOKEN is empty");
+    assert_string_equal(OWN(CERTIFICATES), "");
+    assert_int_equal(setenv("BRUIT_JOIN_TOKEN", "line", 1), 0);
+    assert_has(CONSUL("-node=a"), "only \"bruit agent\" reads");
+    assert_int_equal(unsetenv("BRUIT_JOIN_TOKEN"), 0);
+}
+
 static void test_text_that_sets_no_secret_stops_no_agent(void **state)
 {
     static const char *const files[][2] = {
@@ -209,6 +225,7 @@ int main(void)
         cmocka_unit_test(test_text_that_is_not_read_drops_no_key),
         cmocka_unit_test(test_a_repeated_or_mistyped_key_drops_no_secret),
         cmocka_unit_test(test_a_secret_stands_in_only_for_one_that_guards_the_same),
+        cmocka_unit_test(test_an_empty_variable_or_an_unreadable_file_drops_no_secret),
         cmocka_unit_test(test_text_that_sets_no_secret_stops_no_agent),
     };
     return cmocka_run_group_tests(tests, enter_folder, remove_folder);
