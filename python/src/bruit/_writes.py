@@ -6,8 +6,9 @@ from collections import deque
 from dataclasses import dataclass
 from typing import Any
 
-from ._convert import Data
+from ._convert import Data, to_bytes
 from ._errors import Error
+from ._ffi import lib
 from ._thread import EngineThread
 
 # The negated error, the members and the zones that hold the write, and a sentence if the engine has one.
@@ -17,7 +18,7 @@ Outcome = tuple[int, int, int, str]
 @dataclass(eq=False, slots=True)
 class Write:
     operation: str
-    key: Data
+    key: bytes
     value: Data
     how: Any
     began_at: float
@@ -33,8 +34,9 @@ class Writes:
         self._full_since: float | None = None  # the first of the queue waits for room, and new writes stand behind it
 
     async def write(self, operation: str, key: Data, value: Data, how: Any, began_at: float) -> Outcome | None:
-        write = Write(operation, key, value, how, began_at, asyncio.get_running_loop().create_future())
-        if self._full_since is not None or not self._make(write, bool(self._queue)):
+        write = Write(operation, to_bytes(key), value, how, began_at, asyncio.get_running_loop().create_future())
+        is_behind = bool(self._queue) and not self._may_overtake(write)
+        if (is_behind and self._full_since is not None) or not self._make(write, is_behind):
             self._queue.append(write)
             self._waiting_calls[write] = "writes"
         elif write.done.done():
@@ -50,17 +52,22 @@ class Writes:
                     self._engine.call("forget write", number=write.request)
             raise
 
+    def _may_overtake(self, write: Write) -> bool:
+        """The queue waits for other members. A write that needs none waits only for earlier writes of its key."""
+        return ((write.how.ack == 1 or write.how.lifetime == lib.BRUIT_KV_OWNED) and
+                all(earlier.key != write.key for earlier in self._queue))
+
     def _make(self, write: Write, is_behind: bool) -> bool:
         """Returns False if the write must wait. The time in which others have stood before it does not count.
 
         `is_behind` says that earlier writes wait for the sync. If that has just come, this one must not overtake them.
         """
         now = time.monotonic()
-        waited = now - (write.began_at if self._full_since is None else self._full_since)
+        waited = now - max(write.began_at, self._full_since or 0)
         try:
             request, is_synced = self._engine.call(write.operation, write.key, write.value, real=waited,
                                                    number=is_behind, options=write.how)
-        except Exception as error:  # also a key of the wrong type: its own task must get that
+        except Exception as error:  # also a value of the wrong type: its own task must get that
             write.done.set_exception(error)
             return True
         if request is None:
