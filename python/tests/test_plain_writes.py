@@ -1,8 +1,12 @@
 """A write without `ack` survives the loss of any one member."""
 import asyncio
+import os
+import signal
+import subprocess
+import sys
 
 import pytest
-from support import NOBODY, PATIENCE, cluster, member, until
+from support import HOST, NOBODY, PATIENCE, cluster, member, until
 
 import bruit
 
@@ -78,3 +82,32 @@ async def test_a_flush_fails_if_only_the_workers_of_a_pool_are_left() -> None:
     with pytest.raises(bruit.Unsent, match="only programs on this host"):
         await worker.flush(PATIENCE)
     await asyncio.gather(worker.close(), other.close())
+
+
+async def test_a_write_that_needs_no_second_member_overtakes_only_other_keys() -> None:
+    text = f"import bruit\nwith bruit.BlockingMember('seed', bind='{HOST}:0') as m: print(m.addr, flush=True); input()"
+    with subprocess.Popen([sys.executable, "-c", text], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          text=True) as seed:
+        assert seed.stdout is not None
+        job = member("job", join=seed.stdout.readline().strip(), config={"suspicion_mult": 1000}, watch=False)
+        try:
+            await (await job.start()).kv.wait_synced(PATIENCE)
+            seed.send_signal(signal.SIGSTOP)
+            os.waitpid(seed.pid, os.WUNTRACED)
+            writes = [asyncio.create_task(job.kv.put(str(number), "old", timeout=PATIENCE)) for number in range(5000)]
+            writes.append(asyncio.create_task(job.kv.put(b"4999", "new", ack=1, timeout=PATIENCE)))
+            await asyncio.create_task(job.kv.put("other", "new", ack=1, timeout=PATIENCE))
+            assert not any(write.done() for write in writes)
+            seed.send_signal(signal.SIGCONT)
+            await asyncio.gather(*writes)
+            assert job.kv["4999"] == b"new"
+        finally:
+            seed.kill()
+            await job.close()
+
+
+async def test_a_seed_that_is_joined_by_loopback_is_no_worker_of_the_pool() -> None:
+    async with member("seed", bind="0.0.0.0:0", advertise=HOST) as seed:
+        async with member("job", join="127.0.0.1:" + seed.addr.rpartition(":")[2]) as job:
+            await job.kv.put("report", "done", timeout=PATIENCE)
+            await job.flush(PATIENCE)

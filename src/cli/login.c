@@ -2,7 +2,7 @@
 #include "cli/login.h"
 
 #include "agent/common/host.h"
-#include "agent/config/network.h"
+#include "codec/addr.h"
 #include "driver/uv/sock.h"
 #include "text/pack.h"
 #include "text/why.h"
@@ -95,7 +95,7 @@ static bool is_local_agent(const struct br_session *session)
     union br_sockaddr name;
     struct bruit_addr peer;
     return getpeername(session->fd, &name.any, &(socklen_t){sizeof name}) == 0 && br_sockaddr_read(&peer, &name) &&
-           br_network_is_loopback(&peer) && peer.port == DEFAULT_RPC_PORT;
+           br_addr_is_loopback(&peer) && peer.port == DEFAULT_RPC_PORT;
 }
 
 /* Without a readable file the command goes on, and the agent says whether it misses a token. */

@@ -3,7 +3,6 @@
 
 #include "agent/config/cautions.h"
 #include "agent/config/listen.h"
-#include "agent/config/network.h"
 #include "agent/config/open_to.h"
 #include "agent/disk/saved.h"
 #include "agent/dns/zone.h"
@@ -36,7 +35,7 @@ static bool find_exposed_endpoint(const struct br_options *options, const char *
         return false;
     for (size_t i = 0; i < addrs.count; i++) {
         br_addr_format(&addrs.items[i], out);
-        if (!br_network_is_loopback(&addrs.items[i]))
+        if (!br_addr_is_loopback(&addrs.items[i]))
             return true;
     }
     return false;

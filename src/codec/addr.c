@@ -215,3 +215,11 @@ int br_addr_parse(struct bruit_addr *out, const char *text, uint16_t default_por
     *out = addr;
     return 0;
 }
+
+bool br_addr_is_loopback(const struct bruit_addr *addr)
+{
+    static const uint8_t loopback6[16] = {[15] = 1};
+    struct bruit_addr plain = br_addr_unmapped(addr);
+    struct bruit_bytes ip = br_addr_ip(&plain);
+    return ip.size == 4 ? ip.data[0] == 127 : br_bytes_equal(ip, br_bytes(loopback6, sizeof loopback6));
+}

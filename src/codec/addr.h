@@ -28,6 +28,8 @@ bool br_addr_same_host(const struct bruit_addr *a, const struct bruit_addr *b);
 
 /* Whether it is 0.0.0.0 or :: (mapped or not), or none at all: nothing anybody could be reached at. */
 bool br_addr_is_unspecified(const struct bruit_addr *addr);
+/* Whether only this host reaches the address. An empty one is not loopback. */
+bool br_addr_is_loopback(const struct bruit_addr *addr);
 
 /*
  * Text: `a.b.c.d:port`, `[v6]:port`; a mapped IPv4 address is shown as IPv4, as Go does. `out` has room for

@@ -1,7 +1,7 @@
 /* Settings that are unsafe or have no effect; see cautions.h. */
 #include "agent/config/cautions.h"
+#include "codec/addr.h"
 
-#include "agent/config/network.h"
 
 #include <jansson.h>
 
@@ -109,5 +109,5 @@ void br_options_note_ineffective(struct br_options *options)
 bool br_options_is_rpc_open(const struct br_options *options)
 {
     return options->rpc_use != BR_RPC_OFF && !br_options_guards_rpc(options) &&
-           !br_network_is_loopback(&options->rpc_bind);
+           !br_addr_is_loopback(&options->rpc_bind);
 }

@@ -7,7 +7,4 @@
 /* Returns 1 if the network has the address, and else 0; BRUIT_EINVAL if the text is no network. */
 int br_network_has(struct bruit_bytes text, const struct bruit_addr *addr);
 
-/* Whether only this host reaches the address. An empty one is not loopback. */
-bool br_network_is_loopback(const struct bruit_addr *addr);
-
 #endif

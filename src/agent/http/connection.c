@@ -15,10 +15,10 @@
  */
 #include "agent/http/connection.h"
 
-#include "agent/config/network.h"
 #include "agent/files/shares.h"
 #include "agent/http/input.h"
 #include "agent/http/target.h"
+#include "codec/addr.h"
 #include "driver/uv/sock.h"
 
 #include <stdlib.h>
@@ -187,7 +187,7 @@ static void on_departure(uv_poll_t *poll, int status, int events)
 static void enlist_connection(struct br_http *http, struct br_http_connection *connection)
 {
     /* Other hosts cannot take the places that local services need for their heartbeats. */
-    size_t reserved = br_network_is_loopback(&connection->peer) ? 0 : http->connections_max / 4;
+    size_t reserved = br_addr_is_loopback(&connection->peer) ? 0 : http->connections_max / 4;
     connection->is_surplus =
         http->stats.connections >= http->connections_max - reserved || br_files_is_reserved(connection->fd);
     br_list_push_back(connection->is_surplus ? &http->surplus : &http->connections, &connection->link);

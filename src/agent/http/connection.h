@@ -97,7 +97,7 @@ struct br_http_connection {
     bool (*step)(struct br_http_request *request);
     bool was_postponed;
     bruit_time retries_since; /* of br_http_retry_within(); 0: none yet */
-    struct br_blob headers; /* of the answer: names and values as C strings */
+    struct br_blob headers;   /* of the answer: names and values as C strings */
     struct bruit_bytes static_body;
     bool is_stream;
     struct br_blob backlog; /* of a stream */

@@ -2,7 +2,6 @@
 #include "agent/http/feature.h"
 
 #include "agent/config/cautions.h"
-#include "agent/config/network.h"
 #include "agent/core/gate.h"
 #include "agent/http/server.h"
 #include "codec/addr.h"
@@ -98,7 +97,7 @@ static bool find_exposed_addr(const struct br_http *server, struct bruit_addr *a
 {
     bool is_tls;
     for (size_t i = 0; server != NULL && br_http_bound(server, i, addr, &is_tls); i++)
-        if (!br_network_is_loopback(addr) && !(is_tls && br_http_verifies_clients(server)))
+        if (!br_addr_is_loopback(addr) && !(is_tls && br_http_verifies_clients(server)))
             return true;
     return false;
 }

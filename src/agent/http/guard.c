@@ -158,7 +158,7 @@ bool br_http_guard_takes_writes(const struct br_http_guard *guard, const struct 
 /* Is the client on another host, and without a certificate? */
 static bool is_anonymous_host(const struct br_http_attempt *attempt)
 {
-    return !br_network_is_loopback(&attempt->peer) && !attempt->is_certified;
+    return !br_addr_is_loopback(&attempt->peer) && !attempt->is_certified;
 }
 
 struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard, const struct br_http_attempt *attempt)
@@ -205,7 +205,7 @@ bool br_http_guard_trusts(const struct br_http_guard *guard, const struct br_htt
 {
     const struct br_token *token = br_http_guard_token(guard, attempt);
     return has_tokens(guard) ? token != NULL && token->writes_all
-                             : br_network_is_loopback(&attempt->peer) && !attempt->is_from_check;
+                             : br_addr_is_loopback(&attempt->peer) && !attempt->is_from_check;
 }
 
 /* Finds the budget of an address. A new address replaces the one that has used least. */
@@ -233,7 +233,7 @@ bool br_http_guard_charge(struct br_http_guard *guard, const struct br_http_atte
     bool is_write = (attempt->method & WRITES) != 0;
     /* A supervisor may share its address with a busy client, and restarts an agent that refuses its probe. */
     bool is_probe = attempt->is_public && attempt->method != 0;
-    if (!is_write && (is_probe || br_network_is_loopback(&attempt->peer)))
+    if (!is_write && (is_probe || br_addr_is_loopback(&attempt->peer)))
         return true;
     struct br_token_bucket *budget = find_budget(guard, &attempt->peer, now);
     if (budget->level <= 0)

@@ -16,6 +16,7 @@
 
 #include "agent/common/host.h"
 #include "agent/config/network.h"
+#include "codec/addr.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -71,7 +72,7 @@ static const char *read_proxy_variable(const char *upper, const char *lower)
 
 static bool is_reached_directly(const struct proxy_target *agent)
 {
-    if (agent->host[0] == 0 || strcasecmp(agent->host, "localhost") == 0 || br_network_is_loopback(&agent->ip))
+    if (agent->host[0] == 0 || strcasecmp(agent->host, "localhost") == 0 || br_addr_is_loopback(&agent->ip))
         return true;
     for (const char *at = read_proxy_variable("NO_PROXY", "no_proxy"); *at != 0;) {
         at += strspn(at, ", \t\r\n");

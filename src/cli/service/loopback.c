@@ -1,7 +1,6 @@
 /* Finds out where a server listens; see loopback.h. */
 #include "cli/service/loopback.h"
 
-#include "agent/config/network.h"
 #include "base/time.h"
 #include "cli/clock.h"
 #include "cli/service/notes.h"
@@ -26,7 +25,7 @@ static unsigned classify_address(const char *digits)
         memcpy(word, digits + 2 * at, 8);
         memcpy(addr.ip + at, &(uint32_t){(uint32_t)strtoul(word, NULL, 16)}, 4);
     }
-    return br_network_is_loopback(&addr) ? ON_LOOPBACK : ELSEWHERE;
+    return br_addr_is_loopback(&addr) ? ON_LOOPBACK : ELSEWHERE;
 }
 
 /* A listener has the remote port 0. TCP lists all listeners first, so a busy server's connections are not read. */
@@ -56,7 +55,7 @@ void br_loopback_set_address(struct br_loopback *loopback, struct bruit_bytes ad
     char *text = loopback->address;
     if (address.size > 0)
         (void)snprintf(text, sizeof loopback->address, "%.*s", (int)address.size, (const char *)address.data);
-    bool is_local = br_addr_parse_ip(&ip, text) == 0 ? br_network_is_loopback(&ip) : strcmp(text, "localhost") == 0;
+    bool is_local = br_addr_parse_ip(&ip, text) == 0 ? br_addr_is_loopback(&ip) : strcmp(text, "localhost") == 0;
     loopback->is_found &= !is_local;
     loopback->look_at = loopback->port == 0 || text[0] == 0 || is_local ? BRUIT_NEVER : 0;
 }

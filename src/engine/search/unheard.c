@@ -68,12 +68,6 @@ static uint32_t find_member_at(const struct bruit_engine *engine, const struct b
     return 0;
 }
 
-static bool is_loopback(const struct bruit_addr *addr)
-{
-    static const uint8_t loopback6[16] = {[15] = 1};
-    return addr->size == 4 ? addr->ip[0] == 127 : memcmp(addr->ip, loopback6, sizeof loopback6) == 0;
-}
-
 /*
  * A name often has addresses at which no member will ever listen: those of the other IP family, and the loopback
  * address that a host gives to its own name. Their refusal does not show a member that is down.
@@ -82,7 +76,7 @@ static bool is_in_our_network(const struct br_core *core, const struct bruit_add
 {
     struct bruit_addr own = br_core_addr(core, core->self);
     own = br_addr_unmapped(&own);
-    return own.size == addr->size && is_loopback(&own) == is_loopback(addr);
+    return own.size == addr->size && br_addr_is_loopback(&own) == br_addr_is_loopback(addr);
 }
 
 void br_unheard_note(struct bruit_engine *engine, const struct bruit_addr *addr, enum br_seed_state state)

@@ -37,8 +37,10 @@ bool bruit_host_is_coworker(const struct bruit_host *host, bruit_node node)
         !br_addr_same_host(&self.addr, &other.addr))
         return false;
     for (uint32_t i = 0; i < engine->seeds.count; i++) {
-        const struct bruit_addr *seed = &engine->seeds.items[i].addr;
-        if (seed->port == other.addr.port && br_addr_same_host(seed, &other.addr))
+        const struct br_seed *seed = &engine->seeds.items[i];
+        /* A seed at a loopback address is on our host, and may advertise another of its addresses. */
+        bool is_there = br_addr_same_host(&seed->addr, &other.addr) || br_addr_is_loopback(&seed->addr);
+        if ((is_there && seed->addr.port == other.addr.port) || br_addr_equal(&seed->last_seen.addr, &other.addr))
             return false;
     }
     return true;
