@@ -104,7 +104,6 @@ static void on_catalog_changed(struct br_agent *agent)
 static void on_consul_event(struct br_agent *agent, const struct bruit_event *event)
 {
     struct consul_feature *feature = br_feature_state(agent, &br_feature_consul);
-    struct bruit_kv_done done;
     struct bruit_user_event user;
     if (feature->watch.changed == NULL)
         return; /* not open yet */
@@ -112,7 +111,12 @@ static void on_consul_event(struct br_agent *agent, const struct bruit_event *ev
         schedule_sweep(agent, feature);
     else if (bruit_event_read(event, &user) == 0)
         br_consul_on_user_event(&feature->consul, agent, &user);
-    else if (bruit_kv_done_read(event, &done) == 0 && br_consul_on_kv_done(&feature->consul, &done))
+}
+
+static void on_consul_write_done(struct br_agent *agent, const struct bruit_kv_done *done)
+{
+    struct consul_feature *feature = br_feature_state(agent, &br_feature_consul);
+    if (feature->watch.changed != NULL && br_consul_on_kv_done(&feature->consul, done))
         br_agent_ensure_timer(agent, &feature->delete_timer, on_delete_timer, BRUIT_MILLISECOND);
 }
 
@@ -270,5 +274,6 @@ const struct br_feature br_feature_consul = {.state_size = sizeof(struct consul_
                                              .routes = routes,
                                              .open = open_consul,
                                              .engine_event = on_consul_event,
+                                             .write_done = on_consul_write_done,
                                              .stop = stop_consul,
                                              .fini = fini_consul};

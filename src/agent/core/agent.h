@@ -41,6 +41,8 @@ struct br_feature {
 
     void (*start)(struct br_agent *agent); /* all features are open, and the RPC server listens */
     void (*engine_event)(struct br_agent *agent, const struct bruit_event *event);
+    /* In place of engine_event() for the end of a write, of which a client can cause 200,000 a second. */
+    void (*write_done)(struct br_agent *agent, const struct bruit_kv_done *done);
     void (*deliver)(struct br_agent *agent, const struct br_event *event); /* a cluster event, after coalescing */
     void (*reload)(struct br_agent *agent, struct br_options *fresh);      /* SIGHUP */
     void (*leave)(struct br_agent *agent);                                 /* a graceful leave has begun */

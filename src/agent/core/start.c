@@ -51,7 +51,12 @@ static int load_saved_files(struct br_agent *agent)
 static void on_engine_event(struct bruit_uv *uv, void *context, const struct bruit_event *event)
 {
     struct br_agent *agent = context;
+    struct bruit_kv_done done;
     BR_ASSERT(uv == agent->uv);
+    if (agent->state != BR_AGENT_STOPPED && bruit_kv_done_read(event, &done) == 0) {
+        BR_CALL_FEATURES(agent, write_done, agent, &done);
+        return;
+    }
     for (size_t i = 0; i < agent->feature_count && agent->state != BR_AGENT_STOPPED; i++)
         if (agent->features[i]->engine_event != NULL)
             agent->features[i]->engine_event(agent, event);

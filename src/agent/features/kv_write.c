@@ -16,8 +16,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* One client may have half of these, which is as many as the module sends ahead of their confirmation. */
-#define PLAIN_WRITES_MAX 8192
+/* One client may have half of these. With more, its writes took longer among three agents on one host. */
+#define PLAIN_WRITES_MAX 4096
 
 #define WRITES_UNDER_WAY "too many writes are under way: try again later"
 
@@ -418,15 +418,17 @@ static void finish_write(struct bruit_engine *engine, struct kv_writes *kv, cons
     br_call_finish(call, NULL, &body);
 }
 
+static void on_write_done(struct br_agent *agent, const struct bruit_kv_done *done)
+{
+    struct kv_writes *kv = br_feature_state(agent, &br_feature_kv_writes);
+    finish_write(agent->engine, kv, done);
+    resume_writes(agent, kv);
+}
+
 static void on_write_event(struct br_agent *agent, const struct bruit_event *event)
 {
-    struct bruit_kv_done done;
-    if (event->type != BRUIT_EVENT_KV_DONE && event->type != BRUIT_EVENT_KV_AGAIN)
-        return;
-    struct kv_writes *kv = br_feature_state(agent, &br_feature_kv_writes);
-    if (bruit_kv_done_read(event, &done) == 0)
-        finish_write(agent->engine, kv, &done);
-    resume_writes(agent, kv);
+    if (event->type == BRUIT_EVENT_KV_AGAIN)
+        resume_writes(agent, br_feature_state(agent, &br_feature_kv_writes));
 }
 
 static const struct br_rpc_command commands[] = {
@@ -443,4 +445,5 @@ const struct br_feature br_feature_kv_writes = {
     .state_size = sizeof(struct kv_writes),
     .commands = commands,
     .engine_event = on_write_event,
+    .write_done = on_write_done,
 };

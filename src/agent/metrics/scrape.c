@@ -29,7 +29,7 @@ struct scrape {
 struct prometheus {
     struct br_totals *totals; /* NULL without HTTP */
     uint64_t started_ms;      /* since 1970 */
-    uint64_t kv_cursor;
+    uint64_t kv_cursor, kv_merged;
     struct br_traffic traffic;
     struct scrape *scrape; /* borrowed during write_table() */
 };
@@ -48,6 +48,9 @@ static void measure_kv_latency(struct br_agent *agent, struct prometheus *state)
     uint64_t now = br_wall_ms() * BRUIT_MILLISECOND, start = state->started_ms * BRUIT_MILLISECOND;
     if (bruit_kv_stat(agent->engine, &own) != 0)
         return;
+    if (own.merged == state->kv_merged) /* all changes are our own, so we look at none */
+        change.cursor = own.change;
+    state->kv_merged = own.merged;
     for (size_t i = 0; bruit_kv_next_change(agent->engine, change.cursor, br_bytes(NULL, 0), &change); i++) {
         if (i >= KV_SAMPLES_MAX || change.is_gap || bruit_kv_get(agent->engine, change.key, 0, &entry) != 0)
             continue;
