@@ -28,10 +28,16 @@ static unsigned parse_method(const char *name)
     return 0;
 }
 
-/* How well a route's pattern matches: 0 not at all, else more for a longer prefix, and most for the whole path. */
-static size_t match_path(const char *pattern, const char *path)
+/* Nearly all routes and requests have it, and each request visits each route. */
+static bool has_api_prefix(const char *path)
 {
-    size_t size = 0;
+    return path[0] == '/' && path[1] == 'v' && path[2] == '1' && path[3] == '/';
+}
+
+/* How well a route's pattern matches: 0 not at all, else more for a longer prefix, and most for the whole path. */
+static size_t match_path(const char *pattern, const char *path, bool is_api_path)
+{
+    size_t size = is_api_path && has_api_prefix(pattern) ? strlen("/v1/") : 0;
     while (pattern[size] == path[size] && path[size] != 0)
         size++;
     if (pattern[size] == 0 && size > 0 && pattern[size - 1] == '*') /* the path has a '*' in that place too */
@@ -50,10 +56,11 @@ static unsigned find_route(struct br_http_connection *connection, unsigned metho
     const char *path = (const char *)connection->target.data;
     unsigned methods = 0;
     size_t best = 1;
+    bool is_api_path = has_api_prefix(path);
     BR_ASSERT(request->route == NULL);
     for (size_t i = 0; i < options->group_count; i++) {
         for (const struct br_http_route *route = options->groups[i].routes; route->path != NULL; route++) {
-            size_t score = match_path(route->path, path);
+            size_t score = match_path(route->path, path, is_api_path);
             if (score < best)
                 continue;
             if (score > best) {
