@@ -107,7 +107,7 @@ def main() -> int:
             parser.error(f"{arguments.build} has no program {program}: build it first")
     commit, renames, excused = read_excuses(EXCUSED.read_text())
     tree = old_tree(commit, renames)
-    os.environ.update(UPGRADE_STEPS)
+    os.environ.update(UPGRADE_STEPS, BRUIT_KV_ACK="1")
     words: list[str] = []
     cannot_run = []
     for title in arguments.suites or SUITES:
