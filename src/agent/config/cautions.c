@@ -2,7 +2,6 @@
 #include "agent/config/cautions.h"
 #include "codec/addr.h"
 
-
 #include <jansson.h>
 
 static void keep_no_effect(struct br_options *options, const char *name, const char *reason)

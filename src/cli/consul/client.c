@@ -275,8 +275,7 @@ static bool is_agent_on_this_host(const struct br_invocation *call)
     (void)snprintf(text, sizeof text, "%.*s", (int)strcspn(host, "/"), host);
     if (br_word_is_one_of(text, "localhost:8500|localhost:8501"))
         return true;
-    return br_addr_parse(&addr, text, 0) == 0 && br_addr_is_loopback(&addr) &&
-           (addr.port == 8500 || addr.port == 8501);
+    return br_addr_parse(&addr, text, 0) == 0 && br_addr_is_loopback(&addr) && (addr.port == 8500 || addr.port == 8501);
 }
 
 static bool wants_other_token(struct br_invocation *call, long status)
