@@ -22,7 +22,7 @@ struct br_dns_request {
     uint32_t now_s; /* since 1970 */
     enum br_dns_transport transport;
     struct bruit_bytes query;
-    const char *refusal;                 /* NULL, or why the client gets REFUSED whatever it asks */
+    const char *refusal;                 /* NULL, or why each query of this client gets REFUSED */
     const struct bruit_bytes *recursion; /* NULL at first; then the recursor's response, or empty if all failed */
 };
 

@@ -30,7 +30,7 @@ struct br_caller {
     struct br_sha256 login; /* the hash of the secret with which an RPC client got `token` */
     char peer[BRUIT_ADDR_TEXT_MAX];
     bool is_expelled;      /* a reload has taken its token or a scope; it may come back with another token */
-    bool only_reads;       /* it acts for an HTTP client that may not write, whatever `token` allows */
+    bool only_reads;       /* the caller acts for an HTTP client that may not write, despite `token` */
     bool was_too_early;    /* the agent has answered "try again" to a token of this client */
     uint64_t deleted_keys; /* for the log */
     struct br_list calls;

@@ -81,7 +81,7 @@ static bool has_agent_expired(struct br_cli *cli)
            br_reply_is(br_reply_field(stats, "tls"), "expires_in_seconds", "0");
 }
 
-/* The members would refuse a host of a CA that they have dropped, and that host would admit whoever stole its key. */
+/* The members would refuse a host of a dropped CA, and that host would admit a thief of the CA's key. */
 static int check_authorities(struct br_cli *cli, const struct br_draft *draft, char *why)
 {
     struct br_reply reply;

@@ -257,7 +257,7 @@ static bool awaits_outsider(struct br_kv *kv)
     return has_coworker && has_outsider;
 }
 
-/* With the seed and all other hosts gone, the writes of a pool would end with its job, whoever has confirmed them. */
+/* The workers of a pool end together. So without a seed or another host, their receipts keep no write safe. */
 static bool is_left_to_coworkers(struct br_kv *kv)
 {
     bruit_node peer = br_kv_next_peer(kv, 0);
