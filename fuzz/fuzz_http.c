@@ -5,9 +5,9 @@
 #include "fuzz.h"
 
 #include "agent/common/text.h"
-#include "agent/consul/value.h"
 #include "agent/http/guard.h"
 #include "agent/http/target.h"
+#include "text/value.h"
 #include "base/check.h"
 #include "codec/addr.h"
 #include "text/flags.h"
@@ -26,8 +26,7 @@ static void read_params(struct br_blob *target)
     for (const char *value = NULL; (value = br_http_target_param(target, "x", value)) != NULL;) {
         (void)br_number_parse(value, &number);
         (void)br_switch_parse(value, &flag);
-        if (br_consul_parse_wait(value, &wait))
-            BR_ASSERT(wait > 0 && wait <= 600 * BRUIT_SECOND);
+        (void)br_duration_parse_signed(&wait, value, (char[BR_WHY_MAX]){0});
     }
     br_http_target_copy(target, "x|token", &copy);
     BR_ASSERT(br_http_target_param(&copy, "token", NULL) == NULL);

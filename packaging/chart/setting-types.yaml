@@ -2,6 +2,7 @@
 kinds:
   definitions: [check, checks, service, services]
   duration: [broadcast_timeout, check_deregister_interval_min, check_update_interval, coalesce_period, cut_off_timeout,
+    default_query_time, max_query_time,
     dns_config.node_ttl, dns_config.recursor_timeout, handler_timeout, reconnect_interval, reconnect_timeout,
     retry_interval, service_grace, stop_timeout, tombstone_timeout, topic_keep, watch_window]
   group: [dns_config, dns_config.soa, mdns]

@@ -315,15 +315,10 @@ static void visit_healthy(struct view *view, const struct br_catalog_instance *i
         visit_instance(view, item);
 }
 
-static bool is_stale_read(const struct view *view)
-{
-    return br_http_param(view->request, "stale") != NULL;
-}
-
 /* Only ?stale may see the last known state. Other clients get an error, and so keep their list. */
 static bool allows_last_known(struct view *view, const char *service)
 {
-    if (is_stale_read(view))
+    if (br_consul_allows_stale(view->request))
         return true;
     br_http_fail(view->request, 500,
                  "No cluster leader: this agent is cut off from all healthy instances of %s; ?stale gives their last "
@@ -432,14 +427,15 @@ static void begin_node_checks(struct view *view, const struct br_catalog *catalo
 {
     const struct br_catalog_node *node = find_node(catalog, view->request->rest);
     if (node != NULL)
-        add_node_checks(view, node, is_stale_read(view) && find_cut_service(node) != NULL);
+        add_node_checks(view, node, br_consul_allows_stale(view->request) && find_cut_service(node) != NULL);
 }
 
 /* Some load balancers take their healthy instances from the states "any" and "passing". */
 static void begin_state(struct view *view, const struct br_catalog *catalog)
 {
     const char *state = view->request->rest;
-    bool heeds_cut = strcmp(state, "any") == 0 || strcmp(state, "passing") == 0 || is_stale_read(view);
+    bool heeds_cut =
+        strcmp(state, "any") == 0 || strcmp(state, "passing") == 0 || br_consul_allows_stale(view->request);
     for (size_t i = 0; i < catalog->node_count; i++) {
         const char *service = heeds_cut ? find_cut_service(catalog->nodes[i]) : NULL;
         if (service != NULL && !allows_last_known(view, service))

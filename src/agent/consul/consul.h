@@ -4,7 +4,6 @@
 #define BR_AGENT_CONSUL_CONSUL_H
 
 #include "agent/consul/filter.h"
-#include "agent/consul/value.h"
 #include "agent/core/agent.h"
 #include "agent/core/interest.h"
 #include "agent/http/request.h"
@@ -49,9 +48,13 @@ struct br_consul {
 
 /* Those that return a bool have written the error when they return false. */
 bool br_consul_check_scope(struct br_http_request *request); /* see agent/http/scope.h */
+bool br_consul_check_consistency(struct br_http_request *request);
 bool br_consul_read_wait(struct br_http_request *request, bruit_time *out);
 bool br_consul_read_flag(struct br_http_request *request, const char *name, bool *out); /* `?x` is true */
 bool br_consul_begin_filter(struct br_http_request *request, const struct br_field *schema, struct br_filter **out);
+
+/* Whether the client takes a last known state: by ?stale, or by ?max_stale until the partition is older. */
+bool br_consul_allows_stale(const struct br_http_request *request);
 
 /* Frees the filter. If it was exhausted, an error replaces the answer. */
 void br_consul_end_filter(struct br_http_request *request, struct br_filter *filter);

@@ -8,7 +8,7 @@
 
 #include "agent/access/tokens.h"
 #include "agent/common/text.h"
-#include "agent/consul/value.h"
+#include "text/value.h"
 #include "text/blob.h"
 
 #include <bruit/kv.h>

@@ -2,6 +2,7 @@
 #include "agent/consul/consul.h"
 
 #include "agent/http/scope.h"
+#include "base/time.h"
 
 /* The value of a parameter, or NULL if it is absent or empty. */
 static const char *nonempty_param(const struct br_http_request *request, const char *name)
@@ -15,12 +16,49 @@ bool br_consul_check_scope(struct br_http_request *request)
     return br_http_check_scope(request);
 }
 
+/* Gives 0 for a parameter that is absent or negative. Returns false if it is no duration. */
+static bool parse_duration_param(const struct br_http_request *request, const char *name, bruit_time *out)
+{
+    char why[BR_WHY_MAX];
+    const char *text = nonempty_param(request, name);
+    *out = 0;
+    bool is_valid = text == NULL || br_duration_parse_signed(out, text, why) == 0;
+    if (!is_valid || (text != NULL && text[0] == '-'))
+        *out = 0;
+    return is_valid;
+}
+
+bool br_consul_check_consistency(struct br_http_request *request)
+{
+    bruit_time max_stale;
+    if (!parse_duration_param(request, "max_stale", &max_stale)) {
+        br_http_fail(request, 400, "Invalid max_stale value: write a duration such as 5s");
+        return false;
+    }
+    bool is_stale = max_stale > 0 || br_http_param(request, "stale") != NULL;
+    if (br_http_param(request, "consistent") == NULL || (!is_stale && br_http_param(request, "cached") == NULL))
+        return true;
+    br_http_fail(request, 400, "Cannot specify ?%s with ?consistent, conflicting semantics.",
+                 is_stale ? "stale" : "cached");
+    return false;
+}
+
+bool br_consul_allows_stale(const struct br_http_request *request)
+{
+    bruit_time max_stale;
+    if (!parse_duration_param(request, "max_stale", &max_stale) || max_stale == 0)
+        return br_http_param(request, "stale") != NULL;
+    return br_time_since(bruit_service_cut_since(request->agent->engine), br_agent_now(request->agent)) <= max_stale;
+}
+
 bool br_consul_read_wait(struct br_http_request *request, bruit_time *out)
 {
-    if (!br_consul_parse_wait(nonempty_param(request, "wait"), out)) {
+    const struct br_options *options = &request->agent->options;
+    if (!parse_duration_param(request, "wait", out)) {
         br_http_fail(request, 400, "Invalid wait time");
         return false;
     }
+    *out = br_time_min(*out != 0 ? *out : options->default_query_time, options->max_query_time);
     /* Jitter keeps clients from returning together. They allow a sixteenth; half of that is left for delays. */
     *out += *out / 32 / 251 * (uv_hrtime() % 251);
     return true;

@@ -404,13 +404,11 @@ static struct br_list *choose_list(struct result *result, const struct br_http_r
 static bool read_query_params(struct br_http_request *request, uint64_t *index, bruit_time *wait)
 {
     const char *text = br_http_param(request, "index");
-    const char *rival = br_http_param(request, "stale") != NULL ? "stale" : "cached";
-    if (br_http_param(request, "consistent") != NULL && br_http_param(request, rival) != NULL)
-        br_http_fail(request, 400, "Cannot specify ?%s with ?consistent, conflicting semantics.", rival);
-    else if (text != NULL && *text != 0 && !br_number_parse(text, index))
-        br_http_fail(request, 400, "Invalid index");
-    else
+    if (!br_consul_check_consistency(request))
+        return false;
+    if (text == NULL || *text == 0 || br_number_parse(text, index))
         return br_consul_check_scope(request) && br_consul_read_wait(request, wait);
+    br_http_fail(request, 400, "Invalid index");
     return false;
 }
 

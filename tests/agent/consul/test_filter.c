@@ -2,7 +2,6 @@
 #include "agent/consul/filter.h"
 
 #include "agent/consul/sample.h"
-#include "agent/consul/value.h"
 
 #include <setjmp.h>
 
@@ -91,22 +90,13 @@ static void test_size_and_work_are_bounded(void **state)
     br_filter_free(filter);
 }
 
-/* conformance: http 19 */
-static void test_wait_has_a_default_and_a_maximum(void **state)
-{
-    bruit_time wait;
-    (void)state;
-    assert_true(br_consul_parse_wait(NULL, &wait) && wait == 300 * BRUIT_SECOND);
-    assert_true(br_consul_parse_wait("525s", &wait) && wait == 525 * BRUIT_SECOND);
-    assert_true(br_consul_parse_wait("1.5h", &wait) && wait == 600 * BRUIT_SECOND);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_selectors_reach_maps_and_lists),   cmocka_unit_test(test_not_binds_before_and_before_or),
-        cmocka_unit_test(test_mistakes_are_explained),           cmocka_unit_test(test_size_and_work_are_bounded),
-        cmocka_unit_test(test_wait_has_a_default_and_a_maximum),
+        cmocka_unit_test(test_selectors_reach_maps_and_lists),
+        cmocka_unit_test(test_not_binds_before_and_before_or),
+        cmocka_unit_test(test_mistakes_are_explained),
+        cmocka_unit_test(test_size_and_work_are_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

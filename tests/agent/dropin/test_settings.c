@@ -67,6 +67,10 @@ static void test_defaults_are_consuls(void **state)
     assert_true(options.has_datacenter && options.leave_on_terminate && !options.skip_leave_on_interrupt);
     assert_int_equal(options.reconnect_timeout, BRUIT_SECOND * 72 * 3600);
     assert_null(options.files.definitions);
+    assert_true(options.default_query_time == 300 * BRUIT_SECOND && options.max_query_time == 600 * BRUIT_SECOND);
+
+    assert_string_equal(READ("-max-query-time=50s", "-hcl=default_query_time=\"40s\""), "");
+    assert_true(options.default_query_time == 40 * BRUIT_SECOND && options.max_query_time == 50 * BRUIT_SECOND);
 
     assert_string_equal(READ("-dev", "-data-dir", "/unused"), "");
     assert_string_equal(options.bind, "127.0.0.1:8301");
