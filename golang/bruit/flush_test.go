@@ -127,7 +127,14 @@ func TestFlushesBesideLeaveAndCloseNeverClaimTooMuch(t *testing.T) {
 				}
 			}))
 		}
-		eventually(ctx, t, "the work", func() bool { return errorOf(seed.Get(ctx, fmt.Sprint(round, "/0/2"))) == nil })
+		eventually(ctx, t, "the work", func() bool {
+			select {
+			case err := <-results[0]:
+				t.Fatalf("round %d: the worker has ended early: %v", round, err)
+			default:
+			}
+			return errorOf(seed.Get(ctx, fmt.Sprint(round, "/0/2"))) == nil
+		})
 		if round%2 == 0 {
 			expect(t, job.Leave(ctx), nil)
 		}

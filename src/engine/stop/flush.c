@@ -29,6 +29,13 @@ int bruit_flush(struct bruit_engine *engine, bruit_time limit, uint32_t *request
     return 0;
 }
 
+/* A seed at a loopback address is on our host, and may advertise another of its addresses. */
+static bool is_seed_of_neighbour(const struct bruit_addr *seed, const struct bruit_addr *neighbour)
+{
+    return (br_addr_same_host(seed, neighbour) || br_addr_is_loopback(seed)) && seed->port == neighbour->port;
+}
+
+/* The targets of joins count too: the driver passes the kept seeds only after a lookup that follows the join. */
 bool bruit_host_is_coworker(const struct bruit_host *host, bruit_node node)
 {
     const struct bruit_engine *engine = host->engine;
@@ -38,11 +45,12 @@ bool bruit_host_is_coworker(const struct bruit_host *host, bruit_node node)
         return false;
     for (uint32_t i = 0; i < engine->seeds.count; i++) {
         const struct br_seed *seed = &engine->seeds.items[i];
-        /* A seed at a loopback address is on our host, and may advertise another of its addresses. */
-        bool is_there = br_addr_same_host(&seed->addr, &other.addr) || br_addr_is_loopback(&seed->addr);
-        if ((is_there && seed->addr.port == other.addr.port) || br_addr_equal(&seed->last_seen.addr, &other.addr))
+        if (is_seed_of_neighbour(&seed->addr, &other.addr) || br_addr_equal(&seed->last_seen.addr, &other.addr))
             return false;
     }
+    for (uint32_t i = 0; engine->seeds.count == 0 && i < engine->search.asked_count; i++)
+        if (is_seed_of_neighbour(&engine->search.asked[i].addr, &other.addr))
+            return false;
     return true;
 }
 

@@ -282,6 +282,27 @@ static void test_who_may_write_and_flush_alone(void **state)
     }
 }
 
+/* The driver keeps the seeds only a moment after the join. Until then the seed must not pass for a worker of the pool. */
+static void test_a_flush_right_after_the_join_counts_a_seed_on_the_same_host(void **state)
+{
+    (void)state;
+    struct bruit_kv_options options;
+    bruit_kv_options_default(&options);
+    options.is_in_program = true;
+    w = kv_cluster_with(1, 1, &options, false);
+    uint32_t seed = world_add(w);
+    w->nodes[seed].addr = w->nodes[0].addr;
+    w->nodes[seed].addr.port++;
+    w->nodes[seed].config.advertise = w->nodes[seed].addr;
+    kv_start(w, seed);
+    bruit_seeds_expect(writer());
+    assert_int_equal(world_join(w, 0, seed), 0);
+    world_run(w, S);
+    assert_int_equal(put("k", PLAIN), 0);
+    assert_int_equal(await_request(request, S).error, 0);
+    assert_int_equal(flush(10 * S), 0);
+}
+
 static void test_a_flush_fails_while_the_only_peer_restarts(void **state)
 {
     (void)state;
@@ -502,6 +523,7 @@ int main(void)
         TEST(test_a_minority_of_two_writes),
         TEST(test_the_option_makes_one_copy_the_default),
         TEST(test_who_may_write_and_flush_alone),
+        TEST(test_a_flush_right_after_the_join_counts_a_seed_on_the_same_host),
         TEST(test_a_flush_fails_while_the_only_peer_restarts),
         TEST(test_a_write_succeeds_if_the_last_peer_leaves_meanwhile),
         TEST(test_any_member_stands_in_for_a_paused_holder),
