@@ -3,6 +3,7 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/check.h"
 #include "base/siphash.h"
 
 #include <bruit/cipher.h>
@@ -79,6 +80,15 @@ void br_known_put(struct br_known *known, struct bruit_bytes name, const char *a
     known->members[index]->fate = (struct br_fate){0};
     known->members[index]->lost_at_s = known->members[index]->status_time = 0;
     known->members[index]->timeout_s = 0;
+    known->members[index]->zone.size = 0;
+}
+
+void br_known_set_zone(struct br_known_member *member, struct bruit_bytes zone)
+{
+    BR_ASSERT(zone.size <= sizeof member->zone.bytes);
+    member->zone.size = (uint8_t)zone.size;
+    if (zone.size > 0)
+        memcpy(member->zone.bytes, zone.data, zone.size);
 }
 
 void br_known_forget(struct br_known *known, struct bruit_bytes name)

@@ -150,6 +150,18 @@ static void take_fate(struct reader *r, struct bruit_bytes line)
         member->fate = (struct br_fate){cause, evidence, (is_discounted & ~FATE_OWN) != 0, is_discounted == FATE_OWN};
 }
 
+/* Reads "SIZE ZONE NAME". Both texts may have spaces, so only the size tells where the zone ends. */
+static void take_zone(struct reader *r, struct bruit_bytes line)
+{
+    uint8_t size;
+    if (!take_byte(&line, &size) || size > BR_REMEMBERED_ZONE_MAX || size > line.size)
+        return;
+    struct bruit_bytes name = br_bytes(line.data + size, line.size - size);
+    struct br_known_member *member = take_prefix(&name, " ") ? br_known_find(&r->content->known, name) : NULL;
+    if (member != NULL)
+        br_known_set_zone(member, br_bytes(line.data, size));
+}
+
 static void take_line(struct reader *r, struct bruit_bytes line)
 {
     struct bruit_bytes whole = line;
@@ -163,6 +175,8 @@ static void take_line(struct reader *r, struct bruit_bytes line)
             take_member(r, line, whole, number);
     } else if (take_prefix(&line, "#fate: ")) {
         take_fate(r, line);
+    } else if (take_prefix(&line, "#zone: ")) {
+        take_zone(r, line);
     } else if (take_prefix(&line, "#joined: ")) {
         if ((member = take_detail(r, line, &number)) != NULL)
             member->status_time = number;
@@ -219,6 +233,15 @@ void br_lines_add_fate(struct br_blob *out, const struct br_known_member *member
     br_blob_text(out, "\n");
 }
 
+void br_lines_add_zone(struct br_blob *out, const struct br_known_member *member)
+{
+    br_blob_printf(out, "#zone: %u ", member->zone.size);
+    br_blob_add(out, br_known_zone(member));
+    br_blob_text(out, " ");
+    br_blob_add(out, br_known_name(member));
+    br_blob_text(out, "\n");
+}
+
 void br_lines_add_detail(struct br_blob *out, const struct br_known_member *member, const char *word, uint64_t number)
 {
     br_blob_printf(out, "#%s: %llu ", word, (unsigned long long)number);
@@ -233,6 +256,8 @@ void br_lines_add_everything(struct br_blob *out, const struct br_snapshot_conte
         br_lines_add_member(out, br_known_name(member), member->addr, member->failed_at_s);
         if (!br_fate_equal(member->fate, (struct br_fate){0}))
             br_lines_add_fate(out, member);
+        if (member->zone.size > 0)
+            br_lines_add_zone(out, member);
         if (member->status_time != 0)
             br_lines_add_detail(out, member, "joined", member->status_time);
         if (member->lost_at_s != 0)

@@ -22,6 +22,7 @@ int br_lines_read(struct br_snapshot_content *content, struct br_journal *file, 
 void br_lines_add_member(struct br_blob *out, struct bruit_bytes name, const char *addr, uint64_t failed_at_s);
 void br_lines_add_not_alive(struct br_blob *out, struct bruit_bytes name);
 void br_lines_add_fate(struct br_blob *out, const struct br_known_member *member);
+void br_lines_add_zone(struct br_blob *out, const struct br_known_member *member);
 /* The line "#WORD: NUMBER NAME". */
 void br_lines_add_detail(struct br_blob *out, const struct br_known_member *member, const char *word, uint64_t number);
 void br_lines_add_everything(struct br_blob *out, const struct br_snapshot_content *content);

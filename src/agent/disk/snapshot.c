@@ -285,13 +285,18 @@ static void append_member(struct br_snapshot *s, struct bruit_bytes name, const 
     const char *text = BR_ADDR_TEXT(*addr);
     if (s->content.has_left || !is_writable(name))
         return;
-    const struct br_known_member *known = br_known_find(&s->content.known, name);
+    struct br_known_member *known = br_known_find(&s->content.known, name);
     bool is_new = known == NULL;
+    struct br_known_zone zone = is_new ? (struct br_known_zone){0} : known->zone;
     bool is_back = !is_new && failed_at_s == 0 && (known->failed_at_s != 0 || known->fate.is_discounted);
     br_known_put(&s->content.known, name, text, failed_at_s);
     if (failed_at_s != 0)
         br_lines_add_not_alive(&line, name);
     br_lines_add_member(&line, name, text, failed_at_s);
+    if (zone.size > 0) { /* in the same write, or a crash just after a member's failure would lose its zone */
+        known->zone = zone;
+        br_lines_add_zone(&line, known);
+    }
     append(s, &line, now);
     /* Without the first peer we would come back as a cluster of one. */
     if (is_new || is_back)
@@ -348,6 +353,20 @@ void br_snapshot_set_timeout(struct br_snapshot *s, struct bruit_bytes name, uin
     member->timeout_s = seconds;
     br_lines_add_detail(&line, member, "timeout", member->timeout_s);
     append(s, &line, now);
+}
+
+void br_snapshot_set_zone(struct br_snapshot *s, struct bruit_bytes name, struct bruit_bytes zone, bruit_time now)
+{
+    struct br_blob line = BR_BLOB_EMPTY;
+    struct br_known_member *member = s->content.has_left ? NULL : br_known_find(&s->content.known, name);
+    if (!is_writable(zone))
+        zone.size = 0;
+    if (member == NULL || br_bytes_equal(br_known_zone(member), zone))
+        return;
+    br_known_set_zone(member, zone);
+    br_lines_add_zone(&line, member);
+    append(s, &line, now);
+    write_at_once(s, 0, now); /* like the line of the new member, which it follows */
 }
 
 void br_snapshot_set_loss(struct br_snapshot *s, struct bruit_bytes name, bruit_time age, bruit_time now)

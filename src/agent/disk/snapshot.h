@@ -11,10 +11,11 @@
  * There are three differences from Serf. A failed member stays known through `#failed: UNIX-SECONDS NAME ADDR`, which
  * is a comment to Serf and to earlier releases; `#fate: CAUSE EVIDENCE DISCOUNTED NAME` may follow it or `alive:`,
  * with the numbers of struct br_fate. So may `#joined: LAMPORT-TIME NAME`, `#timeout: SECONDS NAME` for rc_tm,
- * and `#lost: UNIX-SECONDS NAME` for a member that went out of reach before it failed; 0 takes that back.
+ * `#zone: SIZE ZONE NAME` for the tag zone, and `#lost: UNIX-SECONDS NAME` for a member that went out of reach before
+ * it failed; 0 takes each back.
  * DISCOUNTED is 4 for the member that writes the file, and for its former names.
  * An incomplete last line is removed before new lines are appended.
- * Names with a line break are omitted, because the format cannot represent them.
+ * Names and zones with a line break are omitted, because the format cannot represent them.
  *
  * There is no timer here: the caller passes the time, and calls br_snapshot_flush when lines may be waiting.
  */
@@ -84,6 +85,9 @@ void br_snapshot_set_fate(struct br_snapshot *snapshot, struct bruit_bytes name,
 /* Writes nothing unless the member is known, and has another time. */
 void br_snapshot_set_status_time(struct br_snapshot *snapshot, struct bruit_bytes name, uint64_t time, bruit_time now);
 void br_snapshot_set_timeout(struct br_snapshot *snapshot, struct bruit_bytes name, uint32_t seconds, bruit_time now);
+/* Writes nothing unless the member is known, and has another zone. */
+void br_snapshot_set_zone(struct br_snapshot *snapshot, struct bruit_bytes name, struct bruit_bytes zone,
+                          bruit_time now);
 /* As br_snapshot_not_alive(), but writes nothing about an unknown member. */
 void br_snapshot_forget(struct br_snapshot *snapshot, struct bruit_bytes name, bruit_time now);
 void br_snapshot_member_clock(struct br_snapshot *snapshot, uint64_t time, bruit_time now);

@@ -39,6 +39,7 @@ static int add_previous_member(struct br_agent *agent, const struct br_snapshot 
 {
     const struct br_known_member *known = br_snapshot_member(file, index);
     struct br_remembered member = {.name = br_snapshot_name(file, index),
+                                   .zone = br_known_zone(known),
                                    .has_failed = known->failed_at_s != 0,
                                    .age = known->failed_at_s == 0 ? 0 : br_snapshot_age(known->failed_at_s),
                                    .loss_age = known->lost_at_s == 0 ? 0 : br_snapshot_age(known->lost_at_s),

@@ -8,7 +8,8 @@
  *             u8 cause, u8 evidence, u8 flags (1: it did not count as out of reach, or had announced a restart),
  *             u64 Lamport time of its last join,
  *             u64 time of the loss, if that came before the failure,
- *             u32 seconds of its tag rc_tm; these three are left out at the end if they are 0
+ *             u32 seconds of its tag rc_tm,
+ *             u8 size of its tag zone, the zone; these four are left out at the end if they are 0 or empty
  *
  * Readers ignore further bytes and flags; release 0.4 has used the flag 4. Timer: the next save, at once after a
  * change, so that a list of failures costs one pass over the member table.
@@ -52,12 +53,17 @@ void br_remembered_write_value(struct br_writer *w, const struct br_remembered *
     br_write_u8(w, member->fate.evidence);
     br_write_u8(w, (uint8_t)((member->fate.is_discounted ? MEMBER_IS_DISCOUNTED : 0) |
                              (member->is_presumed ? MEMBER_IS_PRESUMED : 0)));
-    if (member->status_time != 0 || member->loss_age != 0 || member->timeout_s != 0)
+    bool writes_timeout = member->timeout_s != 0 || member->zone.size > 0;
+    if (member->status_time != 0 || member->loss_age != 0 || writes_timeout)
         br_write_u64(w, member->status_time);
-    if (member->loss_age != 0 || member->timeout_s != 0)
+    if (member->loss_age != 0 || writes_timeout)
         br_write_u64(w, member->loss_age == 0 ? 0 : wall_ms_before(wall_ms, member->loss_age));
-    if (member->timeout_s != 0)
+    if (writes_timeout)
         br_write_u32(w, member->timeout_s);
+    if (member->zone.size > 0) {
+        br_write_u8(w, (uint8_t)member->zone.size);
+        br_write_bytes(w, member->zone);
+    }
 }
 
 bool br_remembered_read(struct br_remembered *out, struct bruit_bytes key, struct bruit_bytes value, uint64_t wall_ms)
@@ -81,6 +87,9 @@ bool br_remembered_read(struct br_remembered *out, struct bruit_bytes key, struc
     bool has_timeout = br_reader_left(&r) >= sizeof(uint64_t) + sizeof out->timeout_s;
     uint64_t lost_ms = br_reader_left(&r) >= sizeof lost_ms ? br_read_u64(&r) : 0;
     out->timeout_s = has_timeout ? br_read_u32(&r) : 0;
+    size_t zone_size = has_timeout && br_reader_left(&r) > 0 ? br_read_u8(&r) : 0;
+    if (zone_size > 0 && zone_size <= BR_REMEMBERED_ZONE_MAX && zone_size <= br_reader_left(&r))
+        out->zone = br_read_bytes(&r, zone_size);
     out->loss_age = lost_ms == 0 ? 0 : br_time_mul(BRUIT_MILLISECOND, br_time_since(lost_ms, wall_ms));
     if (r.failed || version != MEMBER_VERSION || port == 0 || br_addr_make(&out->addr, ip, port) != 0)
         return false;

@@ -38,8 +38,8 @@
 #define LISTING_DELAY (10 * BRUIT_SECOND)
 
 struct br_previous {
-    struct br_buf *name;
-    struct br_remembered member; /* its name points into `name`; its age is that at our start */
+    struct br_buf *texts;
+    struct br_remembered member; /* its name and zone point into `texts`; its age is that at our start */
 };
 
 struct br_rejoin {
@@ -71,7 +71,7 @@ void br_rejoin_fini(struct br_status *s)
     if (rejoin == NULL)
         return;
     for (uint32_t i = 0; i < rejoin->count; i++)
-        br_buf_drop(alloc, rejoin->members[i].name);
+        br_buf_drop(alloc, rejoin->members[i].texts);
     br_alloc_free(alloc, rejoin->members, rejoin->capacity * sizeof *rejoin->members);
     br_alloc_free(alloc, rejoin, sizeof *rejoin);
     s->rejoin = NULL;
@@ -114,6 +114,18 @@ int br_remembered_add(struct bruit_engine *engine, const struct br_remembered *m
     return has_our_address(s, member) ? BRUIT_ECHANGED : br_rejoin_add(s, member);
 }
 
+/* Returns the name followed by the zone, or NULL without memory. */
+static struct br_buf *copy_name_and_zone(struct br_alloc *alloc, const struct br_remembered *member)
+{
+    uint8_t bytes[BRUIT_NAME_MAX + BR_REMEMBERED_ZONE_MAX];
+    struct br_writer w;
+    br_writer_init(&w, bytes, sizeof bytes);
+    br_write_bytes(&w, member->name);
+    br_write_bytes(&w, member->zone);
+    BR_ASSERT(!w.failed);
+    return br_buf_new(alloc, br_writer_bytes(&w));
+}
+
 int br_rejoin_add(struct br_status *s, const struct br_remembered *member)
 {
     BR_ASSERT(member->name.size > 0 && member->name.size <= BRUIT_NAME_MAX);
@@ -128,12 +140,13 @@ int br_rejoin_add(struct br_status *s, const struct br_remembered *member)
     is_self |= member->fate.is_own && has_our_address(s, member);
     if (is_self || is_too_old || rejoin->count / 2 >= bruit_host_config(s->host)->members_max)
         return BRUIT_ECHANGED;
-    struct br_buf *name = reserve_previous(alloc, rejoin) ? br_buf_new(alloc, member->name) : NULL;
-    if (name == NULL)
+    struct br_buf *texts = reserve_previous(alloc, rejoin) ? copy_name_and_zone(alloc, member) : NULL;
+    if (texts == NULL)
         return BRUIT_ENOMEM;
     struct br_previous *previous = &rejoin->members[rejoin->count++];
-    *previous = (struct br_previous){name, *member};
-    previous->member.name = br_buf_bytes(name);
+    *previous = (struct br_previous){texts, *member};
+    previous->member.name.data = br_buf_bytes(texts).data;
+    previous->member.zone.data = br_buf_bytes(texts).data + member->name.size;
     previous->member.fate.is_discounted |= member->fate.is_own;
     if (member->fate.is_own)
         return 0;
@@ -352,7 +365,7 @@ static void keep_former_selves(struct br_status *s, struct br_rejoin *rejoin)
         struct br_previous *previous = &rejoin->members[i];
         if (previous->member.fate.is_own && !is_overdue && is_worth_an_attempt(s, &previous->member))
             continue;
-        br_buf_drop(br_host_alloc(s->host), previous->name);
+        br_buf_drop(br_host_alloc(s->host), previous->texts);
         *previous = rejoin->members[--rejoin->count];
     }
 }

@@ -6,8 +6,11 @@
  * events of their own, so BRUIT_EVENT_STATUS_LISTED tells a program that keeps its own file.
  */
 #include "base/check.h"
+#include "base/text.h"
 #include "base/time.h"
 #include "module/partition/core.h"
+
+#define ZONE_TAG br_bytes_text("zone")
 
 /* A leave from before the member's last join is that of an earlier process. A member that was paused may still
  * gossip it. */
@@ -15,6 +18,28 @@ static bool has_left_since(const struct br_intent *intent, const struct br_remem
 {
     return intent != NULL && intent->is_leave &&
            (remembered->status_time == 0 || intent->time > remembered->status_time);
+}
+
+/* Metadata with the tags that we remember: the zone says which part of the cluster is lost, and rc_tm when we may
+ * forget the member. */
+static struct bruit_bytes encode_remembered_tags(uint8_t buffer[BRUIT_META_MAX], const struct br_remembered *member)
+{
+    char timeout[sizeof "4294967295s"];
+    struct br_serf_tag tags[2];
+    size_t count = 0;
+    struct br_text t;
+    struct br_writer w;
+    br_text_init(&t, timeout, sizeof timeout);
+    br_text_u64(&t, member->timeout_s);
+    br_text_char(&t, 's');
+    if (member->timeout_s != 0)
+        tags[count++] = (struct br_serf_tag){BR_TIMEOUT_TAG, br_bytes(timeout, br_text_end(&t))};
+    if (member->zone.size > 0)
+        tags[count++] = (struct br_serf_tag){ZONE_TAG, member->zone};
+    br_writer_init(&w, buffer, BRUIT_META_MAX);
+    int status = br_serf_tags_encode(&w, tags, count);
+    BR_ASSERT(status == 0);
+    return br_writer_bytes(&w);
 }
 
 int br_status_list_failed(struct br_status *s, const struct br_remembered *remembered)
@@ -27,12 +52,12 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
         return BRUIT_ECHANGED;
     if (br_roll_kept(&s->roll) >= bruit_host_config(s->host)->members_max)
         return BRUIT_EFULL;
-    uint8_t meta[BR_TIMEOUT_TAG_SIZE_MAX];
+    uint8_t meta[BRUIT_META_MAX];
     struct bruit_member member = br_host_self(s->host); /* for the versions */
     member.name = remembered->name;
     member.addr = remembered->addr;
     member.incarnation = member.life = 0;
-    member.meta = br_timeout_tag_encode(meta, remembered->timeout_s);
+    member.meta = encode_remembered_tags(meta, remembered);
     member.cause = (enum bruit_cause)remembered->fate.cause;
     member.evidence = remembered->fate.evidence;
     uint32_t entry = br_roll_add_forgotten(&s->roll, &member);
@@ -84,10 +109,13 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
 {
     const struct br_roll_entry *e = &s->roll.entries[entry];
     struct bruit_status_member member;
+    struct bruit_bytes zone;
     if (!e->used || e->status == BRUIT_STATUS_LEFT || br_status_is_self(s, entry))
         return false;
     br_roll_describe(&s->roll, entry, &member);
     *out = (struct br_remembered){.name = member.name, .addr = member.addr};
+    if (br_serf_tags_find(member.meta, ZONE_TAG, &zone) && zone.size <= BR_REMEMBERED_ZONE_MAX)
+        out->zone = zone;
     out->timeout_s = br_timeout_tag_seconds(s, entry);
     /* A leaving member may still refute, so the next process tries to join it. But it no longer counts. */
     out->fate.is_discounted = e->has_announced || e->status == BRUIT_STATUS_LEAVING;

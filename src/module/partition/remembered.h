@@ -27,8 +27,12 @@ static inline bool br_fate_counts(struct br_fate fate)
     return fate.cause != 0 && !fate.is_discounted;
 }
 
+/* A longer zone is not remembered: cut short, it could be taken for another. */
+#define BR_REMEMBERED_ZONE_MAX 128
+
 struct br_remembered {
     struct bruit_bytes name;
+    struct bruit_bytes zone; /* its tag zone; or empty */
     struct bruit_addr addr;
     /* If false, `age` and `fate` are zero, except that an announced restart or a leave intent sets
      * fate.is_discounted. */
@@ -51,7 +55,7 @@ struct br_remembered {
  */
 bool br_status_lists_disk(const struct bruit_engine *engine, uint32_t *hint);
 
-/* ---- before a restart; names are valid until the next input ---- */
+/* ---- before a restart; names and zones are valid until the next input ---- */
 
 /* Iterates over all that is worth remembering: start with *position 0, stop at false. */
 bool br_remembered_next(const struct bruit_engine *engine, size_t *position, struct br_remembered *out);
@@ -74,11 +78,11 @@ int br_remembered_add(struct bruit_engine *engine, const struct br_remembered *m
 /* ---- records; `wall_ms` is the present time since 1970 ---- */
 
 #define BR_REMEMBERED_KEY_MAX (1 + BRUIT_NAME_MAX)
-#define BR_REMEMBERED_VALUE_MAX 52
+#define BR_REMEMBERED_VALUE_MAX (53 + BR_REMEMBERED_ZONE_MAX)
 
 void br_remembered_write_key(struct br_writer *w, struct bruit_bytes name);
 void br_remembered_write_value(struct br_writer *w, const struct br_remembered *member, uint64_t wall_ms);
-/* False if the record is no member's, or damaged. The name points into `key`. */
+/* False if the record is no member's, or damaged. The name points into `key`, and the zone into `value`. */
 bool br_remembered_read(struct br_remembered *out, struct bruit_bytes key, struct bruit_bytes value, uint64_t wall_ms);
 
 /* For the simulator's records of inputs, whose times count back from BR_REMEMBERED_NO_WALL. 0, or an error. */

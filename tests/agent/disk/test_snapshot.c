@@ -638,6 +638,32 @@ static void test_the_timeout_of_a_member_is_kept_in_a_comment(void **state)
     br_snapshot_close(s);
 }
 
+static void assert_zone_after_restart(struct br_snapshot **s, const char *zone)
+{
+    br_snapshot_close(*s);
+    *s = open_it(false);
+    assert_int_equal(br_snapshot_count(*s), 1);
+    assert_true(br_bytes_equal(br_known_zone(br_snapshot_member(*s, 0)), br_bytes_string(zone)));
+}
+
+static void test_the_zone_of_a_member_is_kept_in_a_comment(void **state)
+{
+    (void)state;
+    const struct bruit_addr addr = {.ip = {10, 0, 0, 3}, .size = 4, .port = 7946};
+    struct br_snapshot *s = open_it(false);
+    alive(s, "a peer", "10.0.0.3", BRUIT_SECOND);
+    br_snapshot_set_zone(s, br_bytes_text("a peer"), br_bytes_text("far east"), BRUIT_SECOND);
+    assert_file_ends_with("#zone: 8 far east a peer\n");
+    br_snapshot_failed(s, br_bytes_text("a peer"), &addr, BRUIT_SECOND);
+    assert_zone_after_restart(&s, "far east");
+    for (uint64_t time = 1; br_snapshot_take_compaction_time(s) == 0; time++)
+        br_snapshot_member_clock(s, time, BRUIT_SECOND);
+    assert_zone_after_restart(&s, "far east");
+    br_snapshot_set_zone(s, br_bytes_text("a peer"), br_bytes_text("x\nalive: intruder"), BRUIT_SECOND);
+    assert_zone_after_restart(&s, "");
+    br_snapshot_close(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -658,6 +684,7 @@ int main(void)
         TEST(test_the_time_of_a_join_is_kept_in_a_comment),
         TEST(test_the_time_of_a_loss_is_kept_in_a_comment_until_the_member_is_back),
         TEST(test_the_timeout_of_a_member_is_kept_in_a_comment),
+        TEST(test_the_zone_of_a_member_is_kept_in_a_comment),
         TEST(test_hostile_files_are_bounded),
         TEST(test_what_is_no_file_is_refused),
         TEST(test_changes_during_a_slow_write_are_written_later),

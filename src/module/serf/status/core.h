@@ -133,13 +133,12 @@ void br_stale_leave_member_answered(struct br_status *s, bruit_node node);
 
 /* ---- timeout_tag.c ---- */
 
+#define BR_TIMEOUT_TAG br_bytes_text("rc_tm")
+
 /* The timeout that this member asks for, rounded up. 0: none. */
 uint32_t br_timeout_tag_seconds(const struct br_status *s, uint32_t entry);
 /* Logs a warning if the entry is our own, and its tag is no duration. */
 void br_timeout_tag_check(const struct br_status *s, uint32_t entry);
-/* Metadata with only this tag, or with no tag for 0. */
-#define BR_TIMEOUT_TAG_SIZE_MAX 24
-struct bruit_bytes br_timeout_tag_encode(uint8_t buffer[BR_TIMEOUT_TAG_SIZE_MAX], uint32_t seconds);
 
 /* ---- verify.c ---- */
 

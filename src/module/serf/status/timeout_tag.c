@@ -2,11 +2,8 @@
  * The tag `rc_tm`, with which a member asks to be forgotten sooner after its failure
  * (docs/internals/decisions/0127-forgotten-sooner.md). Name and format are Consul's.
  */
-#include "base/check.h"
 #include "base/text.h"
 #include "module/serf/status/core.h"
-
-#define TIMEOUT_TAG br_bytes_text("rc_tm")
 
 /* Returns false if the member has the tag, and its value is no duration. */
 static bool read_timeout_tag(const struct br_status *s, uint32_t entry, bruit_time *timeout)
@@ -15,7 +12,7 @@ static bool read_timeout_tag(const struct br_status *s, uint32_t entry, bruit_ti
     struct bruit_bytes text, bad_unit;
     br_roll_describe(&s->roll, entry, &member);
     *timeout = 0;
-    return !br_serf_tags_find(member.meta, TIMEOUT_TAG, &text) || br_duration_read(timeout, text, &bad_unit);
+    return !br_serf_tags_find(member.meta, BR_TIMEOUT_TAG, &text) || br_duration_read(timeout, text, &bad_unit);
 }
 
 uint32_t br_timeout_tag_seconds(const struct br_status *s, uint32_t entry)
@@ -32,19 +29,4 @@ void br_timeout_tag_check(const struct br_status *s, uint32_t entry)
     if (br_status_is_self(s, entry) && !read_timeout_tag(s, entry, &timeout))
         BR_TRACE(s->tracer, module_warning, .name = "status",
                  .text = br_bytes_text("The tag rc_tm has no effect: write a duration such as 90s or 5m"));
-}
-
-struct bruit_bytes br_timeout_tag_encode(uint8_t buffer[BR_TIMEOUT_TAG_SIZE_MAX], uint32_t seconds)
-{
-    char value[sizeof "4294967295s"];
-    struct br_text t;
-    struct br_writer w;
-    br_text_init(&t, value, sizeof value);
-    br_text_u64(&t, seconds);
-    br_text_char(&t, 's');
-    struct br_serf_tag tag = {TIMEOUT_TAG, br_bytes(value, br_text_end(&t))};
-    br_writer_init(&w, buffer, BR_TIMEOUT_TAG_SIZE_MAX);
-    int status = br_serf_tags_encode(&w, &tag, seconds != 0);
-    BR_ASSERT(status == 0);
-    return br_writer_bytes(&w);
 }
