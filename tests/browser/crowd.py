@@ -7,11 +7,11 @@ from pathlib import Path
 
 sys.path[:0] = [str(Path(__file__).resolve().parents[1] / name) for name in ("interop", "discovery")]
 
-from harness import Node, becomes, write_file  # noqa: E402
+from harness import Node, becomes, folder, write_file  # noqa: E402
 from support import Lab, msgpack  # noqa: E402
 from trust import Pair, settings_for  # noqa: E402
 
-__all__ = ["Crowd", "Node", "Pair", "open_lab", "settings_for", "write_file"]
+__all__ = ["Crowd", "Node", "Pair", "becomes", "folder", "open_lab", "settings_for", "write_file"]
 
 PING, ACK, ALIVE, DEAD, COMPOUND, CHECKSUM = 0, 2, 4, 5, 7, 12
 ZONES = ["frankfurt", "dublin", "virginia", "singapore"]

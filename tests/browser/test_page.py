@@ -401,8 +401,8 @@ def test_an_external_service_comes_changes_and_goes(lab, browser):
         expect(page.locator("td a")).to_have_count(0)
 
 
-def main(program, only=""):
-    tests = [test for name, test in globals().items() if name.startswith("test_") and re.search(only, name)]
+def main(functions, program, only=""):
+    tests = [test for name, test in functions.items() if name.startswith("test_") and re.search(only, name)]
     with chromium() as browser:
         for test in tests:
             print(test.__name__, flush=True)
@@ -412,4 +412,4 @@ def main(program, only=""):
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]) if len(sys.argv) in (2, 3) else __doc__)
+    sys.exit(main(globals(), *sys.argv[1:]) if len(sys.argv) in (2, 3) else __doc__)

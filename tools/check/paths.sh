@@ -19,7 +19,10 @@ suite_packaging() {
 suite_python() { step "python package" python_package; }
 suite_go() { step "go module" sh tools/test-go; }
 suite_memberlist() { step "module with memberlist's API" sh tools/test-memberlist; }
-suite_page() { step "page of the agent" python3 tests/browser/test_page.py build/release/bruit; }
+suite_page() {
+    step "page of the agent" python3 tests/browser/test_page.py build/release/bruit
+    step "old data on that page" python3 tests/browser/test_old_data.py build/release/bruit
+}
 suite_web() {
     step "build web" sh tools/web || return
     step "lessons and links" node --test tests/web/*.test.mjs

@@ -12,12 +12,14 @@
 /* Writes may come by the thousand, so one `kv` event reports all of this time, and names this many keys. */
 #define KV_PERIOD (50 * BRUIT_MILLISECOND)
 #define KV_KEYS_MAX 16
+/* Each stream gets a comment this often. The page gives a silent stream up (SILENCE_MS in page/agent.js). */
+#define BEAT_PERIOD (2 * BRUIT_SECOND)
 
 struct live {
     struct br_list streams;
     struct br_catalog_watch watch;
     uv_prepare_t before_sleep; /* the recorder has no event, so it is compared whenever the loop has run */
-    uv_timer_t kv_timer;
+    uv_timer_t kv_timer, beat_timer;
     uint64_t line_count, catalog_index, kv_cursor; /* how far the streams have been told */
 };
 
@@ -167,6 +169,16 @@ static void publish_engine_event(struct br_agent *agent, const struct bruit_even
         br_agent_ensure_timer(agent, &live->kv_timer, on_kv_timer, KV_PERIOD);
 }
 
+static void on_beat_timer(uv_timer_t *timer)
+{
+    struct live *live = watched_state(timer->data);
+    if (live == NULL)
+        return;
+    BR_LIST_EACH_SAFE(link, &live->streams)
+        br_http_send_text(BR_LIST_OF(link, struct br_http_request, link), br_bytes_text(":\n\n"));
+    br_agent_start_timer(timer->data, timer, on_beat_timer, BEAT_PERIOD);
+}
+
 /* Prepares for the first stream, and skips what happened while none was open. */
 static void start_watching(struct br_agent *agent, struct live *live)
 {
@@ -179,6 +191,7 @@ static void start_watching(struct br_agent *agent, struct live *live)
         br_agent_watch_catalog(agent, &live->watch);
     }
     (void)uv_prepare_start(&live->before_sleep, publish_recorded_lines);
+    br_agent_start_timer(agent, &live->beat_timer, on_beat_timer, BEAT_PERIOD);
     live->line_count = agent->log.recorder.forgotten + agent->log.recorder.count;
     live->catalog_index = br_agent_catalog(agent)->index;
     publish_changed_keys(agent, live);

@@ -1,12 +1,13 @@
 /* The page's copy of the cluster: members with their services, and the latest events. */
-import { cached, fetchJson, follow, outdate } from "./agent.js";
+import { agent, cached, fetchJson, follow, outdate } from "./agent.js";
 import { token } from "./rights.js";
 
 /** @typedef {{ID: string, Name: string, Health: string}} Instance */
 /** @typedef {{Name: string, Status: string, Addr: string, Since: number, Incarnation: number,
  *             Cause?: string, Evidence?: string, Tags: Record<string, string>, Services: Instance[]}} Member */
 /** @typedef {{About: string, Kind: string, Text: string, Time: number}} Line */
-/** @typedef {{time: number, state: string, member?: string, title: string, detail?: string, line?: Line}} Entry */
+/** @typedef {{time: number, state: string, member?: string, title: string, detail?: string, line?: Line,
+ *             isStep?: boolean, isGap?: boolean}} Entry */
 /** @typedef {{name: string, states: string[], health: string}} Service */
 /** @typedef {{CheckID: string, Name: string, Status: string, Output: string, Notes: string,
  *             ServiceID: string}} Check */
@@ -54,7 +55,7 @@ const PROTOCOL_KINDS = new Set(["probe_failed", "suspected", "confirmed", "clear
   "link_stalled", "link_replaced", "link_inviting"]);
 
 /** @param {Entry} entry */
-export const isProtocolStep = (entry) => PROTOCOL_KINDS.has(entry.line?.Kind ?? "");
+export const isProtocolStep = (entry) => entry.isStep || PROTOCOL_KINDS.has(entry.line?.Kind ?? "");
 
 export const cluster = {
   Self: "",
@@ -86,8 +87,17 @@ export function releases() {
   return ({ Name }) => (Object.hasOwn(known, Name) ? known[Name] : "–");
 }
 
-/** @param {string} name of a member @returns {Check[]} */
-export const checksOf = (name) => cached(`health/node/${encodeURIComponent(name)}`).data ?? [];
+/** @param {string} name of a member */
+export const checksPath = (name) => `health/node/${encodeURIComponent(name)}`;
+
+/** The list of members has their services even if the agent knows that some are missing. The agent refuses this read
+ * then, so the page shows services only while it succeeds. */
+export const SERVICES_PATH = "bruit/external";
+
+export const knowsServices = () => !!cached(SERVICES_PATH).data;
+
+/** @returns {{Synced?: boolean, CutOff?: boolean, Why?: string}} */
+export const readiness = () => cached("bruit/ready").data ?? {};
 
 /** The members by their tag "zone". */
 export function zones() {
@@ -109,20 +119,24 @@ const catalogue = new Map();
 /** @type {Service[] | undefined} */
 let sortedServices;
 
-/** The nodes without an agent that `catalogue` counts. @type {{Name: string, Addr: string, Services: Instance[]}[]} */
-let external = [];
+/** @type {{Name: string, Addr: string, Services: Instance[]}[]} */
+const NO_NODES = [];
+/** The nodes without an agent that `catalogue` counts. */
+let external = NO_NODES;
 
 export function externalNodes() {
   const before = external;
-  external = cached("bruit/external").data ?? before;
+  external = cached(SERVICES_PATH).data ?? NO_NODES;
   if (external === before) return external;
   for (const instance of before.flatMap((node) => node.Services)) countInstance(instance, -1);
   for (const instance of external.flatMap((node) => node.Services)) countInstance(instance, 1);
   return external;
 }
 
+/** Empty also if the page cannot tell: see knowsServices(). */
 export function services() {
   externalNodes();
+  if (!knowsServices()) return [];
   return (sortedServices ??=
     [...catalogue.values()].sort((a, b) => compareStates(a.health, b.health) || compareNames(a.name, b.name)));
 }
@@ -183,23 +197,50 @@ function updateMember(member) {
   if (member.Status === "none") cluster.members.delete(member.Name);
   else cluster.members.set(member.Name, member);
   if (before?.Status !== member.Status) ["bruit/doctor", "bruit/releases"].forEach(outdate);
-  else if (member.Status === "alive") addChangeEvents(before, member);
+  else if (member.Status === "alive" && readiness().Synced) addChangeEvents(before, member); /* else it is no news */
   for (const instance of before?.Services ?? []) countInstance(instance, -1);
   for (const instance of member.Services ?? []) countInstance(instance, 1);
-  outdate(`health/node/${encodeURIComponent(member.Name)}`);
+  outdate(checksPath(member.Name));
+}
+
+/** The newest of the agent's lines that the page has taken. @type {Line | undefined} */
+let lastLine;
+/** The members that were alive before a gap. A restarted agent records a join for each, although none has joined. */
+const aliveBeforeGap = new Set();
+
+/** @param {Line | undefined} a @param {Line | undefined} b */
+const isSameLine = (a, b) => a?.Time === b?.Time && a?.Text === b?.Text;
+
+/** @param {Line} line */
+function addLine(line) {
+  const entry = entryOf(line), isSelf = entry.member === cluster.Self;
+  if (line.Kind.startsWith("member_") && aliveBeforeGap.delete(entry.member) && line.Kind === "member_join")
+    Object.assign(entry, isSelf ? { title: "started" } : { title: "was found again by this agent", isStep: true });
+  addEvent(entry);
+  lastLine = line;
+}
+
+/** Attempts to reconnect that bring nothing new share one line. */
+function markGap() {
+  const detail = "User events, queries and changes of services are missing from here to the reconnection. " +
+    "So are changes of members while the agent was down.";
+  if (!cluster.events[0]?.isGap)
+    addEvent({ time: agent.currentAt, state: "warning", title: "Gap: this page lost its agent", detail, isGap: true });
+  for (const { Name, Status } of cluster.members.values())
+    if (Status === "alive" || Status === "suspect") aliveBeforeGap.add(Name);
 }
 
 /** @param {string} type @param {any} data */
 function applyEvent(type, data) {
   if (type === "member") updateMember(data);
-  if (type === "external") ["bruit/external", "health/node/"].forEach(outdate);
+  if (type === "external") [SERVICES_PATH, "health/node/"].forEach(outdate);
   if (type === "kv") ["bruit/key", "bruit/folder"].forEach(outdate);
   if (type === "user" || type === "query") {
     const title = `${type === "user" ? "Event" : "Query"} ${data.Name}`;
     addEvent({ time: data.Time, state: "note", title, detail: bytesOf(data, "Payload") });
   }
-  if (type === "why" && !cluster.events.some(({ line }) => line?.Time === data.Time && line?.Text === data.Text)) {
-    addEvent(entryOf(data));
+  if (type === "why" && !cluster.events.some(({ line }) => isSameLine(line, data))) {
+    addLine(data);
     outdate("bruit/why");
   }
 }
@@ -208,12 +249,12 @@ async function loadCluster() {
   /** @type {[{Members: Member[]}, {Lines: Line[]}]} */
   const [{ Members, ...about }, { Lines }] =
     await Promise.all([fetchJson("bruit/members"), token.ReadsAll ? fetchJson("bruit/why") : { Lines: [] }]);
-  const events = [...cluster.events.filter((entry) => !entry.line), ...Lines.map(entryOf).reverse()];
+  if (token.ReadsAll && agent.currentAt) markGap();
   Object.assign(cluster, about);
   cluster.members = new Map(Members.map((member) => [member.Name, member]));
-  cluster.events = events.sort((a, b) => b.time - a.time).slice(0, EVENTS_MAX);
+  Lines.slice(Lines.map((line) => isSameLine(line, lastLine)).lastIndexOf(true) + 1).forEach(addLine);
   catalogue.clear();
-  external = [];
+  external = NO_NODES;
   sortedServices = undefined;
   for (const instance of Members.flatMap((member) => member.Services)) countInstance(instance, 1);
 }

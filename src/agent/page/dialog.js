@@ -50,7 +50,7 @@ export function drawDialog() {
   const { content, isBlocked } = task.draw(), isLive = agent.state === "live";
   show(element("#task"), task.title);
   if (!isBusy) show(element("#about"), content); /* or our own write would show as somebody else's */
-  show(element("#failure"), failure || (!isLive && "The agent does not answer. Retrying…"));
+  show(element("#failure"), failure || (!isLive && `${agent.problem} Retrying…`));
   show(element("#submit"), task.verb, isBusy && "…");
   element("#submit").toggleAttribute("disabled", isBusy || isBlocked || !isLive);
   element("#cancel").toggleAttribute("disabled", isBusy);

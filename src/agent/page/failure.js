@@ -1,4 +1,5 @@
 /* A member's failure in an operator's words: what happened, what it affects, and where to look. */
+import { knowsServices } from "./cluster.js";
 import { h } from "./dom.js";
 import { link, note, prose, time } from "./parts.js";
 
@@ -21,6 +22,7 @@ export function failureReport({ Name, Since, Cause = "", Services }) {
   const [what, advice] = CAUSES[Cause] ?? CAUSES.silent, names = [...new Set(Services.map((each) => each.Name))];
   return h("div", "finding",
     h("p", "", h("strong", "", link("members", Name)), " failed at ", time(Since), ". ", what),
-    names.length > 0 && note("This affects ", names.map((name, i) => [i > 0 && ", ", link("services", name)]), "."),
+    names.length > 0 && note("This affects ", names.map((name, i) => [i > 0 && ", ", link("services", name)]),
+      knowsServices() ? "." : ", and perhaps more."),
     h("p", "", prose(advice)));
 }

@@ -1,11 +1,13 @@
 /* Starts the page, and draws it again after each change of the cluster or of the address. */
-import { agent, sweepCache } from "./agent.js";
-import { cluster, followCluster } from "./cluster.js";
+import { agent, cached, sweepCache } from "./agent.js";
+import { cluster, followCluster, readiness } from "./cluster.js";
 import { discardDialog, drawDialog } from "./dialog.js";
 import { element, h, show } from "./dom.js";
 import { verdict } from "./overview.js";
-import { address, badge, button } from "./parts.js";
+import { address, badge, button, time } from "./parts.js";
 import { viewOf } from "./views.js";
+
+/** @import {Content} from "./dom.js" */
 
 const SECTIONS = {
   "": "Overview", members: "Members", services: "Services", events: "Events", topics: "Topics", keys: "Keys",
@@ -34,13 +36,26 @@ function signOut() {
   forgetEverything();
 }
 
+/** Why no view can be trusted: a word for the header, and a sentence. @returns {[string, Content] | undefined} */
+function doubt() {
+  const { CutOff, Why } = readiness(), { error } = cached("bruit/ready");
+  const since = agent.currentAt > 0 && [" This is the state at ", time(agent.currentAt), "."];
+  if (agent.state === "offline") return ["offline", [agent.problem, since, " Retrying…"]];
+  if (agent.state !== "live") return [agent.state, !!sessionStorage.getItem("token") && agent.problem];
+  if (CutOff)
+    return ["in a minority", "This agent reaches no majority, so what it shows may be old. Ask another agent."];
+  if (Why !== undefined) return ["not ready", `This agent is not ready, so what it shows may be incomplete: ${Why}`];
+  return error ? ["in doubt", `Cannot tell whether this agent is ready. ${error}`] : undefined;
+}
+
 function drawFrame() {
+  const [word, problem] = doubt() ?? ["live", ""];
   const isLocked = agent.state === "locked", current = route().section.replace("folder", "keys");
   show(element("nav"), Object.entries(SECTIONS).map(([section, title]) =>
     h("a", { href: address(section), "aria-current": section === current ? "page" : undefined }, title)));
-  show(element("#connection"), badge(agent.state === "live" ? "alive" : "warning", agent.state));
+  show(element("#connection"), badge(word === "live" ? "alive" : "warning", word));
   show(element("#account"), !!sessionStorage.getItem("token") && button("Sign out", signOut));
-  show(element("#problem"), (!isLocked || !!sessionStorage.getItem("token")) && agent.problem);
+  show(element("#problem"), problem);
   show(element("footer"), cluster.Self && `bruit ${cluster.Version} on ${cluster.Self} in ${cluster.Datacenter}`);
   main.classList.toggle("stale", agent.state !== "live");
   if (login.hidden !== isLocked) return;
@@ -56,7 +71,7 @@ function drawPage() {
   drawDialog();
   drawFrame();
   show(main, hasData && viewOf(section, name));
-  const mark = MARKS.get(agent.state === "live" ? verdict()[0] : "warning");
+  const mark = MARKS.get(verdict()[0]);
   show(element("title"), hasData && [mark, cluster.Self, " · "], "bruit");
   sweepCache();
   /* Rows move when states change. The focus follows its link. */

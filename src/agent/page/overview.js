@@ -1,12 +1,12 @@
 /* The first view: one sentence about the cluster, the map, the doctor's findings, services and events. */
-import { cached } from "./agent.js";
-import { cluster, distances, services, zones } from "./cluster.js";
+import { agent, cached } from "./agent.js";
+import { SERVICES_PATH, cluster, distances, knowsServices, readiness, services, zones } from "./cluster.js";
 import { h } from "./dom.js";
 import { failureReport } from "./failure.js";
 import { agentCard } from "./local.js";
 import { drawMap } from "./map.js";
-import { badge, card, fold, heading, legend, link, note, number, plural, prose, roundTrip, serviceTable, table,
-  timeline } from "./parts.js";
+import { answer, badge, card, fold, heading, legend, link, note, number, plural, prose, roundTrip, serviceTable, table,
+  timeline, whyUnknown } from "./parts.js";
 import { token } from "./rights.js";
 
 /** @import {Member} from "./cluster.js" */
@@ -17,6 +17,7 @@ import { token } from "./rights.js";
 
 const SHOWN = 6;
 const FAILURES_SHOWN = 3;
+const zoneList = new Intl.ListFormat("en-GB");
 
 /** A large cluster changes often, so its agent is asked less often. @returns {Finding[] | undefined} */
 const findings = () => cached("bruit/doctor", Math.max(500, 4 * cluster.members.size)).data?.findings;
@@ -28,7 +29,8 @@ const isLost = ([zone, members]) => zone !== "" && members.some(({ Status }) => 
 /** The most urgent fact, as a state and a sentence. */
 export function verdict() {
   const members = [...cluster.members.values()];
-  const found = findings() ?? []; /* in every view, because this request also reveals a frozen agent */
+  const found = findings() ?? [], { CutOff, Why } = readiness();
+  const missing = ["bruit/ready", SERVICES_PATH, ...(token.ReadsAll ? ["bruit/doctor"] : [])].filter(whyUnknown);
   const [failed, suspect, alive] = ["failed", "suspect", "alive"]
     .map((state) => members.filter((member) => member.Status === state).map((member) => member.Name));
   const [down, degraded] = ["critical", "warning"]
@@ -36,21 +38,29 @@ export function verdict() {
   /** @type {(names: string[], noun: string, one?: string, many?: string) => string} */
   const subject = (names, noun, one = "is", many = "are") =>
     names.length === 1 ? `${names[0]} ${one}` : `${plural(names.length, noun)} ${many}`;
-  const lost = failed.length ? zones().filter(isLost).map(([zone]) => `Zone ${zone}`) : [];
+  const lost = failed.length ? zones().filter(isLost).map(([zone]) => zone) : [];
   const urgent = [
-    lost.length && `${subject(lost, "zone")} lost`,
+    lost.length === 1 && `Zone ${lost[0]} is lost`,
+    lost.length > 1 && (lost.length > FAILURES_SHOWN ? `${lost.length} zones` : `Zones ${zoneList.format(lost)}`) +
+      " are lost",
     failed.length && `${subject(failed, "member", "has", "have")} failed`,
     down.length && `${subject(down, "service")} down`,
   ].filter(Boolean);
-  if (found.some(({ id }) => id === "minority")) return ["failed", "This agent is in the minority of a partition"];
+  if (agent.state !== "live") return ["warning", "Cannot tell: this page has lost its agent"];
+  if (CutOff) return ["failed", "This agent is in the minority of a partition"];
   if (urgent.length) return ["failed", urgent.join(", and ")];
   if (suspect.length) return ["suspect", `${subject(suspect, "member")} under suspicion`];
   if (degraded.length) return ["warning", `${subject(degraded, "service")} degraded`];
+  if (Why !== undefined) return ["warning", "Cannot tell: this agent is not ready"];
   if (found.some(({ warning }) => !warning)) return ["warning", "The doctor has found a fault"];
+  if (missing.some((path) => cached(path).error))
+    return ["warning", `${plural(alive.length, "member")} alive, but this page cannot tell whether all is well`];
+  if (missing.length) return ["note", "Loading…"];
   return alive.length > 1 ? ["alive", `All ${number(alive.length)} members are well`] : ["note", "This agent is alone"];
 }
 
-export const NO_SERVICES = note(prose("No service is registered. `bruit service register` adds one."));
+export const serviceList = (limit = Infinity) => answer(SERVICES_PATH, () => serviceTable(services().slice(0, limit)) ||
+  note(prose("No service is registered. `bruit service register` adds one.")));
 
 function failureCard() {
   const failed = [...cluster.members.values()].filter(({ Status }) => Status === "failed");
@@ -71,8 +81,9 @@ function findingReport(finding) {
 
 function doctorCard() {
   const found = findings();
-  return card("Doctor", found?.length === 0 && badge("passing", "no faults found"),
-    found?.map(findingReport),
+  const isWell = found?.length === 0 && readiness().Synced; /* the doctor gives a start some time before it complains */
+  return card("Doctor", isWell && badge("passing", "no faults found"),
+    answer("bruit/doctor", () => found?.map(findingReport)),
     !found?.length && note(prose("These checks read what this agent knows. `bruit doctor` also tests the network.")));
 }
 
@@ -93,9 +104,11 @@ function zoneTable(groups) {
 
 export function overview() {
   const [state, sentence] = verdict(), groups = zones();
-  const size = `${plural(cluster.members.size, "member")} and ${plural(services().length, "service")}`;
+  const size = plural(cluster.members.size, "member") +
+    (knowsServices() ? ` and ${plural(services().length, "service")}` : "");
   return [
-    heading(badge(state, sentence), `${size}, as `, link("members", cluster.Self), " sees them"),
+    heading(badge(state, sentence), `${size}, as `, link("members", cluster.Self),
+      agent.state === "live" ? " sees them" : " last saw them"),
     h("div", "columns",
       h("div", "stack",
         card("Members", legend([...cluster.members.values()].map((member) => member.Status)),
@@ -104,8 +117,8 @@ export function overview() {
       h("div", "stack",
         failureCard(),
         token.ReadsAll && doctorCard(),
-        card("Services", link("services", "", "All services"), serviceTable(services().slice(0, SHOWN)) || NO_SERVICES),
+        card("Services", link("services", "", "All services"), serviceList(SHOWN)),
         token.ReadsAll && card("Events", link("events", "", "All events"),
-          timeline(cluster.events.filter((entry) => !(entry.line && entry.detail)).slice(0, SHOWN))))),
+          timeline(cluster.events.filter((entry) => !(entry.isStep || (entry.line && entry.detail))).slice(0, SHOWN))))),
   ];
 }

@@ -1,10 +1,10 @@
 /* Formats, and the pieces that several views share. */
-import { cached } from "./agent.js";
-import { STATES, bytesOf, cluster, compareNames, compareStates, distances, isProtocolStep, releases }
+import { agent, cached } from "./agent.js";
+import { STATES, bytesOf, cluster, compareNames, compareStates, distances, isProtocolStep, knowsServices, releases }
   from "./cluster.js";
 import { h } from "./dom.js";
 
-/** @import {Content} from "./dom.js" */
+/** @import {Content, Item} from "./dom.js" */
 /** @import {Entry, Member, Service} from "./cluster.js" */
 
 const ROWS = 50;
@@ -69,10 +69,21 @@ export const factList = (facts) => h("dl", "",
 /** Marks the `commands` in one of our own sentences. @param {string} text */
 export const prose = (text) => text.split("`").map((part, i) => (i % 2 ? h("code", "", part) : part));
 
+/** Why the page has no answer; false if it has one. @param {string} path */
+export function whyUnknown(path) {
+  const { data, error, status } = cached(path);
+  if (data) return false;
+  if (!error) return agent.state === "live" ? "Loading…" : "Cannot tell while this page is offline.";
+  return status === 404 ? error : `Cannot tell: ${error}`;
+}
+
+/** Says why a view lacks one of its parts. @param {string} part @param {string} path @returns {Item} */
+export const lackNote = (part, path) => !!whyUnknown(path) && note(h("strong", "", part), " – ", whyUnknown(path));
+
 /** Draws the agent's answer, or says why there is none. @param {string} path @param {(data: any) => Content} draw */
 export function answer(path, draw) {
-  const { data, error } = cached(path);
-  return data ? draw(data) : note(error ?? "Loading…");
+  const { data } = cached(path);
+  return data ? draw(data) : note(whyUnknown(path));
 }
 
 /** @param {Record<string, string>} pairs */
@@ -129,7 +140,7 @@ export function memberTable(members) {
     h("code", "", member.Addr),
     releaseOf(member),
     member.Name === cluster.Self ? "this agent" : roundTrip(distanceOf(member)),
-    legend(member.Services.map((instance) => instance.Health)),
+    knowsServices() ? legend(member.Services.map((instance) => instance.Health)) : h("span", "muted", "unknown"),
     chips(pairTexts(member.Tags)),
   ]);
 }

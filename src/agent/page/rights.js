@@ -27,5 +27,5 @@ export function mayGet(path) {
   if (/^bruit\/(key|folder)/.test(path)) return mayRead("key", name);
   if (path.startsWith("bruit/topics")) return mayRead("topic", name);
   if (path.startsWith("health/") || path === "bruit/external") return readablePrefixes("service").length > 0;
-  return token.ReadsAll || path === "bruit/releases";
+  return token.ReadsAll || path === "bruit/releases" || path === "bruit/ready";
 }

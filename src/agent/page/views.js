@@ -1,15 +1,16 @@
 /* The lists of members, services, events and topics, their details, and the search. */
 import { cached } from "./agent.js";
-import { bytesOf, checksOf, cluster, compareStates, distances, entryOf, externalNodes, releases, serviceKey,
-  services } from "./cluster.js";
+import { SERVICES_PATH, bytesOf, checksPath, cluster, compareStates, distances, entryOf, externalNodes, knowsServices,
+  releases, serviceKey, services } from "./cluster.js";
 import { h } from "./dom.js";
 import { failureReport } from "./failure.js";
 import { folderView, keyView } from "./keys.js";
 import { agentCard, maintenanceButton } from "./local.js";
-import { NO_SERVICES, overview } from "./overview.js";
-import { answer, badge, card, chips, factList, heading, keyTable, legend, link, memberTable, note, number, pairTexts,
-  plural, prose, roundTrip, rowLimit, serviceTable, sheet, story, table, time, timeline } from "./parts.js";
-import { readablePrefixes, token } from "./rights.js";
+import { overview, serviceList } from "./overview.js";
+import { answer, badge, card, chips, factList, heading, keyTable, lackNote, legend, link, memberTable, note, number,
+  pairTexts, plural, prose, roundTrip, rowLimit, serviceTable, sheet, story, table, time, timeline, whyUnknown }
+  from "./parts.js";
+import { mayGet, readablePrefixes, token } from "./rights.js";
 
 /** @import {Content} from "./dom.js" */
 /** @import {Check} from "./cluster.js" */
@@ -21,19 +22,30 @@ const checkList = (checks) => checks.filter((check) => check.CheckID !== "serfHe
   .map(({ Status, Name, Output, Notes }) =>
     h("div", "", badge(Status, Name), (Output || Notes) && h("pre", "muted", Output || Notes)));
 
+/** @param {string} name of a member @param {string} id of an instance; without it, the checks of the node */
+const checksOf = (name, id = "") =>
+  checkList(/** @type {Check[]} */ (cached(checksPath(name)).data ?? []).filter((check) => check.ServiceID === id));
+
+/** @param {string} name of a member @param {Content} instances @param {Content} [more] */
+const servicesCard = (name, instances, more) => card("Services", "", ...(knowsServices()
+  ? [lackNote("Checks", checksPath(name)), checksOf(name), instances || note("None."), more]
+  : [note(whyUnknown(SERVICES_PATH))]));
+
 function membersView() {
   const members = [...cluster.members.values()];
-  return [heading("Members", legend(members.map((member) => member.Status))), sheet(memberTable(members))];
+  return [
+    heading("Members", legend(members.map((member) => member.Status))),
+    sheet(memberTable(members), lackNote("Services", SERVICES_PATH)),
+  ];
 }
 
 /** @param {ReturnType<typeof externalNodes>[0]} node */
 function externalView(node) {
-  const checks = (id = "") => checkList(checksOf(node.Name).filter((check) => check.ServiceID === id));
   const instances = table(["Service", "Health", "Checks"], node.Services, ({ ID, Name, Health }) =>
-    [link("services", Name, ID), badge(Health), checks(ID)]);
+    [link("services", Name, ID), badge(Health), checksOf(node.Name, ID)]);
   return [
     heading(node.Name, "An external node at ", h("code", "", node.Addr), ". It has no agent that runs its checks."),
-    card("Services", "", checks(), instances || note("None.")),
+    servicesCard(node.Name, instances),
   ];
 }
 
@@ -47,10 +59,12 @@ function memberView(name) {
   const past = card("Story", note("what this agent heard, the newest first"),
     h("div", "", member?.Status === "failed" && failureReport(member)),
     answer(`bruit/why?name=${encodeURIComponent(name)}`, ({ Lines }) => story(Lines.map(entryOf).reverse(), evidence)));
-  if (!member) return [heading(name, "This agent lists no member of this name."), past];
-  const checks = (id = "") => checkList(checksOf(name).filter((check) => check.ServiceID === id));
+  if (!member) {
+    return [heading(name, "This agent lists no member of this name."), h("div", "stack",
+      lackNote("External nodes", SERVICES_PATH), past)];
+  }
   const instances = table(["Service", "Health", "Checks"], member.Services, ({ ID, Name, Health }) =>
-    [link("services", Name, ID), badge(Health), [checks(ID), isSelf && maintenanceButton({ ID, Name })]]);
+    [link("services", Name, ID), badge(Health), [checksOf(name, ID), isSelf && maintenanceButton({ ID, Name })]]);
   return [
     heading(name, badge(member.Status), " since ", time(member.Since)),
     h("div", "columns", past, h("div", "stack",
@@ -61,13 +75,13 @@ function memberView(name) {
         Tags: chips(pairTexts(member.Tags)),
       })),
       isSelf && agentCard(),
-      card("Services", "", checks(), instances || note("None."), !isSelf && member.Status === "alive" && ELSEWHERE))),
+      servicesCard(name, instances, !isSelf && member.Status === "alive" && ELSEWHERE))),
   ];
 }
 
 const servicesView = () => [
   heading("Services", "The instances on a failed member are critical."),
-  sheet(serviceTable(services()) || NO_SERVICES),
+  sheet(serviceList()),
 ];
 
 /** @param {{Node: any, Service: any, Checks: Check[]}[]} instances */
@@ -156,7 +170,8 @@ function searchView(query) {
     return words.every((word) => text.includes(/=./.test(word) ? ` ${word} ` : word));
   };
   /* The agent finds any key by its start. Other matches are looked for among the first keys only. */
-  const paths = [keysPath(rowLimit() + 1, query), ...readablePrefixes("key").map((prefix) => keysPath(1000, prefix))];
+  const lists = readablePrefixes("key").map((prefix) => keysPath(1000, prefix));
+  const paths = [keysPath(rowLimit() + 1, query), ...lists].filter(mayGet);
   const loaded = paths.flatMap((path) => cached(path).data?.Entries ?? [])
     .filter(({ Key }) => !Key?.startsWith(".consul-flags/"));
   const keys = [...new Map(loaded.map((entry) => [bytesOf(entry, "Key"), entry])).values()];
@@ -170,8 +185,19 @@ function searchView(query) {
     section("Keys", keys.filter(({ Key, Value }) => Key?.startsWith(query) || matches(Key, Value)), keyTable),
     section("Events", cluster.events.filter(({ member, title, detail }) => matches(member, title, detail)), timeline),
   ];
-  const hint = "Nothing matches. Try a name, an address, a state such as failed, a tag, or the start of a key.";
-  return [heading(`Results for “${query}”`), h("div", "stack", sections.some(Boolean) ? sections : note(hint))];
+  /** @type {import("./dom.js").Item[]} */
+  const unsearched = [
+    lackNote("Services", SERVICES_PATH),
+    paths.map((path) => lackNote("Keys", path)).find(Boolean) ?? (lists.some((path) => !cached(path).data.Last) &&
+      note("Only some keys were searched by their value, or by the middle of their name.")),
+    !token.ReadsAll && note("Events, and keys beyond this token's scopes, were not searched."),
+  ].filter(Boolean);
+  const hint = unsearched.length ? "No match in the rest."
+    : "Nothing matches. Try a name, an address, a state such as failed, a tag, or the start of a key.";
+  return [
+    heading(`Results for “${query}”`),
+    h("div", "stack", unsearched.length > 0 && sheet(unsearched), sections.some(Boolean) ? sections : note(hint)),
+  ];
 }
 
 /** The view at the address #/SECTION/NAME. @param {string} section @param {string} name */
