@@ -70,6 +70,7 @@ void br_command_print_help(const struct br_command *command, FILE *file)
 {
     struct br_blob help = BR_BLOB_EMPTY;
     br_command_help(command, &help);
+    br_spell(&help);
     br_blob_flush(&help, file);
 }
 
@@ -100,7 +101,7 @@ static int take_flags(struct br_cli *cli, const struct br_flags_syntax *syntax)
         cli->is_json |= mentions_json(cli->word_count, cli->words);
         if (cli->is_json)
             return br_cli_error(cli, "%s: %s", syntax->command, why);
-        (void)fprintf(stderr, "%s: %s\n", syntax->command, why);
+        br_spell_print(stderr, "%s: %s\n", syntax->command, why);
         return 1;
     }
     cli->words += used;
@@ -283,10 +284,10 @@ bool br_cli_connect(struct br_cli *cli)
     (void)br_cli_session_error(cli);
     /* Scripts get only Serf's sentence. A person at a terminal may not know it. */
     if (error != BRUIT_EREMOTE && isatty(STDERR_FILENO))
-        (void)fprintf(stderr,
-                      "Is an agent running there? \"bruit agent\" starts one, and -rpc-addr or "
-                      "SERF_RPC_ADDR says where another is. \"consul agent\" with tokens needs the key rpc_auth or "
-                      "rpc_addr.\n");
+        br_spell_print(stderr,
+                       "Is an agent running there? \"bruit agent\" starts one, and -rpc-addr or "
+                       "SERF_RPC_ADDR says where another is. \"consul agent\" with tokens needs the key rpc_auth or "
+                       "rpc_addr.\n");
     return false;
 }
 

@@ -17,6 +17,7 @@
 #include "text/json.h"
 #include "text/pack.h"
 #include "text/quote.h"
+#include "text/spelling.h"
 #include "text/table.h"
 
 #include <inttypes.h>
@@ -55,6 +56,7 @@ enum br_command_trait {
     BR_COMMAND_LATE_FLAGS = 32,   /* flags may also follow its words */
     BR_COMMAND_NO_FORMAT = 64,    /* with BR_COMMAND_RPC: has no -format, since it prints no result of its own */
     BR_COMMAND_RUNS_WORDS = 128,  /* its words are the command line of another program, with that one's flags */
+    BR_COMMAND_ADVISES = 256,     /* its result names commands and has no data of the user, so br_spell() sees it */
 };
 
 /*
@@ -157,6 +159,9 @@ int br_cli_main(int argc, char **argv);
 /* Sorted by name. */
 extern const struct br_command *const br_commands[];
 extern const size_t br_command_count;
+
+/* Whether "bruit WORD" begins a command line. */
+bool br_command_exists(const char *word);
 
 /* A group such as "kv" only lists the commands whose names begin with its own. */
 bool br_command_is_group(const struct br_command *command);

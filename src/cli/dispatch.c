@@ -46,6 +46,7 @@ static void print_help(const struct br_command *command, FILE *file)
     br_blob_text(&help, "Usage: bruit [--version] [--help] <command> [<args>]\n\nAvailable commands are:\n");
     br_command_list(NULL, &help);
     br_blob_text(&help, "\n\"bruit <command> -help\" explains a command.\n");
+    br_spell(&help);
     br_blob_flush(&help, file);
 }
 
@@ -146,7 +147,7 @@ static int dispatch_command(int argc, char **argv)
         return 0;
     }
     if (command != NULL && has_early_flags) {
-        (void)fprintf(stderr, "Invalid flags before the subcommand: write them behind \"bruit %s\".\n", command->name);
+        br_spell_print(stderr, "Invalid flags before the subcommand: write them behind \"bruit %s\".\n", command->name);
         return 1;
     }
     if (command != NULL && !br_command_is_group(command))
@@ -163,12 +164,20 @@ static bool names_consul(const char *path)
     return strcmp(slash == NULL ? path : slash + 1, "consul") == 0;
 }
 
+bool br_command_exists(const char *word)
+{
+    return strcmp(word, "help") == 0 || find_command(NULL, word, true) != NULL;
+}
+
 /*
  * Runs the words after the program's name `consul`. As the entrypoint of a container, it gets what Compose files give
  * Consul's images: a command that names the program again, or only the flags of an agent.
  */
 static int dispatch_as_consul(int argc, char **argv)
 {
+    br_spell_as_consul(br_command_exists);
+    if (argc > 0 && strcmp(argv[0], "bruit") == 0)
+        return dispatch_command(argc, argv);
     if (argc > 0 && argv[0][0] != '-' && names_consul(argv[0]))
         return br_command_run(&br_command_consul, argc - 1, argv + 1);
     if (argc > 0 && argv[0][0] == '-' && strstr(argv[0], "-autocomplete-") == NULL &&

@@ -27,6 +27,8 @@ void br_cli_line(struct br_cli *cli, const char *format, ...)
 
 void br_cli_print_progress(struct br_cli *cli)
 {
+    if (cli->command->traits & BR_COMMAND_ADVISES)
+        br_spell(&cli->text);
     if (!cli->is_json && !cli->session.decoder.is_invalid && !cli->text.failed)
         br_print_blob(&cli->text, stdout);
     (void)fflush(stdout);
@@ -37,6 +39,8 @@ bool br_cli_print_result(struct br_cli *cli)
     BR_ASSERT(cli->json.depth > 0);
     bool has_json = cli->json.depth > 1 || cli->json.position != BR_JSON_AT_START;
     br_columns_format(&cli->table, &cli->text);
+    if (cli->command->traits & BR_COMMAND_ADVISES)
+        br_spell(&cli->json.out);
     if (br_session_check_replies(&cli->session) != 0 || cli->text.failed || cli->json.out.failed) {
         (void)br_cli_error(cli, "out of memory"); /* or the invalid reply, which takes precedence */
         return false;
@@ -53,7 +57,7 @@ void br_cli_warn(const struct br_cli *cli, const char *format, ...)
     struct br_blob message = BR_BLOB_EMPTY, plain = BR_BLOB_EMPTY;
     BR_BLOB_FORMAT(&message, format);
     br_quote_plain(&plain, br_blob_bytes(&message));
-    (void)fprintf(stderr, "bruit %s: %s\n", cli->command->name, br_blob_string(&plain));
+    br_spell_print(stderr, "bruit %s: %s\n", cli->command->name, br_blob_string(&plain));
     br_blob_release(&message);
     br_blob_release(&plain);
 }
@@ -66,6 +70,7 @@ int br_cli_error(struct br_cli *cli, const char *format, ...)
         br_blob_printf(&message, "%s: %s", cli->failure, cli->session.why);
     else
         BR_BLOB_FORMAT(&message, format);
+    br_spell(&message);
     br_session_close(&cli->session);
     clear_result(cli);
     if (cli->is_json) {

@@ -5,6 +5,7 @@
 #include "text/blob.h"
 #include "text/json.h"
 #include "text/quote.h"
+#include "text/spelling.h"
 #include "text/value.h"
 #include "base/text.h"
 
@@ -27,15 +28,18 @@ static bool is_journal(int fd)
     char own[48];
     if (stream == NULL || fstat(fd, &status) != 0)
         return false;
-    (void)snprintf(own, sizeof own, "%llu:%llu", (unsigned long long)status.st_dev,
-                   (unsigned long long)status.st_ino);
+    (void)snprintf(own, sizeof own, "%llu:%llu", (unsigned long long)status.st_dev, (unsigned long long)status.st_ino);
     return strcmp(stream, own) == 0;
 }
 
 void br_log_init(struct br_log *log, int fd, int level)
 {
-    *log = (struct br_log){.fd = fd, .level = level, .is_held = true, .is_journal = is_journal(fd),
-                           .is_terminal = isatty(fd), .second = -1};
+    *log = (struct br_log){.fd = fd,
+                           .level = level,
+                           .is_held = true,
+                           .is_journal = is_journal(fd),
+                           .is_terminal = isatty(fd),
+                           .second = -1};
 }
 
 bool br_log_open_files(struct br_log *log, const char *path, const struct br_log_rotation *rotation)
@@ -83,8 +87,7 @@ static const char *stamp(struct br_log *log)
 static void add(struct br_log *log, int level, const char *component, const char *text, size_t text_size)
 {
     char head[96];
-    int head_size =
-        snprintf(head, sizeof head, "%s [%s] %.40s: ", stamp(log), br_level_name(level), component);
+    int head_size = snprintf(head, sizeof head, "%s [%s] %.40s: ", stamp(log), br_level_name(level), component);
     if (head_size < 0)
         return;
     if (text_size > 0 && text[text_size - 1] == '\n')
@@ -107,6 +110,12 @@ static void add(struct br_log *log, int level, const char *component, const char
     keep(log, line);
 }
 
+/* Takes what snprintf() has returned for a buffer of `capacity` bytes. Returns the size of the text. */
+static size_t finish_text(char *text, size_t whole, size_t capacity)
+{
+    return br_spell_in_place(text, whole < capacity ? whole : capacity - 1, capacity);
+}
+
 void br_log(struct br_log *log, int level, const char *component, const char *format, ...)
 {
     char text[BR_LOG_LINE_MAX];
@@ -115,7 +124,7 @@ void br_log(struct br_log *log, int level, const char *component, const char *fo
     int size = vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     if (size >= 0)
-        add(log, level, component, text, (size_t)size < sizeof text ? (size_t)size : sizeof text - 1);
+        add(log, level, component, text, finish_text(text, (size_t)size, sizeof text));
 }
 
 const char *br_log_shown(struct bruit_bytes bytes, char out[BR_LOG_SHOWN_MAX])
@@ -131,8 +140,7 @@ void br_log_trace(void *context, const struct bruit_trace_record *record)
 {
     struct br_log *log = context;
     char text[1024]; /* a sentence with a name or two of 255 bytes, escaped, fits nearly always */
-    size_t whole = bruit_trace_text(record, text, sizeof text);
-    size_t size = whole < sizeof text ? whole : sizeof text - 1;
+    size_t size = finish_text(text, bruit_trace_text(record, text, sizeof text), sizeof text);
     add(log, record->level, bruit_trace_component(record), text, size);
     br_recorder_hear(&log->recorder, record, br_bytes(text, size));
 }
@@ -211,8 +219,8 @@ static void add_marked(struct br_blob *out, const char *mark, const char *prefix
 
 static void print(struct br_log *log, int level, const char *prefix, const char *text, size_t size)
 {
-    static const char *const priorities[] = {[BRUIT_TRACE_OFF] = "",     [BRUIT_TRACE_ERROR] = "<3>",
-                                             [BRUIT_TRACE_WARN] = "<4>", [BRUIT_TRACE_INFO] = "",
+    static const char *const priorities[] = {[BRUIT_TRACE_OFF] = "",      [BRUIT_TRACE_ERROR] = "<3>",
+                                             [BRUIT_TRACE_WARN] = "<4>",  [BRUIT_TRACE_INFO] = "",
                                              [BRUIT_TRACE_DEBUG] = "<7>", [BRUIT_TRACE_TRACE] = "<7>"};
     struct br_blob out = BR_BLOB_EMPTY;
     if (log->file != NULL) /* without the indent, so that log lines begin with their time */
@@ -241,8 +249,7 @@ static void print(struct br_log *log, int level, const char *prefix, const char 
     br_blob_release(&out);
 }
 
-static void print_as_json(struct br_log *log, int level, struct bruit_bytes module,
-                          struct bruit_bytes message)
+static void print_as_json(struct br_log *log, int level, struct bruit_bytes module, struct bruit_bytes message)
 {
     static const char *const levels[] = {[BRUIT_TRACE_ERROR] = "error",
                                          [BRUIT_TRACE_WARN] = "warn",
@@ -275,22 +282,23 @@ static void print_line(struct br_log *log, const struct br_log_line *line)
         print(log, line->level, "    ", line->text, line->size);
         return;
     }
-    const char *end = line->text + line->size,
-               *module = (const char *)memchr(line->text, ']', line->size) + 2;
+    const char *end = line->text + line->size, *module = (const char *)memchr(line->text, ']', line->size) + 2;
     const char *message = (const char *)memchr(module, ':', (size_t)(end - module)) + 2;
     print_as_json(log, line->level, br_bytes(module, (size_t)(message - 2 - module)),
                   br_bytes(message, (size_t)(end - message)));
 }
 
-static void print_formatted(struct br_log *log, int level, const char *prefix, const char *format,
-                            va_list arguments)
+static void print_formatted(struct br_log *log, int level, const char *prefix, const char *format, va_list arguments)
 {
     char text[BR_LOG_LINE_MAX];
-    int size = vsnprintf(text, sizeof text, format, arguments);
-    if (size >= 0 && log->is_json)
+    int whole = vsnprintf(text, sizeof text, format, arguments);
+    if (whole < 0)
+        return;
+    size_t size = finish_text(text, (size_t)whole, sizeof text);
+    if (log->is_json)
         print_as_json(log, level, br_bytes_text("agent"), br_bytes_string(text + strspn(text, " ")));
-    else if (size >= 0)
-        print(log, level, prefix, text, (size_t)size < sizeof text ? (size_t)size : sizeof text - 1);
+    else
+        print(log, level, prefix, text, size);
 }
 
 void br_log_step(struct br_log *log, const char *format, ...)

@@ -36,9 +36,11 @@ static int read_flags_of(pid_t pid, struct br_json_file *file, struct br_values 
     const char *text = br_blob_string(&file->text);
     for (size_t at = 0; error == 0 && at < file->text.size; at += strlen(text + at) + 1)
         error = br_values_add(words, text + at) ? 0 : br_why(why, BRUIT_ENOMEM, "out of memory");
-    if (error == 0 && (words->count < 2 || strcmp(words->items[1], "agent") != 0))
+    size_t first = words->count > 1 && strcmp(words->items[1], "bruit") == 0 ? 3 : 2; /* "consul bruit agent" */
+    if (error == 0 && (words->count < first || strcmp(words->items[first - 1], "agent") != 0))
         error = br_why(why, BRUIT_EINVAL, "process %ld is not \"bruit agent\"", (long)pid);
-    if (error == 0 && br_options_parse(options, (int)words->count - 2, (char **)words->items + 2, why) != BR_FLAGS_OK)
+    if (error == 0 &&
+        br_options_parse(options, (int)(words->count - first), (char **)words->items + first, why) != BR_FLAGS_OK)
         error = BRUIT_EINVAL;
     return error;
 }

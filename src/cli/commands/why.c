@@ -82,10 +82,10 @@ const struct br_command br_command_why = {
     .usage = "Usage: bruit why [options] [node]\n\n"
              "  Shows why a member is alive, suspect, failed or left: what the agent heard\n"
              "  about it, when, and from whom. Without a name it shows this for all members.\n"
-             "  Other agents may have heard something else; ask them with -rpc-addr. Needs a\n"
-             "  bruit agent.\n",
+             "  Other agents may have heard something else; ask them with -rpc-addr. Needs\n"
+             "  a bruit agent.\n",
     .example = "bruit why web-2",
-    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
+    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_ADVISES,
     .arity = {.max = 1, .too_many = "Too many command line arguments. Only one node may be named."},
     .completes = "member",
     .failure = "Error asking why",

@@ -213,9 +213,8 @@ int br_invoke_validate(struct br_invocation *call)
         (void)puts("Configuration is valid!");
     /* Scripts get only Consul's sentence. A person may take it to mean that the cluster can move. */
     if (!call->quiet && isatty(STDERR_FILENO))
-        (void)fputs("No file shows whether programs need locks. Before a move, \"bruit consul preflight\" asks the "
-                    "running Consul.\n",
-                    stderr);
+        br_spell_print(stderr, "No file shows whether programs need locks. Before a move, \"bruit consul preflight\" "
+                               "asks the running Consul.\n");
     return 0;
 }
 

@@ -168,6 +168,7 @@ int br_invocation_fail(const char *format, ...)
     struct br_blob line = BR_BLOB_EMPTY;
     BR_BLOB_FORMAT(&line, format);
     br_blob_text(&line, "\n");
+    br_spell(&line);
     (void)fflush(stdout);
     br_print_blob(&line, stderr);
     return 1;
@@ -287,7 +288,8 @@ static void print_consul_commands(const char *group, FILE *file)
     for (size_t i = 0; i < CONSUL_COMMAND_COUNT; i++)
         if (group[0] == 0 || is_in_group(&consul_commands[i], group))
             (void)fprintf(file, "    %-24s %s\n", consul_commands[i].name, consul_commands[i].synopsis);
-    (void)fprintf(file, "\n\"consul <command> -help\" explains a command. This is bruit: see " BR_CONSUL_PAGE "\n");
+    br_spell_print(file, "\n\"consul <command> -help\" explains a command, and \"bruit help\" lists bruit's own.\n"
+                         "This is bruit: see " BR_CONSUL_PAGE "\n");
 }
 
 /* Handles a command line that names no command. */
@@ -301,7 +303,9 @@ static int explain_consul_commands(const char *word, const char *next)
         is_group |= is_in_group(&consul_commands[i], word);
     const char *unknown = is_group ? next : word;
     bool wants_help = br_word_is_one_of(unknown, "help|-h|-help|--help");
-    if (!wants_help && unknown[0] != 0)
+    if (!wants_help && !is_group && br_command_exists(word))
+        (void)br_invocation_fail("Consul has no command '%s': write \"bruit %s\".\n", word, word);
+    else if (!wants_help && unknown[0] != 0)
         (void)br_invocation_fail("There is no command '%s'.\n", unknown);
     print_consul_commands(is_group ? word : "", wants_help ? stdout : stderr);
     return wants_help ? 0 : is_group ? 1 : EXIT_UNKNOWN_COMMAND;

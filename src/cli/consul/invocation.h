@@ -11,6 +11,7 @@
 #include "agent/config/options.h"
 #include "agent/definition/schema.h"
 #include "text/flags.h"
+#include "text/spelling.h"
 #include "text/table.h"
 
 /* One run of a command. dispatch.c has the table of flags; a text that was not given is "". */

@@ -94,6 +94,7 @@ void br_preflight_report(struct br_preflight *preflight, const char *name, const
         br_blob_printf(&out, "%*s", INDENT, "do  ");
         br_word_wrap(&out, advice, INDENT, WIDTH);
     }
+    br_spell(&out);
     br_blob_flush(&out, stdout);
     (void)fflush(stdout); /* the next check may take long */
     preflight->blocker_count += preflight->is_blocked;
@@ -191,6 +192,7 @@ static int print_verdict(const struct br_preflight *preflight)
                      "log\nand \"bruit doctor\" name each client that asks for one. Run this on each host for "
                      "its files.\nAn address template in a flag does not show either: put it into a file.\n\n"
                      "move: nothing was found that bruit lacks.\n");
+    br_spell(&out);
     br_blob_flush(&out, stdout);
     return preflight->blocker_count > 0 ? EXIT_NOT_YET : preflight->unknown_count > 0 ? 1 : 0;
 }
@@ -202,6 +204,7 @@ static void print_agent(const json_t *config)
                    br_schema_text(config, "NodeName"), br_schema_text(config, "Datacenter"));
     br_quote_plain(&out, br_blob_bytes(&text));
     br_blob_text(&out, "\n\n");
+    br_spell(&out);
     br_blob_flush(&out, stdout);
     br_blob_release(&text);
 }

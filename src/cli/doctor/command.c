@@ -153,7 +153,7 @@ const struct br_command br_command_doctor = {
              "  has a problem. With a Serf agent it finds less. Exit code 0: no findings; 2:\n"
              "  findings; 1: the agent could not be asked.\n",
     .example = "bruit doctor",
-    .traits = BR_COMMAND_RPC,
+    .traits = BR_COMMAND_RPC | BR_COMMAND_ADVISES,
     .flags = flags,
     .flag_count = 1,
     .options_size = sizeof(struct br_new_ca),

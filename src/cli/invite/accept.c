@@ -174,7 +174,7 @@ const struct br_command br_command_accept = {
              "  With a group's invitation, it makes the host's own key, and stores no secret\n"
              "  of the group.\n",
     .example = "bruit accept -node=web-2 -config-dir=web-2 invitation.txt",
-    .traits = BR_COMMAND_FORMAT | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    .traits = BR_COMMAND_FORMAT | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS | BR_COMMAND_ADVISES,
     BR_COMMAND_FLAGS(flags),
     .arity = {.max = 1, .too_many = "Too many command line arguments. Run it without any, and paste the invitation."},
     .completes = "path",

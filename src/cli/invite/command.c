@@ -347,7 +347,7 @@ const struct br_command br_command_invite = {
              "  revocations that the CA's directory and the agent know. Run it where\n"
              "  \"bruit init\" has left the CA; it works without an agent too.\n",
     .example = "bruit invite web-2 > invitation.txt",
-    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS | BR_COMMAND_ADVISES,
     BR_COMMAND_FLAGS(flags),
     .arity = {.max = 1, .too_many = "Too many command line arguments. An invitation is for one host, or use -group."},
     .failure = "Error asking the agent",

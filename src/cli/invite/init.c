@@ -191,7 +191,7 @@ const struct br_command br_command_init = {
              "  host. New members join through the seeds: give the addresses of two or three\n"
              "  hosts that will stay. Default: this host. It never replaces a file.\n",
     .example = "bruit init -node=web-1 -config-dir=web-1 10.0.0.1 10.0.0.2",
-    .traits = BR_COMMAND_FORMAT | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    .traits = BR_COMMAND_FORMAT | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS | BR_COMMAND_ADVISES,
     .arity = BR_ANY_WORDS,
     BR_COMMAND_FLAGS(flags),
     .run = run_init,

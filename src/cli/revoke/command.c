@@ -260,7 +260,7 @@ const struct br_command br_command_revoke = {
              "  agent has taken it, but something is left to do; 1: an error.\n"
              "  The revocation record is added to revocations.pem beside the signer's key.\n",
     .example = "bruit revoke -cert=web-3.pem web-3",
-    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS | BR_COMMAND_ADVISES,
     .arity = BR_ANY_WORDS,
     BR_COMMAND_FLAGS(flags),
     .completes = "member",

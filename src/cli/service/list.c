@@ -156,8 +156,8 @@ const struct br_command br_command_service = {
     .name = "service",
     .synopsis = "Registers and finds services",
     .usage = "Usage: bruit service <command> [options] [arguments]\n\n"
-             "  Each agent registers the services of its host and checks their health. Every\n"
-             "  bruit agent knows the services of all others.\n",
+             "  Each agent registers the services of its host and checks their health.\n"
+             "  Every bruit agent knows the services of all others.\n",
     .completes = "deregister|list|register|show",
 };
 

@@ -2,6 +2,7 @@
 #include "cli/service/notes.h"
 
 #include "text/quote.h"
+#include "text/spelling.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -64,6 +65,7 @@ void br_note(const char *format, ...)
     br_blob_printf(&line, "bruit service run: ");
     br_quote_plain(&line, br_blob_bytes(&message));
     br_blob_printf(&line, "\n");
+    br_spell(&line);
     struct bruit_bytes bytes = br_blob_bytes(&line);
     ssize_t size = write(queue[0] >= 0 ? queue[0] : STDERR_FILENO, bytes.data, bytes.size);
     (void)size; /* there is nobody to tell */

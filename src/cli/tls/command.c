@@ -219,7 +219,7 @@ const struct br_command br_command_tls_ca = {
              "  Writes ca.pem, which all members trust, and its P-256 key ca-key.pem.\n"
              "  It never replaces a file.\n",
     .example = "bruit tls ca",
-    .traits = BR_COMMAND_FORMAT | BR_COMMAND_DATA,
+    .traits = BR_COMMAND_FORMAT | BR_COMMAND_DATA | BR_COMMAND_ADVISES,
     BR_COMMAND_FLAGS(authority_flags),
     .arity = {.max = 0, .too_many = "Too many command line arguments. The authority takes no name."},
     .run = make_authority,
@@ -235,7 +235,7 @@ const struct br_command br_command_tls_cert = {
              "  With the CA of \"bruit init\", a member's certificate has the names and the\n"
              "  days of an invitation, and a copy is kept in the CA's directory.\n",
     .example = "bruit tls cert web-1 web-2 web-3",
-    .traits = BR_COMMAND_FORMAT | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    .traits = BR_COMMAND_FORMAT | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS | BR_COMMAND_ADVISES,
     BR_COMMAND_FLAGS(certificate_flags),
     .arity = {.min = 1, .too_few = "The name of a member must be specified, as in \"bruit tls cert web-1\"."},
     .run = run_cert,

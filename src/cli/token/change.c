@@ -212,6 +212,7 @@ static int add_token(struct br_revoke *job)
     br_cli_line(cli, "%s the token %s with the ID %s.", exists ? "The agent already has" : "Added", cli->words[0],
                 BR_MARK_TEXT(hash.bytes));
     int code = confirm_record(job);
+    br_spell(&cli->text);
     if (!cli->is_json) /* stdout has the secret alone */
         br_print_blob(&cli->text, stderr);
     /* The members may have brought a removal meanwhile. */
@@ -450,7 +451,7 @@ const struct br_command br_command_token_add = {
              "  is key:PREFIX, topic:PREFIX, service:NAME or metrics. Without a scope, read or\n"
              "  write covers everything. The report goes to stderr.\n" EXIT_CODES,
     .example = ADD_EXAMPLE,
-    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS | BR_COMMAND_ADVISES,
     SOME_FLAGS(1, 5),
     .arity = {2, 0, "A name, and read or write, must be specified.", NULL},
     .failure = "Error adding the token",
@@ -464,7 +465,7 @@ const struct br_command br_command_token_remove = {
              "  Ends a token and its open streams on all agents, also where a token file has\n"
              "  it. Nothing undoes this. A host that is down learns it when it returns.\n" EXIT_CODES,
     .example = "bruit token remove shop",
-    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS | BR_COMMAND_ADVISES,
     SOME_FLAGS(1, 3),
     .arity = {1, 1, "The name or ID of a token must be specified.", "Only one token may be specified."},
     .failure = "Error removing the token",
@@ -480,7 +481,7 @@ const struct br_command br_command_token_sign = {
              "  clients keep their tokens. It names each on stderr: remove those that you do\n"
              "  not know, with the new -signer.\n" EXIT_CODES,
     .example = "bruit token sign -signer=new/ca.pem ca.pem",
-    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS | BR_COMMAND_ADVISES,
     SOME_FLAGS(0, 4),
     .arity = {1, 1, "The certificate of the old CA must be specified.", "Only one file may be specified."},
     .completes = "path",
