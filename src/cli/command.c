@@ -4,7 +4,6 @@
 #include "agent/config/options.h"
 
 #include <fcntl.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -306,7 +305,7 @@ bool br_cli_begin_stream(struct br_cli *cli)
 {
     if (!br_cli_connect(cli))
         return false;
-    br_cli_exit_on_interrupt(0);
+    br_exit_at_signal(SIGINT, 0);
     cli->session.watches_stdout = true;
     cli->json.layout = BR_JSON_COMPACT;
     return true;
@@ -336,18 +335,4 @@ bool br_cli_resume_stream(struct br_cli *cli, const char *ended)
         if (!has_file || br_clock_now() >= until)
             return !br_cli_error(cli, "The agent no longer takes this command's token: %s", session->why);
     }
-}
-
-static volatile sig_atomic_t interrupt_exit_code;
-
-static void exit_at_once(int signal_number)
-{
-    (void)signal_number;
-    _exit((int)interrupt_exit_code);
-}
-
-void br_cli_exit_on_interrupt(int code)
-{
-    interrupt_exit_code = code;
-    (void)signal(SIGINT, exit_at_once);
 }

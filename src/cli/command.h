@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "cli/clock.h"
+#include "cli/ending.h"
 #include "cli/login.h"
 #include "text/flags.h"
 #include "text/json.h"
@@ -128,9 +129,6 @@ bool br_cli_begin_stream(struct br_cli *cli);
  * with that and returns true. Otherwise it prints why the token is refused, or else `ended`.
  */
 bool br_cli_resume_stream(struct br_cli *cli, const char *ended);
-
-/* From now on Ctrl-C ends the program with this exit code. */
-void br_cli_exit_on_interrupt(int code);
 
 /* ------------------------------------------------------------------ output (output.c) */
 

@@ -188,6 +188,7 @@ static int dispatch_as_consul(int argc, char **argv)
 
 int br_cli_main(int argc, char **argv)
 {
+    br_end_at_signals_as_pid_1();
     int code =
         argc > 0 && names_consul(argv[0]) ? dispatch_as_consul(argc - 1, argv + 1) : dispatch_command(argc, argv);
     BR_ASSERT(code >= 0);

@@ -2,6 +2,7 @@
 #include "cli/backup/output.h"
 
 #include "base/check.h"
+#include "cli/ending.h"
 #include "driver/disk/folder.h"
 
 #include <libgen.h>
@@ -18,8 +19,7 @@ static char final_path[PATH_MAX];
 static void remove_unfinished(int signal_number)
 {
     (void)unlink(unfinished);
-    (void)signal(signal_number, SIG_DFL);
-    (void)raise(signal_number);
+    _exit(br_end_by_signal(signal_number)); /* NOLINT(bugprone-signal-handler): it makes only system calls */
 }
 
 bool br_backup_output_is_stdout(const char *name)

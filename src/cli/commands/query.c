@@ -117,7 +117,7 @@ static int send_query(struct br_cli *cli)
         .timeout = options->timeout,
         .until = strcmp(options->until, "timeout") == 0 ? NULL : options->until,
     };
-    br_cli_exit_on_interrupt(1);
+    br_exit_at_signal(SIGINT, 1);
     if (br_cli_query_send(&cli->session, &query) != 0)
         return br_cli_session_error(cli);
     if (cli->is_json)

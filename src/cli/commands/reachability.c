@@ -141,7 +141,7 @@ static void write_result_json(struct br_json *json, const struct ping_result *re
 /* Pings all members and compares the acknowledgements with the member list. Returns the exit code. */
 static int ping_members(struct br_cli *cli, struct ping_result *result)
 {
-    br_cli_exit_on_interrupt(1);
+    br_exit_at_signal(SIGINT, 1);
     if (br_members_fetch(&cli->session, &result->members) != 0)
         return br_cli_session_error(cli);
     result->alive_count = br_members_count(&result->members, "alive");

@@ -268,6 +268,10 @@ static int run_consul_command(const struct consul_command *command, int argc, ch
         code = br_invocation_fail("Too many arguments (expected %d, got %d): write flags before other words",
                                   command->words_max, call.word_count);
     } else {
+        if (command->run == br_invoke_watch || command->run == br_invoke_monitor) { /* as Consul's do */
+            br_exit_at_signal(SIGINT, 0);
+            br_exit_at_signal(SIGTERM, 0);
+        }
         code = command->run(&call);
     }
     br_invocation_close(&call);

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "cli/clock.h"
+#include "cli/ending.h"
 #include "cli/service/notes.h"
 #include "cli/service/signals.h"
 #include "cli/service/systemd.h"
@@ -17,7 +18,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/select.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -378,16 +378,4 @@ int br_child_imitate_end(const struct br_child *child)
 {
     BR_ASSERT(child->has_ended);
     return WIFSIGNALED(child->status) ? br_end_by_signal(WTERMSIG(child->status)) : WEXITSTATUS(child->status);
-}
-
-int br_end_by_signal(int number)
-{
-    sigset_t only;
-    (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0}); /* our core would replace that of the command */
-    (void)signal(number, SIG_DFL);
-    (void)sigemptyset(&only);
-    (void)sigaddset(&only, number);
-    (void)sigprocmask(SIG_UNBLOCK, &only, NULL);
-    (void)kill(getpid(), number);
-    return 128 + number;
 }

@@ -57,7 +57,4 @@ void br_child_describe_end(const struct br_child *child, char why[BR_WHY_MAX]);
 /* Ends this process by the signal that ended the command. Otherwise, and as PID 1, returns the exit code. */
 int br_child_imitate_end(const struct br_child *child);
 
-/* Ends this process by a signal. As PID 1, returns the exit code that stands for it. */
-int br_end_by_signal(int number);
-
 #endif
