@@ -12,6 +12,7 @@
 #include "codec/addr.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -55,22 +56,28 @@ json_t *br_invocation_parse(struct bruit_bytes text, char why[BR_WHY_MAX])
     struct br_blob quoted = BR_BLOB_EMPTY;
     json_error_t problem;
     bool is_in_text = false;
+    size_t copied = 0;
     for (size_t at = 0, size; at < text.size; at += size) {
         is_in_text ^= text.data[at] == '"';
         size = is_in_text && text.data[at] == '\\' && at + 1 < text.size ? 2 : 1;
         while (!is_in_text && isdigit(text.data[at]) && at + size < text.size && isdigit(text.data[at + size]))
             size++;
-        bool is_huge = size >= 19 && at > 0 && (text.data[at - 1] == ':' || isspace(text.data[at - 1]));
-        br_blob_text(&quoted, is_huge ? "\"" : "");
-        br_blob_add(&quoted, br_bytes(text.data + at, size));
-        br_blob_text(&quoted, is_huge ? "\"" : "");
+        if (size >= 19 && at > 0 && (text.data[at - 1] == ':' || isspace(text.data[at - 1]))) {
+            br_blob_add(&quoted, br_bytes(text.data + copied, at - copied));
+            br_blob_printf(&quoted, "\"%.*s\"", (int)size, (const char *)text.data + at);
+            copied = at + size;
+        }
     }
+    if (copied < text.size)
+        br_blob_add(&quoted, br_bytes(text.data + copied, text.size - copied));
     const char *start = br_blob_string(&quoted);
+    /* After a failed allocation jansson blames the text, so only errno tells. */
+    errno = 0;
     json_t *value = json_loads(start + (strncmp(start, "\xef\xbb\xbf", 3) == 0 ? 3 : 0),
                                JSON_DECODE_ANY | JSON_ALLOW_NUL, &problem);
-    br_blob_release(&quoted);
     if (value == NULL)
-        (void)br_why(why, BRUIT_EINVAL, "line %d: %s", problem.line, problem.text);
+        (void)br_why(why, BRUIT_EINVAL, "%s", quoted.failed || errno == ENOMEM ? "out of memory" : problem.text);
+    br_blob_release(&quoted);
     return value;
 }
 
@@ -254,6 +261,8 @@ static long perform_request(struct br_invocation *call, const char *method, cons
     SET_OPTION(ERRORBUFFER, NULL);
     if (result == CURLE_OK)
         (void)br_curl.easy_getinfo(call->curl, CURLINFO_RESPONSE_CODE, &status);
+    else if (result == CURLE_OUT_OF_MEMORY || call->text.failed)
+        (void)br_why(call->why, BRUIT_ENOMEM, "out of memory");
     else
         (void)br_why(call->why, BRUIT_EIO, "%s %.300s: %s%s", method, br_blob_string(&url),
                      problem[0] != 0 ? problem : br_curl.easy_strerror(result), advice_for(result, problem));

@@ -7,14 +7,10 @@
 #include "cli/print.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <stdlib.h>
 
 #define EXIT_UNKNOWN_COMMAND 127
 #define ANY_COUNT INT32_MAX
-
-/* From this size on, the rest of a value stays unread. The agent judges smaller values, which may come in base64. */
-#define VALUE_FILE_LIMIT ((size_t)4 << 20)
 
 #define FLAG(name, kind, member, argument, initial, help) \
     {name, BR_FLAG_##kind, offsetof(struct br_invocation, member), argument, initial, help}
@@ -174,46 +170,9 @@ int br_invocation_fail(const char *format, ...)
     return 1;
 }
 
-/* Whether a list of JSON can begin so, in UTF-8 or UTF-16. */
-static bool may_begin_export(struct bruit_bytes start)
+FILE *br_invocation_open_data(char *word)
 {
-    for (size_t i = 0; i < start.size; i++) {
-        bool is_padding = start.data[i] == 0 && i > 0 && start.data[0] >= 0xfe;
-        if (!is_padding && !isspace(start.data[i]) && !(i < 3 && start.data[i] >= 0x80))
-            return start.data[i] == '[';
-    }
-    return true;
-}
-
-/* Returns NULL, or why the file was not read. */
-static const char *read_data_file(FILE *file, enum br_invocation_data kind, struct br_blob *out)
-{
-    uint8_t block[4096];
-    while (!feof(file)) {
-        br_blob_add(out, br_bytes(block, fread(block, 1, sizeof block, file)));
-        if (ferror(file) || out->failed)
-            return strerror(errno);
-        if (kind == BR_DATA_EXPORT && out->size == sizeof block && !may_begin_export(br_blob_bytes(out)))
-            return "it is no list in JSON, as \"consul kv export\" prints it";
-        if (kind == BR_DATA_VALUE && out->size >= VALUE_FILE_LIMIT)
-            return "it is too large: a value has at most 512 KiB";
-    }
-    return NULL;
-}
-
-bool br_invocation_read_data(const char *word, enum br_invocation_data kind, struct br_blob *out)
-{
-    if (word[0] != '@' && strcmp(word, "-") != 0) {
-        br_blob_text(out, word);
-        return true;
-    }
-    FILE *file = word[0] == '@' ? fopen(word + 1, "re") : stdin;
-    const char *problem = file == NULL ? strerror(errno) : read_data_file(file, kind, out);
-    if (problem != NULL)
-        (void)br_invocation_fail("Error! Failed to read file: %s: %s", word + (word[0] == '@'), problem);
-    if (file != NULL && file != stdin)
-        (void)fclose(file);
-    return problem == NULL;
+    return strcmp(word, "-") == 0 ? stdin : word[0] == '@' ? fopen(word + 1, "re") : fmemopen(word, strlen(word), "r");
 }
 
 struct br_values br_invocation_sorted(json_t *value)

@@ -7,6 +7,7 @@
 #include "agent/catalog/credentials.h"
 #include "agent/definition/set.h"
 #include "agent/log/console.h"
+#include "cli/consul/entries.h"
 #include "cli/print.h"
 
 #define MEMBER_LEFT 3 /* as agent/members numbers it */
@@ -128,25 +129,28 @@ int br_invoke_catalog_export(struct br_invocation *call)
     return 0;
 }
 
+static bool is_registration(struct br_invocation *call, const json_t *entry)
+{
+    return br_schema_has(entry, "Node") ||
+           br_why(call->why, BRUIT_EINVAL,
+                  "it has no \"Node\": write a list, as \"consul catalog export\" prints it") == 0;
+}
+
 int br_invoke_catalog_import(struct br_invocation *call)
 {
-    json_t *entries = br_invocation_read_export(call), *entry;
-    size_t count = json_array_size(entries), done = 0, i;
-    if (entries == NULL)
-        return 1;
-    bool is_export = json_is_array(entries) && (count == 0 || br_schema_has(json_array_get(entries, 0), "Node"));
+    struct br_entries entries;
+    size_t done = 0;
     call->waits_at_429 = true;
-    for (i = 0; is_export && (entry = json_array_get(entries, i)) != NULL; i++) {
+    br_entries_open(&entries, call, is_registration);
+    for (json_t *entry; (entry = br_entries_next(&entries)) != NULL;) {
         br_invocation_begin(call, "catalog/register", "");
         br_definitions_print(&call->body, entry);
-        if (br_invocation_send(call, "PUT", "Error registering entry %zu", i + 1))
+        if (br_invocation_send(call, "PUT", "Error registering entry %zu", entries.number))
             done++;
         else if (call->http_status != 400 && call->http_status != 500) /* the others would fail too */
             break;
     }
-    json_decref(entries);
-    if (!is_export)
-        return br_invocation_fail("Cannot unmarshal data: write a list, as \"consul catalog export\" prints it");
-    (void)printf("Imported %zu of %zu nodes and services\n", done, count);
-    return done == count ? 0 : 1;
+    if (entries.number > 0 || !entries.failed)
+        (void)printf("Imported %zu of %zu nodes and services\n", done, entries.count);
+    return br_entries_close(&entries) && done == entries.count ? 0 : 1;
 }

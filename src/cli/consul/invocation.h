@@ -80,9 +80,8 @@ const char *br_invocation_number(const json_t *object, const char *key, char out
 /* Prints a line on stderr, and returns 1. */
 int br_invocation_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* Reads a word that stands for data: the text itself, @FILE, or - for stdin. Returns false after an error. */
-enum br_invocation_data { BR_DATA_VALUE, BR_DATA_EXPORT };
-bool br_invocation_read_data(const char *word, enum br_invocation_data kind, struct br_blob *out);
+/* Opens a word, not empty, that stands for data: the text itself, @FILE, or - for stdin. Returns NULL with errno. */
+FILE *br_invocation_open_data(char *word);
 
 /* The keys of an object or the texts of a list, sorted. The caller frees `items`. */
 struct br_values br_invocation_sorted(json_t *value);
@@ -120,9 +119,6 @@ br_invocation_fn br_invoke_catalog_export, br_invoke_catalog_import;
 
 /* The nodes without an agent, by name. The caller frees them. Returns NULL with the cause in call->why. */
 json_t *br_invocation_external_nodes(struct br_invocation *call);
-
-/* kv.c: reads the JSON that the first word stands for. The caller frees it. Returns NULL after an error. */
-json_t *br_invocation_read_export(struct br_invocation *call);
 
 /* kv.c */
 br_invocation_fn br_invoke_kv_get, br_invoke_kv_put, br_invoke_kv_delete, br_invoke_kv_export, br_invoke_kv_import;

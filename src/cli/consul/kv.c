@@ -5,10 +5,15 @@
 #include "agent/core/caveat.h"
 #include "agent/dropin/watch_config.h"
 #include "cli/clock.h"
+#include "cli/consul/entries.h"
 #include "cli/print.h"
 #include "text/json.h"
 
+#include <errno.h>
 #include <inttypes.h>
+
+/* From this size on, the rest of a value stays unread. The agent judges smaller values, which may come in base64. */
+#define VALUE_FILE_LIMIT ((size_t)4 << 20)
 
 #define MISSING_KEY "Error! Missing KEY argument"
 #define QUERY_FAILED "Error querying Consul agent"
@@ -170,11 +175,28 @@ static bool add_conditions(struct br_invocation *call)
     return true;
 }
 
+/* Returns false after an error. */
+static bool read_value_data(char *word, struct br_blob *out)
+{
+    FILE *file = br_invocation_open_data(word);
+    uint8_t *place = file == NULL ? NULL : br_blob_reserve(out, VALUE_FILE_LIMIT);
+    out->size = place == NULL ? 0 : fread(place, 1, VALUE_FILE_LIMIT, file);
+    const char *problem = file == NULL || ferror(file)    ? strerror(errno)
+                          : place == NULL                 ? "out of memory"
+                          : out->size == VALUE_FILE_LIMIT ? "it is too large: a value has at most 512 KiB"
+                                                          : NULL;
+    if (problem != NULL)
+        (void)br_invocation_fail("Error! Failed to read file: %s: %s", word + (word[0] == '@'), problem);
+    if (file != NULL && file != stdin)
+        (void)fclose(file);
+    return problem == NULL;
+}
+
 static bool read_value_argument(struct br_invocation *call)
 {
     struct br_blob text = BR_BLOB_EMPTY;
-    bool is_read = call->word_count < 2 ||
-                   br_invocation_read_data(call->words[1], BR_DATA_VALUE, call->base64 ? &text : &call->body);
+    bool is_read = call->word_count < 2 || call->words[1][0] == 0 ||
+                   read_value_data(call->words[1], call->base64 ? &text : &call->body);
     if (is_read && call->base64 && !decode_value(br_blob_string(&text), &call->body, call->why))
         is_read = br_invocation_fail("Error! Cannot base 64 decode data: %s", call->why) == 0;
     br_blob_release(&text);
@@ -263,8 +285,10 @@ static bool import_entry(struct br_invocation *call, const json_t *entry, bruit_
     if (began_at != BRUIT_NEVER)
         (void)snprintf(number, sizeof number, "%" PRIu64, (br_clock_now() - began_at) / BRUIT_MILLISECOND + 1000);
     br_invocation_param(call, "bruit-series", began_at != BRUIT_NEVER ? number : "open");
-    bool is_written = read_import_entry(call, entry) &&
-                      br_invocation_send(call, "PUT", "Error! Failed writing data for key %s", br_blob_string(&key));
+    call->target.failed |= key.failed;
+    /* The entry has been checked, so only memory can lack now. The request then fails, and says so. */
+    call->body.failed |= !read_import_entry(call, entry);
+    bool is_written = br_invocation_send(call, "PUT", "Error! Failed writing data for key %s", br_blob_string(&key));
     if (is_written)
         br_print("Imported: %s\n", br_blob_string(&key));
     br_blob_release(&key);
@@ -273,74 +297,44 @@ static bool import_entry(struct br_invocation *call, const json_t *entry, bruit_
 
 #define UNCONFIRMED_IMPORT "The import is not confirmed, although its keys may take effect: run it again"
 
-/* Nothing is written unless all entries are valid. A value that is too large does not hold up the others. */
-static int import_entries(struct br_invocation *call, const json_t *entries)
+/*
+ * A value that is too large does not hold up the others. `last_written` gets a reference to the last entry that the
+ * agent took, unless that was the end of the list.
+ */
+static int import_entries(struct br_invocation *call, struct br_entries *entries, json_t **last_written)
 {
-    size_t count = json_array_size(entries), failures = 0, last_written = SIZE_MAX;
-    bruit_time began_at = br_clock_now();
-    if (!json_is_array(entries))
-        return br_invocation_fail("Cannot unmarshal data: write a list, as \"consul kv export\" prints it");
-    for (size_t i = 0; i < count; i++)
-        if (!read_import_entry(call, json_array_get(entries, i)))
-            return br_invocation_fail("Cannot unmarshal data: entry %zu: %s", i + 1, call->why);
-    for (size_t i = 0; i < count; i++) {
-        if (import_entry(call, json_array_get(entries, i), i + 1 == count ? began_at : BRUIT_NEVER)) {
-            last_written = i;
+    size_t failures = 0;
+    bruit_time began_at = BRUIT_NEVER;
+    for (json_t *entry; (entry = br_entries_next(entries)) != NULL;) {
+        bool is_last = entries->has_ended && entries->number == entries->count;
+        began_at = entries->number == 1 ? br_clock_now() : began_at;
+        if (import_entry(call, entry, is_last ? began_at : BRUIT_NEVER)) {
+            json_decref(*last_written);
+            *last_written = is_last ? NULL : json_incref(entry);
             continue;
         }
-        if (i + 1 == count && i > 0 && call->http_status == 500)
+        if (is_last && entries->number > 1 && call->http_status == 500)
             return br_invocation_fail(UNCONFIRMED_IMPORT);
-        if (call->http_status != 400 && call->http_status != 413)
-            return br_invocation_fail("%zu of %zu keys were not imported", failures + count - i, count);
         failures++;
+        if (call->http_status != 400 && call->http_status != 413)
+            return br_invocation_fail("%zu of %zu keys were not imported", failures + entries->count - entries->number,
+                                      entries->count);
     }
-    if (last_written < count - 1 && count > 0 && !import_entry(call, json_array_get(entries, last_written), began_at))
-        return br_invocation_fail(
-            UNCONFIRMED_IMPORT); /* the last entry was refused, so another had to end the series */
-    return failures == 0 ? 0 : br_invocation_fail("%zu of %zu keys were not imported", failures, count);
-}
-
-/*
- * PowerShell's `>` writes UTF-16 with a byte order mark. Outside ASCII, JSON has only texts, and its escapes there are
- * UTF-16 too.
- */
-static void escape_utf16(struct br_blob *text)
-{
-    struct br_blob plain = BR_BLOB_EMPTY;
-    unsigned mark = text->size >= 2 && text->size % 2 == 0 ? br_load_u16(text->data) : 0;
-    if (mark != 0xfffe && mark != 0xfeff)
-        return;
-    size_t high = mark == 0xfffe;
-    for (size_t at = 2; at < text->size; at += 2) {
-        unsigned unit = (unsigned)text->data[at + high] << 8 | text->data[at + 1 - high];
-        if (unit > 0 && unit < 0x80)
-            br_blob_add(&plain, br_bytes(&text->data[at + 1 - high], 1));
-        else
-            br_blob_printf(&plain, "\\u%04x", unit);
-    }
-    br_blob_release(text);
-    *text = plain;
-}
-
-json_t *br_invocation_read_export(struct br_invocation *call)
-{
-    struct br_blob text = BR_BLOB_EMPTY;
-    bool is_read = call->word_count == 0 ? br_invocation_fail("Error! Missing DATA argument") == 0
-                                         : br_invocation_read_data(call->words[0], BR_DATA_EXPORT, &text);
-    escape_utf16(&text);
-    json_t *entries = is_read ? br_invocation_parse(br_blob_bytes(&text), call->why) : NULL;
-    br_blob_release(&text);
-    if (is_read && entries == NULL)
-        (void)br_invocation_fail("Cannot unmarshal data: %s%s", call->why,
-                                 strchr("@-[", call->words[0][0]) != NULL ? "" : ": write @FILE for a file");
-    return entries;
+    if (entries->failed)
+        return 1;
+    /* The last entry was refused, so another has to end the series. */
+    if (*last_written != NULL && !import_entry(call, *last_written, began_at))
+        return br_invocation_fail(UNCONFIRMED_IMPORT);
+    return failures == 0 ? 0 : br_invocation_fail("%zu of %zu keys were not imported", failures, entries->count);
 }
 
 int br_invoke_kv_import(struct br_invocation *call)
 {
-    json_t *entries = br_invocation_read_export(call);
+    struct br_entries entries;
+    json_t *last_written = NULL;
     call->waits_at_429 = true;
-    int code = entries == NULL ? 1 : import_entries(call, entries);
-    json_decref(entries);
-    return code;
+    br_entries_open(&entries, call, read_import_entry);
+    int code = import_entries(call, &entries, &last_written);
+    json_decref(last_written);
+    return br_entries_close(&entries) ? code : 1;
 }
