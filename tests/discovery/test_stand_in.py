@@ -40,10 +40,52 @@ Usage: consul bruit backup
 Usage: consul
 box$ echo '[]' > list; consul snapshot inspect list 2>&1 | grep -o '("[a-z ]*"'
 ("consul kv import"
-box$ export BRUIT_TOKEN_FILE=tokens; consul kv put a '"bruit doctor"' > /dev/null; consul kv get a; consul bruit kv get a; echo
+box$ export BRUIT_TOKEN_FILE=tokens; consul kv put a '"bruit doctor"' > /dev/null; \
+consul kv get a; consul bruit kv get a; echo
 "bruit doctor"
 "bruit doctor"
 other& consul bruit agent -in-memory
 other$ consul bruit reload -pid=$(pgrep --ns $$ --nslist net -f '^consul bruit agent')
 Configuration reloaded
+""".replace("\\\n", ""))
+
+
+@discovery()
+def test_commands_take_the_flags_and_variables_of_consul_1_16(lab: Any) -> None:
+    play(lab, r"""
+box& consul agent -dev -encrypt=AQEBAQEBAQEBAQEBAQEBAQ==
+box$ consul kv put -namespace=default -partition=default a 1 && consul members -partition=default | grep -c box
+Success! Data written to: a
+1
+box$ ! consul kv put -namespace=shop a 2 2> /dev/null && ! consul kv delete -partition=shop a 2> /dev/null
+box$ CONSUL_NAMESPACE=shop consul kv get -namespace=default a
+1
+box$ consul keyring -list -local-only -relay-factor=1 | grep -c 1/1; consul keyring -list -relay-factor=6 2>&1 | \
+grep -o 'Invalid relay-factor'
+1
+Invalid relay-factor
+box$ consul services register -name=web -socket=/run/web && \
+curl -s localhost:8500/v1/agent/service/web | grep -o /run/web
+Registered service: web
+/run/web
+box$ consul maint -enable -service=web > /dev/null
+box$ for value in true false; do consul watch -passingonly $value -type service -service web | grep -c /run/web; done
+0
+1
+box$ SHELL=/bin/echo consul watch -type=nodes handler > said & until [ -s said ]; do sleep 0.1; done; kill $!; cat said
+-c handler
+box$ consul members -http-addr=htps://localhost:8500 2>&1 | grep -o 'Unknown protocol scheme'
+Unknown protocol scheme
+box$ consul tls ca create -common-name=Shop > /dev/null; \
+openssl x509 -noout -subject -in consul-agent-ca.pem | grep -o Shop
+Shop
+box$ consul version -format=json | python3 -c 'import json, sys; print(json.load(sys.stdin)["Version"])'
+1.14.0
+box$ consul --version | grep -cx "Consul v1.14.0+bruit.$(bruit version | grep -oE '[0-9]+(\.[0-9]+){2}' | head -n 1)"
+1
+box& sh -c 'consul monitor -log-json -log-level=debug > lines; echo $? > code'
+box$ grep -q '^{"@level"' lines
+box$ consul leave > /dev/null
+box$ cat code
+1
 """.replace("\\\n", ""))

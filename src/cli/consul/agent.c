@@ -104,8 +104,11 @@ int br_invoke_monitor(struct br_invocation *call)
 {
     br_invocation_begin(call, "agent/monitor", "");
     br_invocation_param(call, "loglevel", call->log_level);
+    br_invocation_param(call, "logjson", call->log_json ? "true" : "");
     call->prints_reply = true;
-    return br_invocation_send(call, "GET", "Error starting monitor") ? 0 : 1;
+    if (!br_invocation_send(call, "GET", "Error starting monitor"))
+        return 1;
+    return br_invocation_fail("Remote side ended the monitor! The agent has stopped.");
 }
 
 /* ------------------------------------------------------------------ keys */
@@ -157,6 +160,8 @@ int br_invoke_keyring(struct br_invocation *call)
         return br_invocation_fail("Only a single action is allowed: give one of -list, -install, -use and -remove");
     br_print("==> %s...\n", action[2]);
     br_invocation_begin(call, "operator/keyring", "");
+    br_invocation_param(call, "relay-factor", call->relay_factor);
+    br_invocation_param(call, "local-only", call->local_only ? "true" : "");
     br_json_object(&body, NULL);
     br_json_string(&body, "Key", action[0]);
     br_json_close(&body);
@@ -218,11 +223,19 @@ int br_invoke_validate(struct br_invocation *call)
     return 0;
 }
 
-/* Scripts choose features by the first line, so it has the version of the API. */
+/*
+ * Scripts choose features by the first line, so it has the version of the API. Roles for Ansible compare that line to
+ * decide on an upgrade, so it has bruit's version too.
+ */
 int br_invoke_version(struct br_invocation *call)
 {
-    (void)call;
-    (void)printf("Consul v%.*s+bruit\nThis is bruit v" BRUIT_VERSION_STRING ", in the place of Consul\n",
+    if (!br_word_is_one_of(call->format, "pretty|json"))
+        return br_invocation_fail("Unknown format: write -format=pretty or -format=json");
+    (void)printf(strcmp(call->format, "json") == 0
+                     ? "{\n   \"Version\": \"%.*s\",\n   \"Revision\": \"bruit." BRUIT_VERSION_STRING "\",\n"
+                       "   \"Prerelease\": \"\",\n   \"RPC\": {\"Default\": 2, \"Min\": 2, \"Max\": 2}\n}\n"
+                     : "Consul v%.*s+bruit." BRUIT_VERSION_STRING "\n"
+                       "This is bruit v" BRUIT_VERSION_STRING ", in the place of Consul\n",
                  (int)strcspn(BR_DROPIN_BUILD, ":"), BR_DROPIN_BUILD);
     return 0;
 }

@@ -23,10 +23,15 @@
 #define REFUSAL_PAUSE (100 * BRUIT_MILLISECOND)
 #define REFUSAL_PATIENCE (60 * BRUIT_SECOND)
 
-/* The agent refuses the parameter, so a command that is meant for another namespace or partition changes nothing. */
-static void add_scope(struct br_invocation *call, const char *key, const char *variable)
+/* The flag, or else the variable, or else NULL. */
+static const char *flag_or_variable(const char *flag, const char *variable)
 {
-    const char *name = getenv(variable);
+    return flag[0] != 0 ? flag : br_getenv_or(variable, NULL);
+}
+
+/* The agent refuses the parameter, so a command that is meant for another namespace or partition changes nothing. */
+static void add_scope(struct br_invocation *call, const char *key, const char *name)
+{
     if (!br_is_default_scope(name))
         br_invocation_param(call, key, name);
 }
@@ -37,8 +42,8 @@ void br_invocation_begin(struct br_invocation *call, const char *path, const cha
     br_blob_printf(&call->target, "/v1/%s", path);
     br_url_add_escaped(&call->target, name);
     br_invocation_param(call, "dc", call->datacenter);
-    add_scope(call, "ns", "CONSUL_NAMESPACE");
-    add_scope(call, "partition", "CONSUL_PARTITION");
+    add_scope(call, "ns", flag_or_variable(call->namespace, "CONSUL_NAMESPACE"));
+    add_scope(call, "partition", flag_or_variable(call->partition, "CONSUL_PARTITION"));
     br_invocation_param(call, "stale", call->stale ? "true" : "");
 }
 
@@ -94,12 +99,6 @@ const char *br_invocation_number(const json_t *object, const char *key, char out
 
 #define SET_OPTION(option, value) (void)br_curl.easy_setopt(call->curl, CURLOPT_##option, value)
 
-/* The flag, or else the variable, or else NULL. */
-static const char *flag_or_variable(const char *flag, const char *variable)
-{
-    return flag[0] != 0 ? flag : br_getenv_or(variable, NULL);
-}
-
 static size_t take_reply_bytes(char *data, size_t size, size_t count, void *reply)
 {
     br_blob_add(reply, br_bytes(data, size * count));
@@ -150,7 +149,7 @@ static void set_certificates(struct br_invocation *call)
 {
     const char *ca_file = flag_or_variable(call->ca_file, "CONSUL_CACERT");
     const char *ca_path = flag_or_variable(call->ca_path, "CONSUL_CAPATH");
-    long verifies = !br_word_is_one_of(br_getenv_or("CONSUL_HTTP_SSL_VERIFY", ""), "0|f|F|false|FALSE|False");
+    long verifies = !br_word_is_one_of(br_getenv_or("CONSUL_HTTP_SSL_VERIFY", ""), BR_GO_FALSE);
     if (ca_file == NULL && ca_path == NULL) {
         br_authorities_apply(&call->authorities, call->curl, 0);
     } else {
@@ -191,9 +190,13 @@ static bool write_url(struct br_invocation *call, struct br_blob *url, struct br
     address = address == NULL ? "127.0.0.1:8500" : address;
     bool is_unix = strncmp(address, "unix://", 7) == 0;
     bool is_tls = strncmp(address, "https://", 8) == 0 ||
-                  (!is_unix && br_word_is_one_of(br_getenv_or("CONSUL_HTTP_SSL", ""), "1|t|T|true|TRUE|True"));
+                  (!is_unix && br_word_is_one_of(br_getenv_or("CONSUL_HTTP_SSL", ""), BR_GO_TRUE));
     const char *host = is_unix ? "localhost" : strstr(address, "://") != NULL ? strstr(address, "://") + 3 : address;
     int size = (int)strlen(host) - (host[0] != 0 && host[strlen(host) - 1] == '/');
+    if (host != address && !is_unix && strncmp(address, "http://", 7) != 0 && strncmp(address, "https://", 8) != 0) {
+        (void)br_why(call->why, BRUIT_EINVAL, "Unknown protocol scheme: write http://, https:// or unix://");
+        return false;
+    }
     SET_OPTION(UNIX_SOCKET_PATH, is_unix ? address + 7 : NULL);
     if (!set_proxy(call, host, is_tls))
         return false;
@@ -201,8 +204,9 @@ static bool write_url(struct br_invocation *call, struct br_blob *url, struct br
         set_certificates(call);
     br_blob_printf(url, "%s://", is_tls ? "https" : "http");
     if (is_tls && name != NULL) {
-        br_blob_printf(route, "::%.*s", size, host);
-        br_blob_text(url, name);
+        int prefix_at = (int)strcspn(host, "/"); /* a proxy may serve the API below a path */
+        br_blob_printf(route, "::%.*s", prefix_at, host);
+        br_blob_printf(url, "%s%.*s", name, size - prefix_at, host + prefix_at);
     } else {
         br_blob_printf(url, "%s%.*s", host[0] == ':' ? "127.0.0.1" : "", size, host);
     }

@@ -30,6 +30,7 @@ static const struct br_flag consul_flags[] = {
     SWITCH(cas, "Refused by the agent: check-and-set needs consensus."),
     SWITCH(cli, "A certificate for commands, which admits no member."),
     SWITCH(client, "A certificate for client.DC.DOMAIN."),
+    TEXT("common-name", name, "name", "The start of the CA's name. Default: Consul Agent CA."),
     TEXT("config-format", config_format, "json|hcl", "Read all files in this format, whatever their names."),
     FLAG("days", INT, days, "days", NULL, "How long it is valid. Default: a year, and five for a CA."),
     FLAG("dc", TEXT, dc, "name", "dc1", "The datacenter."),
@@ -46,6 +47,8 @@ static const struct br_flag consul_flags[] = {
     SWITCH(keys, "List the keys with this prefix, up to the next separator."),
     TEXT("kind", kind, "kind", "Refused by the agent: kinds belong to a service mesh."),
     SWITCH(list, "List the installed keys."),
+    FLAG("local-only", SWITCH, local_only, NULL, NULL, "With -list. Without effect: there is one datacenter."),
+    FLAG("log-json", SWITCH, log_json, NULL, NULL, "Print each line as JSON."),
     TEXT("log-level", log_level, "info", "The lowest level to show."),
     FLAG("meta", LIST, meta, "key=value", NULL, "Metadata of the service; may be repeated."),
     TEXT("modify-index", modify_index, "index", "With -cas."),
@@ -61,6 +64,7 @@ static const struct br_flag consul_flags[] = {
     SWITCH(quiet, "Print nothing if the configuration is valid."),
     TEXT("reason", reason, "text", "With -enable: the reason."),
     SWITCH(recurse, "All keys with this prefix."),
+    TEXT("relay-factor", relay_factor, "0", "Members also answer through this many others, at most 5."),
     SWITCH(release, "Refused by the agent: a lock needs consensus."),
     TEXT("remove", remove, "key", "Remove this key from the keyrings of all members."),
     TEXT("segment", segment, "name", "Without effect: there are no segments."),
@@ -68,7 +72,8 @@ static const struct br_flag consul_flags[] = {
     SWITCH(server, "A certificate for server.DC.DOMAIN."),
     TEXT("service", service, "service", "Only for this service."),
     TEXT("session", session, "id", "With -acquire or -release."),
-    FLAG("shell", SWITCH, shell, NULL, "true", "Give the command to a shell; -shell=false runs it directly."),
+    FLAG("shell", SWITCH, shell, NULL, "true", "Give the command to $SHELL or sh; -shell=false runs it directly."),
+    TEXT("socket", socket, "path", "The Unix socket of the service, in the place of an address and a port."),
     TEXT("state", state, "state", "With -type=checks: only those in this state."),
     TEXT("status", status, "regexp", "Only the members whose status matches."),
     FLAG("tag", LIST, tag, "tag", NULL, "A tag of the service."),
@@ -79,6 +84,8 @@ static const struct br_flag consul_flags[] = {
     SWITCH(wan, "The WAN pool, which is empty."),
 
     TEXT("datacenter", datacenter, "name", "Fail unless the agent is in this datacenter."),
+    TEXT("namespace", namespace, "default", "Fail unless it is the default one. Default: $CONSUL_NAMESPACE."),
+    TEXT("partition", partition, "default", "Fail unless it is the default one. Default: $CONSUL_PARTITION."),
     SWITCH(stale, "Accept the last known state from an agent in the minority of a partition."),
     TEXT("http-addr", http_addr, "127.0.0.1:8500",
          "The agent, also as https://host:port or unix:///path. Default: $CONSUL_HTTP_ADDR."),
@@ -95,6 +102,7 @@ static const struct br_flag consul_flags[] = {
 
 #define AGENT "http-addr|token|token-file|ca-file|ca-path|client-cert|client-key|tls-server-name"
 #define QUERY AGENT "|datacenter|stale"
+#define SCOPED QUERY "|namespace|partition"
 
 static const struct consul_command {
     const char *name, *arguments, *flags;
@@ -106,41 +114,42 @@ static const struct consul_command {
     {"catalog datacenters", "", QUERY, 0, br_invoke_datacenters, "Lists the datacenter"},
     {"catalog export", "", QUERY, 0, br_invoke_catalog_export, "Prints external nodes and their services as JSON"},
     {"catalog import", "JSON|@FILE|-", QUERY, 1, br_invoke_catalog_import, "Registers exported external services"},
-    {"catalog nodes", "", QUERY "|detailed|filter|near|node-meta|service", 0, br_invoke_nodes, "Lists nodes"},
-    {"catalog services", "", QUERY "|node|node-meta|tags", 0, br_invoke_services, "Lists services"},
+    {"catalog nodes", "", QUERY "|detailed|filter|near|node-meta|partition|service", 0, br_invoke_nodes, "Lists nodes"},
+    {"catalog services", "", SCOPED "|node|node-meta|tags", 0, br_invoke_services, "Lists services"},
     {"event", "[PAYLOAD]", QUERY "|name|node|service|tag", 1, br_invoke_event, "Fires an event"},
-    {"force-leave", "NODE", AGENT "|prune", 1, br_invoke_force_leave, "Marks a failed node as left"},
+    {"force-leave", "NODE", AGENT "|partition|prune", 1, br_invoke_force_leave, "Marks a failed node as left"},
     {"info", "", AGENT, 0, br_invoke_info, "Shows the agent's statistics"},
-    {"join", "ADDRESS...", AGENT "|wan", ANY_COUNT, br_invoke_join, "Makes the agent join others"},
+    {"join", "ADDRESS...", AGENT "|partition|wan", ANY_COUNT, br_invoke_join, "Makes the agent join others"},
     {"keygen", "", "", 0, br_invoke_keygen, "Prints a new gossip key"},
-    {"keyring", "", AGENT "|install|list|remove|use", 0, br_invoke_keyring, "Changes the gossip keys"},
-    {"kv delete", "KEY", QUERY "|cas|modify-index|recurse", 1, br_invoke_kv_delete, "Deletes keys"},
-    {"kv export", "[PREFIX]", QUERY, 1, br_invoke_kv_export, "Prints keys as JSON"},
-    {"kv get", "KEY", QUERY "|base64|detailed|keys|recurse|separator", 1, br_invoke_kv_get, "Prints or lists keys"},
-    {"kv import", "JSON|@FILE|-", QUERY "|prefix", 1, br_invoke_kv_import, "Writes the keys of an export"},
-    {"kv put", "KEY [DATA|@FILE|-]", QUERY "|acquire|base64|cas|flags|modify-index|release|session", 2,
+    {"keyring", "", AGENT "|install|list|local-only|relay-factor|remove|use", 0, br_invoke_keyring,
+     "Changes the gossip keys"},
+    {"kv delete", "KEY", SCOPED "|cas|modify-index|recurse", 1, br_invoke_kv_delete, "Deletes keys"},
+    {"kv export", "[PREFIX]", SCOPED, 1, br_invoke_kv_export, "Prints keys as JSON"},
+    {"kv get", "KEY", SCOPED "|base64|detailed|keys|recurse|separator", 1, br_invoke_kv_get, "Prints or lists keys"},
+    {"kv import", "JSON|@FILE|-", SCOPED "|prefix", 1, br_invoke_kv_import, "Writes the keys of an export"},
+    {"kv put", "KEY [DATA|@FILE|-]", SCOPED "|acquire|base64|cas|flags|modify-index|release|session", 2,
      br_invoke_kv_put, "Writes a key"},
     {"leave", "", AGENT, 0, br_invoke_leave, "Makes the agent leave and stop"},
     {"maint", "", AGENT "|disable|enable|reason|service", 0, br_invoke_maint, "Begins, ends or shows maintenance"},
-    {"members", "", AGENT "|detailed|segment|status|wan", 0, br_invoke_members, "Lists the members"},
-    {"monitor", "", AGENT "|log-level", 0, br_invoke_monitor, "Follows the agent's log"},
+    {"members", "", AGENT "|detailed|partition|segment|status|wan", 0, br_invoke_members, "Lists the members"},
+    {"monitor", "", AGENT "|log-json|log-level", 0, br_invoke_monitor, "Follows the agent's log"},
     {"operator raft list-peers", "", QUERY, 0, br_invoke_peers, "Lists the live servers"},
     {"preflight", "[PATH...]", AGENT "|config-format", ANY_COUNT, br_invoke_preflight,
      "Asks a running Consul, and reads its files, whether it can move to bruit"},
     {"reload", "", AGENT, 0, br_invoke_reload, "Makes the agent read its files again"},
-    {"services deregister", "[FILE...]", QUERY "|id", ANY_COUNT, br_invoke_deregister, "Removes services"},
-    {"services register", "[FILE...]", QUERY "|address|id|kind|meta|name|port|tag|tagged-address", ANY_COUNT,
+    {"services deregister", "[FILE...]", SCOPED "|id", ANY_COUNT, br_invoke_deregister, "Removes services"},
+    {"services register", "[FILE...]", SCOPED "|address|id|kind|meta|name|port|socket|tag|tagged-address", ANY_COUNT,
      br_invoke_register, "Registers services"},
     {"snapshot inspect", "FILE", "format", 1, br_invoke_snapshot_inspect, "Checks and describes a backup"},
     {"snapshot restore", "FILE", QUERY, 1, br_invoke_snapshot_restore,
      "Makes the keys equal to a backup, and deletes all others"},
     {"snapshot save", "FILE", QUERY, 1, br_invoke_snapshot_save, "Saves all keys in a backup"},
-    {"tls ca create", "", "additional-name-constraint|days|domain|name-constraint", 0, br_invoke_tls_ca,
+    {"tls ca create", "", "additional-name-constraint|common-name|days|domain|name-constraint", 0, br_invoke_tls_ca,
      "Makes a certificate authority"},
     {"tls cert create", "", "additional-dnsname|additional-ipaddress|ca|cli|client|days|dc|domain|key|node|server", 0,
      br_invoke_tls_cert, "Makes a key and a certificate"},
     {"validate", "PATH...", "config-format|quiet", ANY_COUNT, br_invoke_validate, "Checks files of an agent"},
-    {"version", "", "", 0, br_invoke_version, "Prints the version"},
+    {"version", "", "format", 0, br_invoke_version, "Prints the version"},
     {"watch", "[COMMAND...]", QUERY "|filter|key|name|passingonly|prefix|service|shell|state|tag|type", ANY_COUNT,
      br_invoke_watch, "Prints a result, or runs a command at each change"},
 };
@@ -194,6 +203,24 @@ struct br_values br_invocation_sorted(json_t *value)
 
 /* ------------------------------------------------------------------ running */
 
+/*
+ * Consul's -passingonly takes a value, also as a word of its own, and ours is a switch. The parser stops at that word,
+ * and the watch would take "true" for its handler.
+ */
+static enum br_flags_result parse_consul_flags(const struct br_flags_syntax *syntax, struct br_invocation *call,
+                                               int argc, char **argv, int *rest)
+{
+    for (int at = 0;; at = *rest + 1) {
+        enum br_flags_result result = br_flags_parse(syntax, call, argc - at, argv + at, rest, call->why);
+        *rest += at;
+        if (result != BR_FLAGS_OK || *rest == at || *rest == argc ||
+            !br_word_is_one_of(argv[*rest - 1], "-passingonly|--passingonly") ||
+            !br_word_is_one_of(argv[*rest], BR_GO_TRUE "|" BR_GO_FALSE))
+            return result;
+        call->passingonly = br_word_is_one_of(argv[*rest], BR_GO_TRUE);
+    }
+}
+
 static int run_consul_command(const struct consul_command *command, int argc, char **argv)
 {
     struct br_flag flags[CONSUL_FLAG_COUNT];
@@ -208,7 +235,7 @@ static int run_consul_command(const struct consul_command *command, int argc, ch
     (void)snprintf(name, sizeof name, "consul %s", command->name);
     br_flags_defaults(consul_flags, CONSUL_FLAG_COUNT, &call);
     struct br_flags_syntax syntax = {flags, count, name, BR_FLAGS_GO};
-    enum br_flags_result result = br_flags_parse(&syntax, &call, argc, argv, &rest, call.why);
+    enum br_flags_result result = parse_consul_flags(&syntax, &call, argc, argv, &rest);
     call.words = argv + rest;
     call.word_count = argc - rest;
     /* The words of "watch" are the command line of another program. */
@@ -383,7 +410,7 @@ static int run_consul(int argc, char **argv)
     if (getenv("COMP_LINE") != NULL)
         return complete_consul_line(getenv("COMP_LINE"));
     if (br_word_is_one_of(word, "-v|-version|--version"))
-        return br_invoke_version(NULL);
+        return br_invoke_version(&(struct br_invocation){.format = "pretty"});
     if (br_word_is_one_of(word + (strncmp(word, "--", 2) == 0), "-autocomplete-install|-autocomplete-uninstall"))
         return br_autocomplete_set(strstr(word, "uninstall") == NULL);
     for (size_t i = 0; i < CONSUL_COMMAND_COUNT; i++) {

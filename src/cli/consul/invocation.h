@@ -14,20 +14,24 @@
 #include "text/spelling.h"
 #include "text/table.h"
 
+/* How Go reads a truth value. */
+#define BR_GO_TRUE "1|t|T|true|TRUE|True"
+#define BR_GO_FALSE "0|f|F|false|FALSE|False"
+
 /* One run of a command. dispatch.c has the table of flags; a text that was not given is "". */
 struct br_invocation {
     char **words; /* behind the flags */
     int word_count;
 
     const char *http_addr, *token, *token_file, *ca_file, *ca_path, *client_cert, *client_key, *tls_server_name,
-        *datacenter;
+        *datacenter, *namespace, *partition;
     const char *status, *segment, *near, *filter, *service, *node, *separator, *flags, *prefix, *session, *modify_index,
         *name, *id, *address, *kind, *reason, *config_format, *install, *use, *remove, *log_level, *type, *key, *state,
-        *ca, *dc, *domain, *format;
+        *ca, *dc, *domain, *format, *relay_factor, *socket;
     struct br_values node_meta, tag, meta, tagged_address, constraints, dns_names, addresses;
     int64_t port, days;
     bool stale, detailed, wan, tags, base64, keys, recurse, cas, acquire, release, enable, disable, prune, quiet, list,
-        passingonly, shell, name_constraint, server, client, cli;
+        passingonly, shell, name_constraint, server, client, cli, local_only, log_json;
 
     /* The next request. */
     struct br_blob target, body;

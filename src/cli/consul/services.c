@@ -92,7 +92,8 @@ static int register_from_flags(struct br_invocation *call)
         json_pack("{sssssssssIsosos[]}", "name", call->name, "id", call->id, "address", call->address, "kind",
                   call->kind, "port", (json_int_t)call->port, "meta", describe_pairs(&call->meta, json_string),
                   "tagged_addresses", describe_pairs(&call->tagged_address, describe_address), "tags");
-    bool is_valid = service != NULL;
+    bool is_valid = service != NULL && (call->socket[0] == 0 ||
+                                        json_object_set_new(service, "socket_path", json_string(call->socket)) == 0);
     for (size_t i = 0; is_valid && i < call->tag.count; i++)
         is_valid = json_array_append_new(json_object_get(service, "tags"), json_string(call->tag.items[i])) == 0;
     int code = !is_valid ? br_invocation_fail("Invalid flag: write -meta and -tagged-address as name=value, in UTF-8")

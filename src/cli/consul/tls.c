@@ -27,7 +27,7 @@ static int save(const struct br_invocation *call, struct br_issue *issue, bool i
 
 int br_invoke_tls_ca(struct br_invocation *call)
 {
-    struct br_issue issue = {.subject = "Consul Agent CA"};
+    struct br_issue issue = {.subject = call->name[0] != 0 ? call->name : "Consul Agent CA"};
     bool is_prepared = br_issue_place(&issue, "%s-agent-ca", call->domain);
     if (is_prepared && call->name_constraint)
         is_prepared = add_names(&issue, "DNS", call->constraints) && br_issue_add_name(&issue, "DNS", call->domain) &&

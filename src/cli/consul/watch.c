@@ -43,15 +43,16 @@ static _Noreturn void exec_watch_handler(const struct br_invocation *call, const
     struct br_blob command = BR_BLOB_EMPTY;
     for (int i = 0; i < call->word_count; i++)
         br_blob_printf(&command, "%s%s", i == 0 ? "" : " ", call->words[i]);
+    const char *shell = br_getenv_or("SHELL", "/bin/sh");
     (void)signal(SIGPIPE, SIG_DFL);
     if (dup2(ends[0], STDIN_FILENO) >= 0 && close(ends[0]) == 0 && close(ends[1]) == 0 &&
         setenv("CONSUL_INDEX", call->index, 1) == 0) {
         if (call->shell)
-            (void)execl("/bin/sh", "sh", "-c", br_blob_string(&command), (char *)NULL);
+            (void)execlp(shell, shell, "-c", br_blob_string(&command), (char *)NULL);
         else
             (void)execvp(call->words[0], call->words);
     }
-    perror(call->words[0]);
+    perror(call->shell ? shell : call->words[0]);
     _exit(127);
 }
 
