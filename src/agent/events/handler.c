@@ -25,6 +25,7 @@ struct shared_event {
 struct job {
     struct br_list link;
     struct shared_event *event;
+    uint64_t turn; /* among the jobs for member events, from 1; 0 for another event */
 };
 
 struct br_handler_queue {
@@ -38,6 +39,7 @@ struct br_handler_queue {
     size_t job_count;
     size_t warned_count;          /* job_count at the last warning */
     struct shared_event *running; /* the event of `process`, or NULL */
+    bool has_turn;                /* that is a member event */
     struct br_process process;
 };
 
@@ -71,10 +73,24 @@ static struct shared_event *dequeue_event(struct br_handler_queue *queue)
     return event;
 }
 
+static uint64_t next_turn_of(const struct br_handler_queue *queue)
+{
+    return BR_LIST_OF(queue->jobs.next, struct job, link)->turn;
+}
+
+/* A member event waits for all earlier ones, or the script for a leave could undo what that for a later join did. */
+static bool may_start(const struct br_handlers *handlers, const struct br_handler_queue *queue)
+{
+    if (queue->running != NULL || queue->job_count == 0 || handlers->stats.running >= BR_HANDLERS_RUNNING_MAX)
+        return false;
+    return next_turn_of(queue) == 0 || next_turn_of(queue) == handlers->turns_ended + 1;
+}
+
 /* Runs the handler's script for the oldest event of its queue. */
 static void start_script(struct br_handlers *handlers, struct br_handler_queue *queue)
 {
     BR_ASSERT(queue->running == NULL);
+    queue->has_turn = next_turn_of(queue) != 0;
     queue->running = dequeue_event(queue);
     queue->process = (struct br_process){.log = handlers->log, .on_done = on_script_done, .context = queue};
     queue->process.prelude = handlers->prelude;
@@ -89,7 +105,7 @@ static void start_script(struct br_handlers *handlers, struct br_handler_queue *
 static void schedule_queues(struct br_handlers *handlers)
 {
     for (struct br_handler_queue **link = &handlers->queues, *queue; (queue = *link) != NULL;) {
-        if (queue->running == NULL && queue->job_count > 0 && handlers->stats.running < BR_HANDLERS_RUNNING_MAX)
+        if (may_start(handlers, queue))
             start_script(handlers, queue);
         if (queue->is_configured || queue->running != NULL || queue->job_count > 0) {
             link = &queue->next;
@@ -101,7 +117,10 @@ static void schedule_queues(struct br_handlers *handlers)
     }
 }
 
-/* Claims the queue that `script` already has, or appends a new one. Returns false without memory. */
+/*
+ * Claims the queue that `script` already has, or a new one. It goes to the end, because the handlers of a member event
+ * run in the order of the configuration. Returns false without memory.
+ */
 static bool claim_queue(struct br_handlers *handlers, const struct br_script *script)
 {
     struct br_handler_queue **link = &handlers->queues, *queue;
@@ -122,9 +141,14 @@ static bool claim_queue(struct br_handlers *handlers, const struct br_script *sc
     } else {
         br_blob_release(&text);
     }
-    if (queue != NULL)
-        queue->is_claimed = true;
-    return queue != NULL;
+    if (queue == NULL)
+        return false;
+    for (*link = queue->next; *link != NULL;)
+        link = &(*link)->next;
+    *link = queue;
+    queue->next = NULL;
+    queue->is_claimed = true;
+    return true;
 }
 
 int br_handlers_set(struct br_handlers *handlers, const struct br_scripts *scripts)
@@ -205,6 +229,7 @@ static void enqueue_event(struct br_handler_queue *queue, struct shared_event *e
         return;
     }
     job->event = event;
+    job->turn = is_member_event ? ++handlers->turns_given : 0;
     event->references++;
     br_list_push_back(&queue->jobs, &job->link);
     handlers->stats.waiting++;
@@ -215,19 +240,6 @@ static void enqueue_event(struct br_handler_queue *queue, struct shared_event *e
     }
 }
 
-/*
- * The one queue for all member events of a queue's script. `member-join,member-leave=script` makes a queue for each
- * filter, but a leave must not overtake a join.
- */
-static struct br_handler_queue *member_queue_of(struct br_handler_queue *queue)
-{
-    struct br_handler_queue *first = queue->handlers->queues;
-    while (first != queue && (strncmp((char *)first->text.data, "member-", 7) != 0 ||
-                              strcmp(first->script.command, queue->script.command) != 0))
-        first = first->next;
-    return first;
-}
-
 void br_handlers_deliver(struct br_handlers *handlers, const struct bruit_member *self, const struct br_event *event)
 {
     struct shared_event *shared = NULL;
@@ -236,10 +248,8 @@ void br_handlers_deliver(struct br_handlers *handlers, const struct bruit_member
             continue;
         if (shared == NULL && (shared = share_event(handlers, self, event)) == NULL)
             LOG(handlers, ERROR, "an event was lost: out of memory");
-        else if (event->members != NULL)
-            enqueue_event(member_queue_of(queue), shared, true);
         else
-            enqueue_event(queue, shared, false);
+            enqueue_event(queue, shared, event->members != NULL);
     }
     if (shared != NULL)
         release_event(handlers, shared);
@@ -305,6 +315,7 @@ static void on_script_done(struct br_process *process)
     br_blob_release(&process->output);
     release_event(handlers, queue->running);
     queue->running = NULL;
+    handlers->turns_ended += queue->has_turn;
     handlers->stats.running--;
     schedule_queues(handlers);
 }

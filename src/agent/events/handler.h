@@ -2,8 +2,8 @@
  * Event handlers: scripts that the agent runs for events (docs/spec/wire/serf-agent.md section 5).
  *
  * In Serf, one script that hangs blocks all handlers, all RPC streams and the responses to queries. Here each handler
- * has a bounded queue of its own, and a limited number of handlers run in parallel. When idle, there is no process,
- * timer or thread.
+ * has a bounded queue of its own, and a limited number of handlers run in parallel. Only member events take turns
+ * across all handlers, as in Serf. When idle, there is no process, timer or thread.
  */
 #ifndef BR_AGENT_EVENTS_HANDLER_H
 #define BR_AGENT_EVENTS_HANDLER_H
@@ -41,6 +41,8 @@ struct br_handlers {
 
     struct br_handlers_stats stats;
     struct br_handler_queue *queues;
+    uint64_t turns_given;        /* jobs for member events, since the start */
+    uint64_t turns_ended;        /* those of them whose script has ended */
     size_t bytes;                /* of the queued and running events */
     uint32_t queries;            /* among them, which a script may still answer */
     bruit_time queries_deadline; /* the latest of these */

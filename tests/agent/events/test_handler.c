@@ -505,6 +505,46 @@ static void test_member_events_of_one_script_keep_their_order(void **state)
     assert_string_equal(output(), "member-join\nmember-leave\n");
 }
 
+static bool has_answered(void)
+{
+    return responses > 0;
+}
+
+/* A member leaves and returns while a script drains it. The join waits, but a query does not. */
+static void test_member_events_take_turns_across_scripts(void **state)
+{
+    struct bruit_status_member member = {.name = br_bytes_text("m"), .addr.size = 4};
+    (void)state;
+    add("member-join=echo add >> $OUT");
+    add("member-leave=until [ -e $OUT.go ]; do sleep 0.02; done; echo remove >> $OUT");
+    add("*=echo any $SERF_EVENT >> $OUT");
+    add("query:up=echo yes");
+    begin_with(0);
+    br_handlers_deliver(&handlers, &self, BR_MEMBER_EVENT("member-leave", &member, 1));
+    join("m");
+    query("up", "");
+    run_until(has_answered);
+    assert_string_equal(output(), "");
+    assert_int_equal(system("touch $OUT.go"), 0);
+    settle();
+    assert_string_equal(output(), "remove\nany member-leave\nadd\nany member-join\nany query\n");
+}
+
+/* A reload puts a new handler before an old one. */
+static void test_handlers_of_a_member_event_run_in_the_order_of_the_configuration(void **state)
+{
+    (void)state;
+    add("member-join=echo second >> $OUT");
+    begin_with(0);
+    br_scripts_release(&scripts);
+    add("member-join=echo first >> $OUT");
+    add("member-join=echo second >> $OUT");
+    assert_int_equal(br_handlers_set(&handlers, &scripts), 0);
+    join("m");
+    settle();
+    assert_string_equal(output(), "first\nsecond\n");
+}
+
 static void test_flood_of_user_events_does_not_displace_a_member_event(void **state)
 {
     (void)state;
@@ -548,6 +588,8 @@ int main(void)
         TEST(test_a_handler_that_stays_keeps_its_order),
         TEST(test_closing_lets_running_scripts_end),
         TEST(test_member_events_of_one_script_keep_their_order),
+        TEST(test_member_events_take_turns_across_scripts),
+        TEST(test_handlers_of_a_member_event_run_in_the_order_of_the_configuration),
         TEST(test_flood_of_user_events_does_not_displace_a_member_event),
         TEST(test_failure_is_logged_with_its_cause),
     };
