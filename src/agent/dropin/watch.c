@@ -98,9 +98,16 @@ static void note_handler_failure(const struct handler_run *run, const char *caus
            cause, BR_ESCAPED(output));
 }
 
+static void log_handler_output(const struct handler_run *run, struct bruit_bytes output)
+{
+    BR_LOG(run->agent, DEBUG, "Output of the handler of the watch in %s: %.*s",
+           br_schema_text(run->definition, "place"), BR_PRINT_BYTES(output));
+}
+
 static void on_watch_script_done(struct br_process *process)
 {
     char cause[80];
+    log_handler_output(process->context, br_blob_bytes(&process->output));
     if (process->error != 0)
         (void)snprintf(cause, sizeof cause, "%s: ", uv_strerror(process->error));
     else
@@ -113,6 +120,7 @@ static void on_watch_script_done(struct br_process *process)
 
 static void on_watch_request_done(void *run, enum br_runner_status status, struct bruit_bytes output)
 {
+    log_handler_output(run, output);
     if (status != BR_RUNNER_PASSING)
         note_handler_failure(run, "", output);
     end_run(run);
