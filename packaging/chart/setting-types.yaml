@@ -9,6 +9,7 @@ kinds:
   list: [decrypt_keys, event_handlers, http_allow_hosts, http_writers, open_to, recursors, retry_join, start_join]
   map: [dns_config.service_ttl, heartbeat, node_meta, tags]
   number: [dns_config.a_record_limit, dns_config.soa.min_ttl, dns_config.srv_record_limit, dns_config.udp_answer_limit,
+    check_output_max_size,
     kv_ack, packet_size, protocol, query_response_size_limit, query_size_limit, retry_max_attempts, topic_feeds,
     user_event_size_limit]
   size: [kv_memory, kv_rate, topic_memory]

@@ -6,7 +6,7 @@
 #include <pthread.h>
 #include <strings.h>
 
-#define CONSUL_ROWS_MAX 160
+#define CONSUL_ROWS_MAX 192
 
 /* Filled at the first use. As a constant, its pointers would cost every agent two pages of relocated memory. */
 static struct br_consul_key consul_keys[CONSUL_ROWS_MAX];

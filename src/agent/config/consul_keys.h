@@ -10,7 +10,7 @@
 enum br_consul_answer {
     BR_CONSUL_SAME,
     BR_CONSUL_NEEDLESS,   /* one line of the log names all of these */
-    BR_CONSUL_MISSED,     /* needless too, but a user may miss its effect, so a warning gives the reason */
+    BR_CONSUL_MISSED,     /* a client could miss its effect, so a warning says why, unless it has Consul's default */
     BR_CONSUL_REFUSED,    /* unless the value is false or empty */
     BR_CONSUL_REFUSED_IF, /* the same, under a condition that dropin/refusal.c checks */
     BR_CONSUL_OWN,        /* a key of `bruit agent` that Consul lacks */
@@ -32,7 +32,7 @@ struct br_consul_key {
     const char *keys, *flags;
     enum br_consul_type type;
     enum br_consul_answer answer;
-    const char *initial; /* as a flag would give it, or NULL */
+    const char *initial; /* Consul's default, as a flag would give it; NULL if that is false or empty */
     const char *target;  /* the key of `bruit agent` that takes the value unchanged, or NULL */
     const char *text;    /* what it does, or why it is not needed or refused */
 };

@@ -93,6 +93,7 @@ struct br_options {
     bruit_time watch_window, coalesce_period;
     bruit_time dns_node_ttl, dns_recursor_timeout, check_update_interval, check_deregister_interval_min;
     bruit_time default_query_time, max_query_time;
+    int64_t check_output_max_size;
     bool discard_check_output;
     bool dns_only_passing, dns_prefer_zone, dns_serve_stale, enable_script_checks, enable_local_script_checks;
 

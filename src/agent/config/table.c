@@ -247,6 +247,8 @@ const struct br_option br_option_table[] = {
          "300ms with -watch=fast."),
     KEY("check_deregister_interval_min", BR_FLAG_DURATION, check_deregister_interval_min, "1m",
         "A shorter deregister_critical_service_after counts as this long."),
+    KEY("check_output_max_size", BR_FLAG_INT, check_output_max_size, "4096",
+        "The bytes of a check's output that this agent keeps. Other agents get the first 256."),
     KEY("check_update_interval", BR_FLAG_DURATION, check_update_interval, "5m",
         "How long a check's new output may wait for gossip while its state stays the same."),
     KEY("cut_off_timeout", BR_FLAG_DURATION, cut_off_timeout, "15m",

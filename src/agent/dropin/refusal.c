@@ -2,6 +2,7 @@
 #include "agent/dropin/settings.h"
 
 #include "agent/config/cautions.h"
+#include "agent/definition/schema.h"
 
 #include <strings.h>
 
@@ -19,6 +20,26 @@ static bool asks_for_something(const char *name, const json_t *setting)
     if (json_is_string(value) && strcmp(name, "partition") == 0 && strcmp(json_string_value(value), "default") == 0)
         return false;
     return json_is_true(value) || json_string_length(value) + json_array_size(value) + json_object_size(value) > 0;
+}
+
+/* Templating tools quote numbers and switches, and write durations in any unit. */
+static bool has_default_value(const struct br_consul_key *row, const char *name, const json_t *setting)
+{
+    char text[40], why[BR_WHY_MAX];
+    json_t *value = json_object_get(setting, "value");
+    const json_t *on = br_setting_convert_switch(value);
+    bruit_time given, usual;
+    if (row->initial == NULL)
+        return json_is_false(on) || !asks_for_something(name, setting);
+    if (strcmp(row->initial, "true") == 0)
+        return json_is_true(on);
+    if (json_is_number(value))
+        (void)snprintf(text, sizeof text, "%.15g", json_number_value(value));
+    else
+        (void)snprintf(text, sizeof text, "%s", br_schema_text(setting, "value"));
+    return text[0] == 0 || strcasecmp(text, row->initial) == 0 ||
+           (br_duration_parse(&given, text, why) == 0 && br_duration_parse(&usual, row->initial, why) == 0 &&
+            given == usual);
 }
 
 /* A setting of internal_rpc overrides the same one of defaults. */
@@ -169,7 +190,7 @@ void br_dropin_note_needless(struct br_options *options)
         const struct br_consul_key *row = br_setting_row(name);
         if (row->answer == BR_CONSUL_NEEDLESS || row->answer == BR_CONSUL_MISSED)
             br_blob_printf(&line, "%s%s", line.size == 0 ? "Not needed without servers: " : ", ", name);
-        if ((row->answer == BR_CONSUL_MISSED && asks_for_something(name, setting)) ||
+        if ((row->answer == BR_CONSUL_MISSED && !has_default_value(row, name, setting)) ||
             (was_accepted_before(setting) && is_impossible(options, name, setting)))
             br_setting_warn_no_effect(options, name, row->text);
         if (asks_for_peer_tls(options->consul, name) && !requires_member_tls(options))

@@ -238,7 +238,7 @@ int br_settings_add_defaults(struct br_settings_reader *reader)
     int error = 0;
     BR_ASSERT(reader->path == NULL);
     for (size_t i = 0; error == 0 && (row = br_consul_key_at(i)) != NULL; i++)
-        if (row->initial != NULL)
+        if (row->initial != NULL && row->answer != BR_CONSUL_MISSED)
             error = add_text(reader, row->keys, row->initial);
     return error;
 }

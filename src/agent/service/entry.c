@@ -135,6 +135,11 @@ bool br_local_put_service(struct br_local *local, json_t *definition, enum br_or
         }
         log_new_service(local, &view);
     }
+    if (view.enable_tag_override && !service->view.enable_tag_override)
+        BR_LOG(local->agent, WARN,
+               "enable_tag_override of the service %s has no effect: catalog/register cannot change the tags of an "
+               "agent's service. Register the service again at this agent, with the new tags",
+               BR_ESCAPED(br_bytes_string(view.id)));
     if (origin != service->origin || !json_equal(definition, service->definition)) {
         note_unsaved(local, service->origin);
         note_unsaved(local, origin);

@@ -41,7 +41,7 @@ static const char examples[] =
     "|checks [{'name': 'cron', 'ttl': '1h'}]|service {'name': 'web', 'port': 80}|services [{'name': 'web'}]"
     "|coalesce_period '0s'|packet_size 1280|service_grace '0s'|watch 'on'|watch_window '5s'|stop_timeout '2m'"
     "|decrypt_keys ['KEY']|tls_ca_file 'ca.pem'|tls_cert_file 'web1.pem'|tls_key_file 'web1-key.pem'"
-    "|default_query_time '50s'|max_query_time '50s'"
+    "|check_output_max_size 16384|default_query_time '50s'|max_query_time '50s'"
     "|open_to ['203.0.113.0/24']"
     "|join-token '@invitation'|tls_notes_file 'revocations.pem'|tls_mode 'accept'|tls_name '{name}.prod.example'";
 

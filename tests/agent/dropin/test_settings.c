@@ -174,7 +174,7 @@ static void test_https_takes_the_most_specific_keys(void **state)
 static void test_one_line_names_all_that_is_not_needed(void **state)
 {
     (void)state;
-    assert_string_equal(READ("-bootstrap", "-hcl=raft_protocol=3 ports{grpc_tls=1} connect{enabled=false} "
+    assert_string_equal(READ("-bootstrap", "-hcl=raft_protocol=3 ports{grpc_tls=-1} connect{enabled=false} "
                                            "telemetry{\"disable_compat_1.9\"=true} retry_join_wan=[]"),
                         "");
     assert_string_equal(br_blob_string(&notes), "Not needed without servers: -bootstrap, raft_protocol, "
@@ -184,6 +184,35 @@ static void test_one_line_names_all_that_is_not_needed(void **state)
     assert_string_equal(READ("-hcl=tls_name=\"x\" syslog_facility=\"DAEMON\""), "");
     assert_has(br_blob_string(&notes), "'tls_name' in line 1 of '-hcl' has no effect");
     assert_has(br_blob_string(&notes), "syslog_facility has no effect");
+}
+
+/* Roles write out Consul's defaults, in many spellings. Only another value is worth a warning. */
+static void test_what_a_client_could_feel_is_warned_of_unless_it_is_the_default(void **state)
+{
+    static char *const cases[][2] = {
+        {"-hcl=limits{kv_max_value_size=524288}", "-hcl=limits{kv_max_value_size=1048576}"},
+        {"-hcl=limits{http_max_conns_per_client=\"200\"}", "-hcl=limits{http_max_conns_per_client=0}"},
+        {"-hcl=limits{rpc_rate=-1 rpc_max_burst=5}", "-hcl=limits{rpc_rate=0.5}"},
+        {"-hcl=limits{request_limits{mode=\"disabled\" read_rate=5}}",
+         "-hcl=limits{request_limits{mode=\"enforcing\"}}"},
+        {"-hcl=performance{rpc_hold_timeout=\"7000ms\"}", "-hcl=performance{rpc_hold_timeout=\"30s\"}"},
+        {"-hcl=discovery_max_stale=\"0\"", "-hcl=discovery_max_stale=\"5s\""},
+        {"-hcl=dns_config{soa{expire=86400}}", "-hcl=dns_config{soa{expire=60}}"},
+        {"-hcl=disable_remote_exec=\"True\"", "-hcl=disable_remote_exec=false"},
+        {"-hcl=disable_coordinates=\"false\"", "-hcl=disable_coordinates=true"},
+        {"-node-id=", "-node-id=adf4238a-882b-9ddc-4a9d-5b6758e4159e"},
+        {"-grpc-port=-1", "-grpc-port=8502"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        assert_string_equal(READ(cases[i][0]), "");
+        assert_null(options.ineffective);
+        assert_string_equal(READ(cases[i][1]), "");
+        assert_has(br_blob_string(&notes), "has no effect");
+        assert_int_equal(json_object_size(options.ineffective), 1);
+    }
+    assert_string_equal(READ("-check_output_max_size=100"), "");
+    assert_int_equal(options.check_output_max_size, 100);
 }
 
 static void test_what_release_0_3_took_for_unset_starts_with_a_warning(void **state)
@@ -543,6 +572,7 @@ int main(int argc, char **argv)
         TEST(test_addresses_get_their_ports),
         TEST(test_https_takes_the_most_specific_keys),
         TEST(test_one_line_names_all_that_is_not_needed),
+        TEST(test_what_a_client_could_feel_is_warned_of_unless_it_is_the_default),
         TEST(test_what_release_0_3_took_for_unset_starts_with_a_warning),
         TEST(test_each_refusal_names_its_cause),
         TEST(test_no_mistake_hides_another),
