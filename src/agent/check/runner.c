@@ -3,6 +3,7 @@
  *
  *     from       to         when
  *     WAITING    RUNNING    the interval is over
+ *     RUNNING    RUNNING    a slice of the timeout is over
  *     RUNNING    FINISHED   the attempt has a result, or the timeout is over
  *     FINISHED   WAITING    the result is reported, from the timer, so that the caller may stop any runner
  */
@@ -24,6 +25,9 @@
 
 /* Runs start at multiples of this time. With many checks, several then share one wake-up and warm caches. */
 #define START_GRID_MS 50
+
+/* The timeout passes in slices, of this length at most. A slice that ends late shows that this process was paused. */
+#define SLICE_MAX (250 * BRUIT_MILLISECOND)
 
 /* The shortest pause between two runs in a hurry. */
 #define HURRY_PAUSE_MIN (25 * BRUIT_MILLISECOND)
@@ -49,18 +53,38 @@ static void enter_state(struct br_runner *runner, enum br_runner_state state, br
     (void)uv_timer_start(&runner->timer, on_runner_timer, ms, 0);
 }
 
+static bruit_time slice_of(const struct br_runner *runner)
+{
+    return br_time_min(runner->config.timeout / 4 + BRUIT_MILLISECOND, SLICE_MAX);
+}
+
+static void begin_slice(struct br_runner *runner)
+{
+    runner->slice_at_ms = uv_now(runner->runners->loop);
+    enter_state(runner, BR_RUNNER_RUNNING, br_time_min(slice_of(runner), runner->time_left));
+}
+
 static void begin_run(struct br_runner *runner)
 {
     uv_update_time(runner->runners->loop);
     runner->started_at_ms = uv_now(runner->runners->loop);
-    enter_state(runner, BR_RUNNER_RUNNING, runner->config.timeout);
+    runner->time_left = runner->config.timeout;
+    begin_slice(runner);
     if (runner->attempt == NULL && !methods_of(&runner->config)->begin(runner))
         br_runner_finish(runner, BR_RUNNER_CRITICAL, "The agent has no memory to run the check");
 }
 
-static void time_out_run(struct br_runner *runner)
+/* After a pause, timers fire before sockets are read. The answer may wait there, so that slice does not count. */
+static void end_slice(struct br_runner *runner)
 {
+    bruit_time spent = (uv_now(runner->runners->loop) - runner->slice_at_ms) * BRUIT_MILLISECOND;
     BR_ASSERT(runner->attempt != NULL);
+    if (spent <= 2 * slice_of(runner))
+        runner->time_left = br_time_since(spent, runner->time_left);
+    if (runner->time_left > 0) {
+        begin_slice(runner);
+        return;
+    }
     methods_of(&runner->config)->time_out(runner, BR_DURATION_TEXT(runner->config.timeout));
     BR_ASSERT(runner->state == BR_RUNNER_FINISHED);
 }
@@ -98,8 +122,8 @@ static void report_result(struct br_runner *runner)
 
     struct br_blob output = runner->output;
     runner->output = BR_BLOB_EMPTY;
-    if (output.size > BR_RUNNER_OUTPUT_MAX)
-        output.size = BR_RUNNER_OUTPUT_MAX;
+    if (output.size > runner->config.output_max)
+        output.size = runner->config.output_max;
     runner->on_result(runner->context, runner->status, br_blob_bytes(&output));
     br_blob_release(&output);
 }
@@ -109,7 +133,7 @@ static void on_runner_timer(uv_timer_t *timer)
     struct br_runner *runner = timer->data;
     switch (runner->state) {
     case BR_RUNNER_WAITING: begin_run(runner); break;
-    case BR_RUNNER_RUNNING: time_out_run(runner); break;
+    case BR_RUNNER_RUNNING: end_slice(runner); break;
     case BR_RUNNER_FINISHED: report_result(runner); break;
     }
 }
@@ -131,6 +155,8 @@ static struct br_runner_config with_defaults(const struct br_runner_config *give
     struct br_runner_config config = *given;
     if (config.timeout == 0)
         config.timeout = config.kind == BR_RUNNER_SCRIPT ? SCRIPT_TIMEOUT : TIMEOUT;
+    if (config.output_max == 0)
+        config.output_max = BR_RUNNER_OUTPUT_MAX;
     config.target = config.target != NULL ? config.target : "";
     config.method = config.method != NULL && config.method[0] != 0 ? config.method : "GET";
     config.body = config.body != NULL ? config.body : "";
@@ -230,11 +256,15 @@ bruit_time br_runner_period(const struct br_runner *runner)
     return br_time_add(runner->config.interval, runner->config.timeout);
 }
 
+bruit_time br_runner_age(const struct br_runner *runner)
+{
+    return br_time_since(runner->started_at_ms * BRUIT_MILLISECOND, uv_hrtime());
+}
+
 void br_runner_report_within(struct br_runner *runner, bruit_time time)
 {
-    BR_ASSERT(runner->state == BR_RUNNER_WAITING);
     bruit_time delay = br_time_since(runner->config.timeout, time);
-    if (delay < uv_timer_get_due_in(&runner->timer) * BRUIT_MILLISECOND)
+    if (runner->state == BR_RUNNER_WAITING && delay < uv_timer_get_due_in(&runner->timer) * BRUIT_MILLISECOND)
         enter_state(runner, BR_RUNNER_WAITING, delay);
 }
 

@@ -12,7 +12,7 @@
 
 #include <uv.h>
 
-/* Maximum size of a result's output, as in Consul. */
+/* The default of `output_max`, as in Consul. */
 #define BR_RUNNER_OUTPUT_MAX 4096
 
 enum br_runner_status { BR_RUNNER_PASSING, BR_RUNNER_WARNING, BR_RUNNER_CRITICAL };
@@ -21,7 +21,8 @@ enum br_runner_status { BR_RUNNER_PASSING, BR_RUNNER_WARNING, BR_RUNNER_CRITICAL
 struct br_runner_config {
     enum br_runner_kind kind;
     bruit_time interval; /* above 0; from the start of one run to the next, but runs never overlap */
-    bruit_time timeout;  /* 0: 10 s, or 30 s for a script */
+    bruit_time timeout;  /* 0: 10 s, or 30 s for a script. A pause of this process does not count */
+    size_t output_max;   /* bytes of a result's output; 0: BR_RUNNER_OUTPUT_MAX */
 
     const char *target;      /* HTTP: a URL; TCP: "host:port"; gRPC: "host:port[/service]" */
     const char *const *args; /* script: the program, which is searched in PATH, and its arguments */
@@ -74,7 +75,10 @@ int br_runner_start(struct br_runner **out, struct br_runners *runners, const st
 /* The longest time from one result to the next. */
 bruit_time br_runner_period(const struct br_runner *runner);
 
-/* Moves the first run forward, so that its result comes within `time`, or as soon as possible. */
+/* The time since the latest run began. */
+bruit_time br_runner_age(const struct br_runner *runner);
+
+/* Moves the next run forward, so that its result comes within `time`, or as soon as possible. */
 void br_runner_report_within(struct br_runner *runner, bruit_time time);
 
 /*

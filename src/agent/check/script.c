@@ -24,8 +24,7 @@ static void add_script_output(struct br_runner *runner, struct br_blob *output)
 {
     if (runner->output.size > 0 && output->size > 0)
         br_blob_text(&runner->output, "\n\n");
-    BR_ASSERT(runner->output.size < BR_RUNNER_OUTPUT_MAX);
-    size_t room = BR_RUNNER_OUTPUT_MAX - runner->output.size;
+    size_t max = runner->config.output_max, room = runner->output.size < max ? max - runner->output.size : 0;
     if (output->size > room)
         br_blob_consume(output, output->size - room);
     br_blob_add(&runner->output, br_blob_bytes(output));
@@ -85,6 +84,7 @@ static bool begin_script(struct br_runner *runner)
         .command = command,
         .process = {.prelude = runner->runners->shell_prelude,
                     .command = text,
+                    .output_max = runner->config.output_max,
                     .on_done = on_script_done,
                     .context = attempt},
     };

@@ -94,7 +94,7 @@ static size_t on_body_bytes(char *data, size_t one, size_t size, void *context)
 {
     struct br_transfer *transfer = context;
     BR_ASSERT(one == 1);
-    size_t room = BR_RUNNER_OUTPUT_MAX - transfer->body.size;
+    size_t room = transfer->runner->config.output_max - transfer->body.size;
     br_blob_add(&transfer->body, br_bytes(data, size < room ? size : room));
     transfer->body_size += size;
     return transfer->body_size > BODY_READ_MAX ? 0 : size;

@@ -37,7 +37,7 @@ struct br_transfer {
     /* Its response. */
     long code;           /* 0 until the final status and all headers have come */
     struct br_blob head; /* the status line, headers and trailers, as far as they fit */
-    struct br_blob body; /* the first BR_RUNNER_OUTPUT_MAX bytes */
+    struct br_blob body; /* its start, up to the runner's `output_max` */
     size_t body_size;
 };
 

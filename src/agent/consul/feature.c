@@ -6,6 +6,7 @@
 #include "agent/consul/servers.h"
 #include "agent/core/gate.h"
 #include "agent/service/feature.h"
+#include "agent/syntax/json.h"
 #include "base/time.h"
 
 #include <stdlib.h>
@@ -219,7 +220,8 @@ static const struct br_http_route routes[] = {
     UPDATE("agent/check/pass/*", br_consul_report_check, BRUIT_HEALTH_PASSING),
     UPDATE("agent/check/warn/*", br_consul_report_check, BRUIT_HEALTH_WARNING),
     UPDATE("agent/check/fail/*", br_consul_report_check, BRUIT_HEALTH_CRITICAL),
-    UPDATE("agent/check/update/*", br_consul_update_check, 0),
+    {"/v1/agent/check/update/*", br_consul_update_check, BR_HTTP_PUT, .body_max = BR_JSON_FILE_MAX,
+     .names_stored = br_consul_names_local, .rule.right = BR_WRITE_SOME_SERVICE},
 
     PUT("agent/join/*", br_consul_join),
     NAMED(BR_HTTP_PUT, "agent/force-leave/*", br_consul_force_leave, 0, br_consul_names_member),

@@ -205,11 +205,22 @@ static void print_check_definition(struct br_registration *plan, json_t *given, 
     json_decref(definition);
 }
 
+/* If a failure were refused for its text, the broken service would go on passing. The result lives in `out`. */
+static const char *clean_output(json_t *check, struct br_blob *out)
+{
+    const json_t *value = field_of(check, "Output");
+    struct bruit_bytes text = br_bytes(json_string_value(value), json_string_length(value));
+    br_blob_add(out, br_bytes(text.data, br_local_cut_output(text, BR_EXTERNAL_RECORD_MAX / 2)));
+    for (size_t i = 0; i < out->size; i++)
+        out->data[i] = out->data[i] == 0 ? ' ' : out->data[i];
+    return br_blob_string(out);
+}
+
 /* `owners` gets the ID of the check with that of its service. */
 static void plan_check(struct br_registration *plan, json_t *given, json_t *owners)
 {
     char tag[sizeof BR_TAG_DEFINITION + BRUIT_SERVICE_ID_MAX];
-    struct br_blob definition = BR_BLOB_EMPTY;
+    struct br_blob definition = BR_BLOB_EMPTY, output = BR_BLOB_EMPTY;
     const char *service = text_of(plan, given, "ServiceID", BRUIT_SERVICE_ID_MAX);
     const char *node = text_of(plan, given, "Node", BRUIT_NAME_MAX);
     json_t *report = read_as(plan, BR_SCHEMA_REPORT, "Status", field_of(given, "Status"));
@@ -217,7 +228,7 @@ static void plan_check(struct br_registration *plan, json_t *given, json_t *owne
                                 .name = text_of(plan, given, "Name", BR_EXTERNAL_RECORD_MAX),
                                 .type = text_of(plan, given, "Type", BR_EXTERNAL_RECORD_MAX),
                                 .notes = text_of(plan, given, "Notes", BR_EXTERNAL_RECORD_MAX),
-                                .output = text_of(plan, given, "Output", BR_EXTERNAL_RECORD_MAX),
+                                .output = clean_output(given, &output),
                                 .health = br_check_definition_health(report)};
     json_decref(report);
     check.id = check.id[0] != 0 ? check.id : text_of(plan, given, "Name", BRUIT_SERVICE_ID_MAX);
@@ -233,11 +244,12 @@ static void plan_check(struct br_registration *plan, json_t *given, json_t *owne
     print_check_definition(plan, field_of(given, "Definition"), &definition);
     (void)snprintf(tag, sizeof tag, BR_TAG_DEFINITION "%s", check.id);
     struct bruit_service_address address = {tag, br_blob_string(&definition), 0};
-    if (definition.failed)
+    if (definition.failed || output.failed)
         plan->reader.error = br_why(plan->reader.why, BRUIT_ENOMEM, "out of memory");
     plan_record(plan, service, check.id,
                 &(struct bruit_service){.checks = &check, .check_count = 1, .addresses = &address, .address_count = 1});
     br_blob_release(&definition);
+    br_blob_release(&output);
 }
 
 /* ------------------------------------------------------------------ requests */

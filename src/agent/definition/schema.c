@@ -75,7 +75,6 @@ static const struct {
     {BR_SCHEMA_CHECK, IGNORED, "token shell h2ping_use_tls"},
     {BR_SCHEMA_CHECK, UNSUPPORTED, "script " BR_CHECK_LACKING_KEYS " namespace partition"},
     {BR_SCHEMA_REPORT, HEALTH, "status"},
-    {BR_SCHEMA_REPORT, TEXT, "output"},
     {BR_SCHEMA_WEIGHTS, NUMBER, "passing warning"},
     {BR_SCHEMA_ADDRESS, TEXT, "address"},
     {BR_SCHEMA_ADDRESS, NUMBER, "port"},

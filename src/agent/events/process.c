@@ -102,8 +102,9 @@ static void on_output(uv_stream_t *stream, ssize_t size, const uv_buf_t *buffer)
     }
     process->output_total += (size_t)size;
     process->output.size += (size_t)size;
-    if (process->output.size > BR_HANDLER_OUTPUT_MAX)
-        br_blob_consume(&process->output, process->output.size - BR_HANDLER_OUTPUT_MAX);
+    size_t max = process->output_max != 0 ? process->output_max : BR_HANDLER_OUTPUT_MAX;
+    if (process->output.size > max)
+        br_blob_consume(&process->output, process->output.size - max);
     if (size >= READ_SIZE / 2) {
         (void)uv_read_stop(stream);
         (void)uv_timer_start(&process->pace_timer, resume_reading, PAUSE_MS, 0);

@@ -29,6 +29,7 @@ struct br_process {
     const char *prelude; /* shell commands that precede the command, or NULL */
     const char *command;
     bruit_time timeout; /* 0: none */
+    size_t output_max;  /* 0: BR_HANDLER_OUTPUT_MAX */
     void (*on_done)(struct br_process *process);
     void *context;
 

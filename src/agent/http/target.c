@@ -8,8 +8,11 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+/* Their values are prose. A report or a maintenance that is refused for its text would leave a service in rotation. */
+#define PROSE_PARAMS "note|reason"
+
 /* Decodes `*text` up to one of `stops`, appends it as a C string, and advances `*text`. */
-static bool decode_part(struct br_blob *target, const char **text, const char *stops)
+static bool decode_part(struct br_blob *target, const char **text, const char *stops, bool is_prose)
 {
     bool is_query = target->size > 0;
     const char *at = *text, *end = at + strcspn(at, stops);
@@ -20,12 +23,14 @@ static bool decode_part(struct br_blob *target, const char **text, const char *s
         *out = *at == '+' && is_query ? ' ' : (uint8_t)*at;
         if (*at != '%')
             continue;
-        if (!isxdigit((uint8_t)at[1]) || !isxdigit((uint8_t)at[2]))
+        bool is_escape = isxdigit((uint8_t)at[1]) && isxdigit((uint8_t)at[2]);
+        if (is_escape) {
+            *out = (uint8_t)strtoul((char[]){at[1], at[2], 0}, NULL, 16);
+            at += 2;
+        }
+        if (!is_prose && (!is_escape || *out == 0))
             return false;
-        *out = (uint8_t)strtoul((char[]){at[1], at[2], 0}, NULL, 16);
-        if (*out == 0)
-            return false;
-        at += 2;
+        *out = *out == 0 ? ' ' : *out;
     }
     *out++ = 0;
     target->size = (size_t)(out - target->data);
@@ -38,11 +43,13 @@ bool br_http_target_parse(struct br_blob *target, const char *text)
     BR_ASSERT(target->size == 0);
     if (strncmp(text, "http://", 7) == 0) /* the absolute form, RFC 9112 section 3.2.2 */
         text += 7 + strcspn(text + 7, "/?");
-    bool is_valid = decode_part(target, &text, "?");
+    bool is_valid = decode_part(target, &text, "?", false);
     while (is_valid && *text++ != 0) {
-        is_valid = decode_part(target, &text, "=&");
+        size_t name = target->size;
+        is_valid = decode_part(target, &text, "=&", false);
         text += *text == '=';
-        is_valid = is_valid && decode_part(target, &text, "&");
+        is_valid =
+            is_valid && decode_part(target, &text, "&", br_word_is_one_of((char *)target->data + name, PROSE_PARAMS));
     }
     if (!is_valid)
         br_blob_release(target);

@@ -10,7 +10,7 @@
 
 /*
  * Fills the empty `target` with C strings: the path, then the name and value of each parameter. Returns false for an
- * invalid escape, for %00, and without memory.
+ * invalid escape or %00, unless it is in the value of `note` or `reason`, and without memory.
  */
 bool br_http_target_parse(struct br_blob *target, const char *text);
 

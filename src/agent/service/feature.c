@@ -216,8 +216,7 @@ static const char *execute_check_update(struct br_request *request)
         return deny(request);
     if (health < 0)
         return "Invalid check status: write passing, warning or critical";
-    int error = br_local_report(local, id, (enum bruit_health)health, ARGUMENT(args->text, BR_RUNNER_OUTPUT_MAX + 2),
-                                request->why);
+    int error = br_local_report_bytes(local, id, (enum bruit_health)health, args->text, request->why);
     const struct bruit_service *service = br_local_find_service(local, id);
     if (error == BRUIT_ENOENT && service != NULL && service->check_count > 0)
         return br_request_error(request, "'%s' is a service: did you mean its check '%s'?", BR_ESCAPED(args->id),

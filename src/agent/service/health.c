@@ -9,12 +9,21 @@
  *     critical    the process that the service is tied to ends (process.c)
  *
  * A new state is published at once. A new output alone waits for check_update_interval, so chatty checks wake nobody.
+ *
+ * A pause of the agent says nothing about its services, so it moves their deadlines.
  */
 #include "agent/service/state.h"
 
 #include <stdlib.h>
 
 #define INTERVAL_MIN BRUIT_SECOND
+#define TTL_EXPIRED "TTL expired"
+
+/* While a check has a deadline, the timer fires this often. Only a timer that is late shows a pause. */
+#define TICK BRUIT_SECOND
+
+/* A busy loop is this late without a pause. */
+#define LATENESS_MAX (20 * BRUIT_MILLISECOND)
 
 size_t br_local_cut_output(struct bruit_bytes text, size_t max)
 {
@@ -26,9 +35,17 @@ size_t br_local_cut_output(struct bruit_bytes text, size_t max)
     return size;
 }
 
+/* As in Consul, a check may lower the agent's limit, but not raise it. */
+static size_t output_max_of(const struct br_local_check *check)
+{
+    size_t own = br_schema_number(check->definition, "output_max_size");
+    size_t common = (size_t)check->local->agent->options.check_output_max_size;
+    return own > 0 && own < common ? own : common;
+}
+
 /*
  * Returns whether the output has changed. Without memory the old one stays. The output of a process check is the
- * agent's own sentence, by which wrapper.c knows the state of the command. So only its published copy is discarded.
+ * agent's own sentence, by which wrapper.c knows the state of the command. So it is neither discarded nor cut short.
  */
 static bool replace_output(struct br_local_check *check, struct bruit_check *view, struct bruit_bytes output)
 {
@@ -38,8 +55,7 @@ static bool replace_output(struct br_local_check *check, struct bruit_check *vie
         output.size = 0;
     else if (was_discarded) /* the operator has asked for outputs again, and should not wait for minutes */
         check->service->publish_at = 0;
-    size_t max = br_schema_number(check->definition, "output_max_size");
-    size_t size = br_local_cut_output(output, max > 0 && max < BR_RUNNER_OUTPUT_MAX ? max : BR_RUNNER_OUTPUT_MAX);
+    size_t size = br_local_cut_output(output, br_local_is_process(check) ? BR_RUNNER_OUTPUT_MAX : output_max_of(check));
     char *text = calloc(1, size + 1);
     if (text == NULL)
         return false;
@@ -51,15 +67,24 @@ static bool replace_output(struct br_local_check *check, struct bruit_check *vie
     return is_new;
 }
 
+/* When the timer must look at the check. A deregistration that is overdue waits for a result. */
+static bruit_time next_look_at(const struct br_local_check *check, bruit_time now)
+{
+    bruit_time deadline =
+        br_time_min(check->expires_at, check->deregister_at > now ? check->deregister_at : BRUIT_NEVER);
+    return deadline == BRUIT_NEVER ? deadline : br_time_min(deadline, now + TICK);
+}
+
 void br_local_schedule_deregistration(struct br_local_check *check, enum bruit_health health)
 {
     struct br_agent *agent = check->local->agent;
     bruit_time after = br_schema_duration(check->definition, "deregister_critical_service_after");
+    br_local_forgive_pause(check->local);
     check->deregister_at = BRUIT_NEVER;
     if (health == BRUIT_HEALTH_CRITICAL && after > 0 && check->service->view.id[0] != 0)
         check->deregister_at =
             br_time_add(br_agent_now(agent), br_time_max(after, agent->options.check_deregister_interval_min));
-    br_local_wake(check->local, check->deregister_at);
+    br_local_wake(check->local, next_look_at(check, br_agent_now(agent)));
 }
 
 void br_local_delay_deregistration(struct br_local *local, const struct br_local_service *service)
@@ -126,12 +151,20 @@ static void prolong_state(struct br_local_check *check, bool is_news)
         br_local_note_state(check->local, is_news);
 }
 
+static void note_failure(struct br_local_check *check)
+{
+    check->failed_at = br_time_since(br_runner_age(check->runner), br_agent_now(check->local->agent));
+    br_local_wake(check->local, check->deregister_at);
+}
+
 static void on_runner_result(void *context, enum br_runner_status status, struct bruit_bytes output)
 {
     struct br_local_check *check = context;
     int32_t step = status == BR_RUNNER_CRITICAL ? -1 : 1;
     int32_t warning_after = br_schema_number(check->definition, "failures_before_warning");
     bool is_critical = br_local_check_view(check)->health == BRUIT_HEALTH_CRITICAL;
+    if (step < 0 && check->deregister_at != BRUIT_NEVER)
+        note_failure(check);
     prolong_state(check, check->streak == 0 || (step < 0 && !is_critical));
     if (check->streak == 0) {
         check->streak = step * BR_LOCAL_STREAK_MAX;
@@ -183,6 +216,7 @@ static int prepare_runner(json_t *definition, struct br_local_check *check, char
         .kind = kind->runner,
         .interval = br_time_max(br_schema_duration(definition, "interval"), INTERVAL_MIN),
         .timeout = br_schema_duration(definition, "timeout"),
+        .output_max = check == NULL ? 0 : output_max_of(check),
         .target = br_schema_text(definition, kind->key),
         .args = kind->runner == BR_RUNNER_SCRIPT ? list : NULL,
         .method = br_schema_text(definition, "method"),
@@ -227,11 +261,12 @@ int br_local_validate_check(json_t *definition, enum br_origin origin, const str
 static void restart_ttl(struct br_local_check *check)
 {
     bruit_time ttl = br_schema_duration(check->definition, "ttl");
+    br_local_forgive_pause(check->local);
     check->expires_at = ttl == 0 ? BRUIT_NEVER : br_agent_now(check->local->agent) + ttl;
     if (ttl != 0)
         br_local_note_state(check->local, check->valid_until == 0);
     check->valid_until = ttl == 0 ? 0 : check->expires_at;
-    br_local_wake(check->local, check->expires_at);
+    br_local_wake(check->local, next_look_at(check, br_agent_now(check->local->agent)));
 }
 
 void br_local_start_check(struct br_local_check *check)
@@ -259,15 +294,45 @@ void br_local_start_check(struct br_local_check *check)
     br_local_set_health(check, BRUIT_HEALTH_CRITICAL, br_bytes_string(why));
 }
 
-void br_local_renew_check(struct br_local_check *check, enum bruit_health health, const char *output)
+void br_local_renew_check(struct br_local_check *check, enum bruit_health health, struct bruit_bytes output)
 {
     BR_ASSERT(check->runner == NULL);
     check->reported_at = uv_hrtime();
     restart_ttl(check);
-    br_local_set_health(check, health, br_bytes_string(output));
+    br_local_set_health(check, health, output);
+}
+
+/* The words are Consul's. A check that is registered again may expire a second time without a report. */
+struct br_blob br_local_expired_output(const char *last)
+{
+    struct br_blob text = BR_BLOB_EMPTY;
+    if (strncmp(last, TTL_EXPIRED, strlen(TTL_EXPIRED)) != 0)
+        br_blob_text(&text, last[0] == 0 ? TTL_EXPIRED : TTL_EXPIRED " (last output before timeout follows): ");
+    br_blob_text(&text, last);
+    return text;
 }
 
 /* ------------------------------------------------------------------ the timer */
+
+static void expire_check(struct br_local_check *check)
+{
+    struct br_blob output = br_local_expired_output(br_local_check_view(check)->output);
+    check->expires_at = BRUIT_NEVER;
+    br_local_set_health(
+        check, BRUIT_HEALTH_CRITICAL,
+        br_bytes_string(check->runner == NULL ? br_blob_string(&output) : "No result since the restart of the agent"));
+    br_blob_release(&output);
+}
+
+/* A deregistration cannot be undone, so a check that runs must fail once more after its time is over. */
+static bool confirm_failure(struct br_local_check *check)
+{
+    if (check->runner == NULL || check->failed_at >= check->deregister_at)
+        return true;
+    if (check->streak <= 0) /* else it recovers, and its successes must come at its interval */
+        br_runner_report_within(check->runner, 0);
+    return false;
+}
 
 static void handle_due_checks(struct br_local *local, bruit_time now)
 {
@@ -284,15 +349,11 @@ static void handle_due_checks(struct br_local *local, bruit_time now)
         }
         if (check->expires_at <= now && br_local_is_wrapped(check))
             br_local_give_up_wrapper(check);
-        if (check->expires_at <= now) {
-            check->expires_at = BRUIT_NEVER;
-            br_local_set_health(check, BRUIT_HEALTH_CRITICAL,
-                                br_bytes_string(check->runner == NULL ? BR_LOCAL_TTL_EXPIRED
-                                                                      : "No result since the restart of the agent"));
-        }
+        if (check->expires_at <= now)
+            expire_check(check);
         if (check->deregister_at <= now && (check->wrapper != NULL || br_local_wrapper_keeps(local, check->service)))
             br_local_schedule_deregistration(check, BRUIT_HEALTH_CRITICAL);
-        if (check->deregister_at <= now) {
+        if (check->deregister_at <= now && confirm_failure(check)) {
             BR_LOG(local->agent, WARN, "Check %s was critical for longer than deregister_critical_service_after",
                    BR_ESCAPED(br_bytes_string(check->id)));
             size_t removed = check->service->view.check_count;
@@ -306,6 +367,8 @@ static void on_local_timer(uv_timer_t *timer)
 {
     struct br_local *local = BR_LIST_OF(timer, struct br_local, timer);
     bruit_time now = br_agent_now(local->agent);
+    br_local_forgive_pause(local);
+    local->awake_by = BRUIT_NEVER;
     local->timer_at = 0; /* ignores br_local_wake() until the next deadline is known */
     handle_due_checks(local, now);
     br_local_settle_wrappers(local);
@@ -320,11 +383,28 @@ static void on_local_timer(uv_timer_t *timer)
     for (size_t i = 0; i < local->service_count; i++)
         next = br_time_min(next, local->services[i]->publish_at);
     for (size_t i = 0; i < local->check_count; i++)
-        next = br_time_min(next, br_time_min(local->checks[i]->expires_at, local->checks[i]->deregister_at));
+        next = br_time_min(next, next_look_at(local->checks[i], now));
     BR_ASSERT(next > now);
     local->timer_at = BRUIT_NEVER;
     br_local_wake(local, next);
     br_agent_kick(local->agent);
+}
+
+/*
+ * The pause may have begun up to a tick before the timer was due. That margin also lets the agent read the reports in
+ * its sockets, which the loop does only after the timers.
+ */
+void br_local_forgive_pause(struct br_local *local)
+{
+    bruit_time now = br_agent_now(local->agent), lateness = br_time_since(local->awake_by, now);
+    if (lateness <= LATENESS_MAX)
+        return;
+    bruit_time pause = lateness + br_time_min(lateness, TICK);
+    local->awake_by = now;
+    for (size_t i = 0; i < local->check_count; i++) {
+        local->checks[i]->expires_at = br_time_add(local->checks[i]->expires_at, pause);
+        local->checks[i]->deregister_at = br_time_add(local->checks[i]->deregister_at, pause);
+    }
 }
 
 void br_local_wake(struct br_local *local, bruit_time time)
@@ -332,5 +412,6 @@ void br_local_wake(struct br_local *local, bruit_time time)
     if (time >= local->timer_at)
         return;
     local->timer_at = time;
+    local->awake_by = br_time_min(local->awake_by, br_time_max(time, br_agent_now(local->agent)));
     br_agent_start_timer(local->agent, &local->timer, on_local_timer, br_time_since(br_agent_now(local->agent), time));
 }

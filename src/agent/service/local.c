@@ -245,7 +245,7 @@ static int apply_options(struct br_local *local, const struct br_options *option
 int br_local_open(struct br_local *local, char why[BR_WHY_MAX])
 {
     BR_ASSERT(local->service_count == 0);
-    local->timer_at = local->aliases_at = local->hold_until = BRUIT_NEVER;
+    local->timer_at = local->awake_by = local->aliases_at = local->hold_until = BRUIT_NEVER;
     int error = apply_options(local, &local->agent->options, why);
     if (error == 0 && br_options_has_data(&local->agent->options))
         error = br_local_restore(local, why);

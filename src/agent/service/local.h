@@ -34,6 +34,8 @@ bool br_local_defines_script(const char *key, struct bruit_bytes body);
 /* Reports the state of a TTL check: directly (`output` may be NULL), or as the JSON of agent/check/update. */
 int br_local_report(struct br_local *local, const char *id, enum bruit_health health, const char *output,
                     char why[BR_WHY_MAX]);
+int br_local_report_bytes(struct br_local *local, const char *id, enum bruit_health health, struct bruit_bytes output,
+                          char why[BR_WHY_MAX]);
 int br_local_report_body(struct br_local *local, const char *id, struct bruit_bytes body, char why[BR_WHY_MAX]);
 
 /* Begins or ends the maintenance of a service, or of the node if `id` is "". `reason` may be NULL. */
@@ -69,5 +71,8 @@ void br_local_cancel_wait(struct br_local *local, struct br_local_waiter *waiter
 
 /* Fills all of `view` but its checks from a canonical definition. Returns the memory of its lists, or NULL. */
 void *br_local_describe_service(json_t *definition, struct bruit_service *view);
+
+/* The size of the longest start of `text` that has at most `max` bytes and splits no character. */
+size_t br_local_cut_output(struct bruit_bytes text, size_t max);
 
 #endif

@@ -349,8 +349,10 @@ static void restore_check_state(struct br_local_check *check, const json_t *save
         br_local_resume_check(check, health, output);
     } else if (check->expires_at != BRUIT_NEVER) {
         bool has_expired = left == 0 && health != BRUIT_HEALTH_CRITICAL;
+        struct br_blob expired = br_local_expired_output(output);
         br_local_resume_check(check, has_expired ? BRUIT_HEALTH_CRITICAL : health,
-                              has_expired ? BR_LOCAL_TTL_EXPIRED : output);
+                              has_expired ? br_blob_string(&expired) : output);
+        br_blob_release(&expired);
         check->valid_until = br_time_min(check->expires_at, now + left);
         check->expires_at = left == 0 ? BRUIT_NEVER : check->valid_until;
         if (age < uv_hrtime()) /* the host has not booted since */

@@ -37,8 +37,6 @@
 /* Characters of the token of a wrapper. */
 #define BR_LOCAL_TOKEN_MAX 32
 
-#define BR_LOCAL_TTL_EXPIRED "TTL expired"
-
 /* A reload replaces the definitions from files. Those of clients are saved. */
 enum br_origin { BR_FROM_FILE, BR_FROM_CLIENT };
 
@@ -81,6 +79,7 @@ struct br_local_check {
     bool is_pending;                      /* its first result after a restart decides what is published */
     bruit_time valid_until, saved_until;  /* of its state, here and in -data-dir; 0: it has none */
     bruit_time expires_at, deregister_at; /* or BRUIT_NEVER */
+    bruit_time failed_at;                 /* the start of its last run that failed while it was critical, or 0 */
     bruit_time reported_at;               /* its last report, by uv_hrtime(); 0: none is known */
     char process[BR_PID_IDENTITY_MAX];    /* of a process check: whom the service's other results are about, or "" */
     bool lacks_process;                   /* it has looked for one, and found none */
@@ -118,7 +117,8 @@ struct br_local {
     struct br_local_predecessor *predecessors; /* owned; the newest first */
     uv_timer_t timer;
     bruit_time timer_at, aliases_at;
-    bool is_refused; /* the last attempt to publish failed, and that is logged */
+    bruit_time awake_by; /* if the timer has not fired by then, the agent was paused; or BRUIT_NEVER */
+    bool is_refused;     /* the last attempt to publish failed, and that is logged */
 };
 
 /* ------------------------------------------------------------------ local.c */
@@ -187,7 +187,10 @@ void br_local_set_health(struct br_local_check *check, enum bruit_health health,
 void br_local_set_discarding(struct br_local *local, bool discards);
 
 /* Takes the report of a TTL check. */
-void br_local_renew_check(struct br_local_check *check, enum bruit_health health, const char *output);
+void br_local_renew_check(struct br_local_check *check, enum bruit_health health, struct bruit_bytes output);
+
+/* The output of a TTL check that has expired after the output `last`. The caller releases it. */
+struct br_blob br_local_expired_output(const char *last);
 
 /* Lets the check's deregister_critical_service_after count from now if `health` is critical, and else stops it. */
 void br_local_schedule_deregistration(struct br_local_check *check, enum bruit_health health);
@@ -198,11 +201,11 @@ void br_local_delay_deregistration(struct br_local *local, const struct br_local
 /* Gives a check the state that it had before a restart. */
 void br_local_resume_check(struct br_local_check *check, enum bruit_health health, const char *output);
 
+/* If the agent was paused, moves the deadlines of all checks. Call it before setting one, which must not move too. */
+void br_local_forgive_pause(struct br_local *local);
+
 /* Makes the timer fire at `time` at the latest. */
 void br_local_wake(struct br_local *local, bruit_time time);
-
-/* The size of the longest start of `text` that has at most `max` bytes and splits no character. */
-size_t br_local_cut_output(struct bruit_bytes text, size_t max);
 
 /* ------------------------------------------------------------------ alias.c */
 

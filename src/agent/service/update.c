@@ -4,6 +4,8 @@
 #include "codec/addr.h"
 #include "text/json.h"
 
+#include <strings.h>
+
 #define REASON_MAX 256
 
 /* Checks have no index by their ID, so the search for one gives up before it delays the loop. */
@@ -85,30 +87,56 @@ int br_local_deregister_check(struct br_local *local, const char *id, char why[B
 int br_local_report(struct br_local *local, const char *id, enum bruit_health health, const char *output,
                     char why[BR_WHY_MAX])
 {
+    return br_local_report_bytes(local, id, health, br_bytes_string(output == NULL ? "" : output), why);
+}
+
+int br_local_report_bytes(struct br_local *local, const char *id, enum bruit_health health, struct bruit_bytes output,
+                          char why[BR_WHY_MAX])
+{
     struct br_local_check *check = br_local_check(local, id);
     if (check == NULL)
         return refuse_unknown(BR_RPC_UNKNOWN_CHECK, id, (struct id_holders){.count = 0}, why);
     if (!br_schema_has(check->definition, "ttl"))
         return br_why(why, BRUIT_ENOSYS, "CheckID \"%s\" does not have associated TTL",
                       BR_ESCAPED(br_bytes_string(id)));
-    br_local_renew_check(check, health, output == NULL ? "" : output);
+    br_local_renew_check(check, health, output);
     br_local_publish(local);
     return 0;
 }
 
+/* Keys match in any case, as in Go. */
+static const json_t *find_field(json_t *object, const char *wanted)
+{
+    const char *key;
+    json_t *value, *found = NULL;
+    json_object_foreach(object, key, value) {
+        found = strcasecmp(key, wanted) == 0 ? value : found;
+    }
+    return found;
+}
+
+/* Only the status is judged. If a failure were refused for its text, the broken service would go on passing. */
 int br_local_report_body(struct br_local *local, const char *id, struct bruit_bytes body, char why[BR_WHY_MAX])
 {
-    struct br_json_file file;
-    struct br_schema_reader reader = {.file = &file, .error = br_definitions_parse_body(&file, body, why), .why = why};
-    json_t *report = br_schema_read(&reader, BR_SCHEMA_REPORT, file.root);
-    if (!br_schema_has(report, "status"))
-        br_schema_fail(&reader, "Invalid check status: '': write passing, warning or critical");
-    if (reader.error == 0)
-        reader.error =
-            br_local_report(local, id, br_check_definition_health(report), br_schema_text(report, "output"), why);
-    json_decref(report);
+    struct br_json_file file = {.skips_lines = true};
+    br_blob_add(&file.text, body);
+    int error = br_json_file_parse(&file, why);
+    const char *status = json_string_value(find_field(file.root, "Status"));
+    const json_t *output = find_field(file.root, "Output");
+    enum bruit_health health = BRUIT_HEALTH_PASSING;
+    while (status != NULL && health < BRUIT_HEALTH_CRITICAL && strcmp(status, bruit_health_text(health)) != 0)
+        health++;
+    if (error != 0 || file.root == NULL)
+        error = br_why(why, error != 0 ? error : BRUIT_EINVAL, "Request decode failed: %s", error != 0 ? why : "EOF");
+    else if (status == NULL || strcmp(status, bruit_health_text(health)) != 0)
+        error = br_why(why, BRUIT_EINVAL, "Invalid check status: '%.40s': write passing, warning or critical",
+                       status == NULL ? "" : status);
+    else
+        error = br_local_report_bytes(
+            local, id, health,
+            br_bytes(json_is_string(output) ? json_string_value(output) : "", json_string_length(output)), why);
     br_json_file_release(&file);
-    return reader.error;
+    return error;
 }
 
 /* ------------------------------------------------------------------ maintenance */

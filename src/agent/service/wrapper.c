@@ -340,6 +340,7 @@ void br_local_lose_wrapper(struct br_local_check *check, bool is_expelled)
     if (has_waited) /* the time of a slow start does not count */
         br_local_delay_deregistration(local, check->service);
     if (check->is_awaited) {
+        br_local_forgive_pause(local);
         check->expires_at = br_agent_now(local->agent) + EXPELLED_PATIENCE;
         br_local_wake(local, check->expires_at);
         return;

@@ -166,6 +166,26 @@ static void test_critical_service_goes_after_its_time_and_a_minute_at_least(void
     assert_int_equal(local->check_count, 0);
 }
 
+/* The agent sleeps for an hour. Its first work after that may be the timer, or a report that has waited. */
+static void test_pause_of_the_agent_moves_the_deadlines(void **state)
+{
+    REGISTER("{'Name':'db','Check':{'TTL':'1h','DeregisterCriticalServiceAfter':'1m'}}");
+    REGISTER("{'Name':'web','Check':{'TTL':'60s','Status':'passing'}}");
+    REGISTER("{'Name':'job','Check':{'TTL':'5s','Status':'passing'}}");
+    pass_time(2 * BRUIT_SECOND);
+    f.now += 3600 * BRUIT_SECOND;
+    report("service:job", BRUIT_HEALTH_PASSING, NULL);
+    pass_time(5 * BRUIT_SECOND);
+    assert_int_equal(listed("job")->health, BRUIT_HEALTH_CRITICAL);
+    f.now += 3600 * BRUIT_SECOND;
+    pass_time(52 * BRUIT_SECOND);
+    assert_non_null(listed("db"));
+    assert_int_equal(listed("web")->health, BRUIT_HEALTH_PASSING);
+    pass_time(3 * BRUIT_SECOND);
+    assert_null(listed("db"));
+    assert_int_equal(listed("web")->health, BRUIT_HEALTH_CRITICAL);
+}
+
 /* conformance: http 60 */
 static void test_new_output_alone_waits_five_minutes(void **state)
 {
@@ -364,6 +384,7 @@ int main(void)
         TEST(test_check_has_its_status_until_the_first_result),
         TEST(test_thresholds_count_results_in_a_row),
         TEST(test_ttl_expires_exactly_after_the_last_report),
+        TEST(test_pause_of_the_agent_moves_the_deadlines),
         TEST(test_critical_service_goes_after_its_time_and_a_minute_at_least),
         TEST(test_new_output_alone_waits_five_minutes),
         TEST(test_aliases_follow_chains_and_do_not_hold_themselves),
