@@ -5,18 +5,42 @@
 
 #include "driver/uv/sock.h"
 
-#include <linux/inet_diag.h>
-#include <linux/netlink.h>
-#include <linux/sock_diag.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+/* The layouts of netlink(7) and sock_diag(7). musl and Alpine come without the kernel's headers. */
+struct nlmsghdr {
+    uint32_t nlmsg_len;
+    uint16_t nlmsg_type, nlmsg_flags;
+    uint32_t nlmsg_seq, nlmsg_pid;
+};
+
+struct inet_diag_sockid {
+    uint16_t idiag_sport, idiag_dport;
+    uint32_t idiag_src[4], idiag_dst[4], idiag_if, idiag_cookie[2];
+};
+
+struct inet_diag_req_v2 {
+    uint8_t sdiag_family, sdiag_protocol, idiag_ext, pad;
+    uint32_t idiag_states;
+    struct inet_diag_sockid id;
+};
+
+struct inet_diag_msg {
+    uint8_t idiag_family, idiag_state, idiag_timer, idiag_retrans;
+    struct inet_diag_sockid id;
+    uint32_t idiag_expires, idiag_rqueue, idiag_wqueue, idiag_uid, idiag_inode;
+};
+
+enum { NETLINK_SOCK_DIAG = 4, SOCK_DIAG_BY_FAMILY = 20, NLM_F_REQUEST = 1 };
+#define INET_DIAG_NOCOOKIE UINT32_MAX
+
 /* What the kernel shows for a user who has no number in our user namespace, unless a sysctl says otherwise. */
 #define OVERFLOW_UID 65534
 
-static void describe_end(const struct bruit_addr *addr, __be32 ip[4], __be16 *port)
+static void describe_end(const struct bruit_addr *addr, uint32_t ip[4], uint16_t *port)
 {
     memcpy(ip, addr->ip, addr->size);
     *port = htons(addr->port);
