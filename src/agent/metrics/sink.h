@@ -4,7 +4,8 @@
  *
  * A line is `NAME:VALUE|TYPE` with the types g, c and ms. Lines are collected for 100 ms. Names are resolved and
  * connections made in the background. If the receiver does not accept the lines, they are lost: the agent does not
- * wait and keeps only a limited number. A sink exists only if configured.
+ * wait and keeps only a limited number. While lines leave, the name is looked up again every 5 s, and they follow it to
+ * a new address. A sink exists only if configured.
  */
 #ifndef BR_AGENT_METRICS_SINK_H
 #define BR_AGENT_METRICS_SINK_H
