@@ -50,7 +50,7 @@ build_static() {
     work=$(static_folder "$machine") name=bruit-$version-linux-$machine
     lgpl='gmp nettle libtasn1-6 gnutls28 libmicrohttpd'
     [ "${is_lean:?}" = OFF ] || name=bruit-lean-${name#bruit-} lgpl=''
-    libraries="musl libuv1 jansson sqlite3 openssl nghttp2 curl $lgpl"
+    libraries="musl libuv1 c-ares jansson sqlite3 openssl nghttp2 curl $lgpl"
     context=$work/root
     [ "$machine" = "$(uname -m)" ] || sh tools/needs "$machine"
     ! grep -qs packaging/static/toolchain "$work/bruit/CMakeCache.txt" || rm -r "$work/bruit" # 0.6 has configured it

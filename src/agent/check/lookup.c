@@ -1,14 +1,13 @@
 /* Name lookups outside libuv's thread pool; see lookup.h. */
 #include "agent/check/lookup.h"
 
-#include "driver/uv/sock.h"
+#include "driver/uv/resolver.h"
 
 #include <errno.h>
 #include <netdb.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 #include <uv.h>
 
@@ -17,19 +16,19 @@ struct lookup_request {
     char host[256];
 };
 
+static void keep_address(void *context, struct bruit_addr addr)
+{
+    struct br_lookup_result *result = context;
+    if (result->count < BR_LOOKUP_ADDRS_MAX)
+        result->addrs[result->count++] = addr;
+}
+
 static void *resolve_host(void *argument)
 {
     struct lookup_request *request = argument;
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
-    struct br_lookup_result result = {.error = getaddrinfo(request->host, NULL, &hints, &list)};
-    for (struct addrinfo *at = list; at != NULL && result.count < BR_LOOKUP_ADDRS_MAX; at = at->ai_next) {
-        union br_sockaddr addr = {0};
-        memcpy(&addr, at->ai_addr, at->ai_addrlen < sizeof addr ? at->ai_addrlen : sizeof addr);
-        if (br_sockaddr_read(&result.addrs[result.count], &addr))
-            result.count++;
-    }
-    if (list != NULL)
-        freeaddrinfo(list);
+    struct br_lookup_result result = {0};
+    enum br_name_status status = br_uv_name_look_up(request->host, AF_UNSPEC, keep_address, &result);
+    result.error = status == BR_NAME_FOUND ? 0 : status == BR_NAME_ABSENT ? EAI_NONAME : EAI_AGAIN;
     (void)send(request->fd, &result, sizeof result, MSG_NOSIGNAL); /* fails if the check has stopped */
     (void)close(request->fd);
     free(request);

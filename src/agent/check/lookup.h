@@ -10,7 +10,7 @@
 #define BR_LOOKUP_ADDRS_MAX 32
 
 struct br_lookup_result {
-    int error; /* of getaddrinfo */
+    int error; /* 0, EAI_NONAME or EAI_AGAIN */
     unsigned count;
     struct bruit_addr addrs[BR_LOOKUP_ADDRS_MAX];
 };

@@ -5,7 +5,7 @@
  *
  *     lookup.c   a list of seeds, and its threads      host.c     literal addresses and host names
  *     srv.c      SRV names                             source.c   files and commands
- *     nameserver.c   what the C library lacks: DNS by TCP, and a sure "does not exist"
+ *     search.c, system.c, cares.c   one name; see resolver.h
  */
 #ifndef BR_UV_LOOKUP_H
 #define BR_UV_LOOKUP_H
@@ -104,29 +104,6 @@ bool br_uv_host_needs_resolver(const char *text);
 void br_uv_host_resolve(struct br_uv_lookup *lookup, const struct br_uv_target *target);
 
 void br_uv_srv_resolve(struct br_uv_lookup *lookup, const char *name);
-
-#define BR_DNS_ANSWER_SIZE_MAX 65535
-
-struct br_uv_resolver {
-    const char *config_path;
-    uint16_t port; /* of its name servers */
-};
-/* NULL if the C library's resolver takes answers of any size. */
-const struct br_uv_resolver *br_uv_own_resolver(void);
-/* Writes the first answer that has records, of at most BR_DNS_ANSWER_SIZE_MAX bytes. Returns its size, or 0. */
-size_t br_uv_dns_ask(const struct br_uv_resolver *resolver, const char *name, uint16_t type, uint8_t *answer);
-/* Adds the addresses that the name servers have for `host`. Returns whether there was one. */
-bool br_uv_dns_add_addresses(struct br_uv_lookup *lookup, const struct br_uv_resolver *resolver, const char *host,
-                             uint16_t port);
-
-/* Does the resolver report that this name, which ends with a dot, has no records? A failure is no such report. */
-typedef bool br_uv_absence_fn(const char *absolute);
-/*
- * Does `is_absent` hold for each form of `name`: under each search domain, and as it is? The C library makes one
- * status of all these queries, in which one "does not exist" can hide the failure of another (glibc, res_query.c,
- * __res_context_search). The query that failed may be the one that has the cluster's addresses.
- */
-bool br_uv_dns_confirm_absence(const char *name, br_uv_absence_fn *is_absent);
 
 void br_uv_source_read_file(struct br_uv_lookup *lookup, const char *path);
 void br_uv_source_run(struct br_uv_lookup *lookup, const char *command);

@@ -1,6 +1,7 @@
 /*
- * "Does not exist" lets an empty member start, so no failed query may hide behind it. The real resolver of the C
- * library asks a name server of this program, in namespaces of its own. Without those the tests are skipped.
+ * "Does not exist" lets an empty member start, so no failed query may hide behind it. The real resolver, which is
+ * c-ares in a static build, asks a name server of this program in namespaces of its own.
+ * Without those the tests are skipped.
  */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE /* unshare */
@@ -25,7 +26,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-enum { EMPTY = 0, SERVFAIL = 2, NXDOMAIN = 3, REFUSED = 5 };
+enum { EMPTY = 0, SERVFAIL = 2, NXDOMAIN = 3, REFUSED = 5, NOTAUTH = 9 };
 enum { HEADER_SIZE = 12, TYPE_AAAA = 28 };
 
 /* Other names do not exist. */
@@ -37,6 +38,7 @@ static const struct {
     {"\5empty\3one\4test", EMPTY, EMPTY, false}, {"\7refused\3one\4test", REFUSED, REFUSED, false},
     {"\2v4\4test", SERVFAIL, EMPTY, false},      {"\2v6\4test", EMPTY, SERVFAIL, false},
     {"\4half\4test", SERVFAIL, EMPTY, true},     {"\3six\4test", EMPTY, EMPTY, true},
+    {"\3odd\4test", NOTAUTH, NOTAUTH, false},    {"\4lame\4test", EMPTY, EMPTY, false},
 };
 
 /* The asked name has the address fd00::1. */
@@ -68,6 +70,8 @@ static void serve_names(int fd)
         }
         message[2] = 0x81; /* an answer, with recursion */
         message[3] = (uint8_t)(0x80 | rcode);
+        if (strcmp(name, "\4lame\4test") == 0) /* the server neither has the zone nor asks others */
+            message[3] = rcode;
         (void)sendto(fd, message, (size_t)size, 0, (struct sockaddr *)&from, from_size); /* a loss fails the test */
     }
 }
@@ -147,12 +151,19 @@ static void test_a_failing_family_is_no_answer(void **state)
     (void)state;
     assert_true(is_unanswered("v4.test."));
     assert_true(is_unanswered("v6.test."));
-#ifdef __GLIBC__
     assert_true(is_unanswered_with("half.test.", 1));
-#else
-    assert_true(is_unanswered("half.test.")); /* musl gives no address if either family fails */
-#endif
     assert_false(is_unanswered_with("six.test.", 1));
+}
+
+static void test_a_reply_without_records_may_be_no_answer(void **state)
+{
+    (void)state;
+#ifdef BRUIT_STATIC /* glibc's getaddrinfo says "does not exist" for such an rcode */
+    assert_true(is_unanswered("odd.test."));
+#endif
+    assert_true(is_unanswered("srv://odd.test."));
+    assert_true(is_unanswered("lame.test."));
+    assert_true(is_unanswered("srv://lame.test."));
 }
 
 int main(void)
@@ -162,6 +173,7 @@ int main(void)
         cmocka_unit_test(test_a_failing_search_domain_is_no_answer),
         cmocka_unit_test(test_a_failing_search_domain_is_no_answer_for_srv),
         cmocka_unit_test(test_a_failing_family_is_no_answer),
+        cmocka_unit_test(test_a_reply_without_records_may_be_no_answer),
     };
     has_name_server = start_name_server();
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -371,71 +371,6 @@ static void test_resolves_at_once(void **state)
     assert_int_equal(addr.port, 81); /* untouched by failures */
 }
 
-/* ------------------------------------------------------------------ DNS by TCP */
-
-#define SEED_ADDRESSES 200
-
-/* Knows only "seeds.svc.local", and its IPv4 addresses. */
-static void answer_question(int fd)
-{
-    static const uint8_t name[] = "\5seeds\3svc\5local";
-    uint8_t m[2 + 300 + 16 * SEED_ADDRESSES];
-    size_t size = (size_t)recv(fd, m, 300, 0);
-    bool exists = memcmp(m + 14, name, sizeof name) == 0;
-    m[4] |= 0x80;
-    m[5] = exists ? 0 : 3;
-    m[9] = exists && m[size - 3] == 1 ? SEED_ADDRESSES : 0;
-    for (uint8_t i = 0; i < m[9]; i++, size += 16)
-        memcpy(m + size, (uint8_t[]){0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 10, 0, 0, i}, 16);
-    m[0] = (uint8_t)((size - 2) >> 8);
-    m[1] = (uint8_t)(size - 2);
-    (void)send(fd, m, size, 0);
-    (void)close(fd);
-}
-
-static void serve_names(void *context)
-{
-    for (int fd; (fd = accept(*(int *)context, NULL, NULL)) >= 0;)
-        answer_question(fd);
-}
-
-/* The first name server is down, and the name is in the second search domain. */
-static void test_gets_a_long_answer_by_tcp(void **state)
-{
-    static const char config[] = "# a pod's\nnameserver 127.0.0.2\nnameserver 127.0.0.1\n"
-                                 "search pod.local svc.local\noptions ndots:5\n";
-    char path[] = "/tmp/bruit-resolv-XXXXXX";
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t address_size = sizeof address;
-    uv_thread_t server;
-    (void)state;
-#ifndef __linux__
-    skip();
-#endif
-    int file = mkstemp(path), listener = socket(AF_INET, SOCK_STREAM, 0);
-    assert_int_equal(write(file, config, sizeof config - 1), sizeof config - 1);
-    assert_int_equal(bind(listener, (struct sockaddr *)&address, address_size), 0);
-    assert_int_equal(getsockname(listener, (struct sockaddr *)&address, &address_size), 0);
-    assert_int_equal(listen(listener, 1), 0);
-    assert_int_equal(uv_thread_create(&server, serve_names, &listener), 0);
-    const struct br_uv_resolver resolver = {path, ntohs(address.sin_port)};
-    struct br_uv_lookups *list = br_uv_lookups_new((const char *[]){"seeds"}, 1, 7946);
-    struct br_uv_lookup *lookup = &list->items[0];
-
-    assert_false(br_uv_dns_add_addresses(lookup, &resolver, "other", 0));
-    assert_false(br_uv_dns_add_addresses(lookup, &resolver, "seeds.", 0));
-    assert_true(br_uv_dns_add_addresses(lookup, &resolver, "seeds", 0));
-    assert_int_equal(lookup->count, SEED_ADDRESSES);
-    assert_memory_equal(lookup->addrs[SEED_ADDRESSES - 1].ip, ((uint8_t[]){10, 0, 0, SEED_ADDRESSES - 1}), 4);
-    assert_int_equal(lookup->addrs[0].port, 7946);
-    assert_true(br_uv_dns_add_addresses(lookup, &resolver, "seeds.svc.local", 0));
-
-    br_uv_lookups_free(list);
-    (void)shutdown(listener, SHUT_RDWR);
-    assert_int_equal(uv_thread_join(&server), 0);
-    assert_int_equal(close(listener) | close(file) | unlink(path), 0);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -453,7 +388,6 @@ int main(void)
         cmocka_unit_test(test_a_forked_child_exits_after_a_join_by_name),
         cmocka_unit_test(test_refuses_lists_that_are_none),
         cmocka_unit_test(test_resolves_at_once),
-        cmocka_unit_test(test_gets_a_long_answer_by_tcp),
     };
     return cmocka_run_group_tests_name("resolve", tests, NULL, NULL);
 }

@@ -5,10 +5,10 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "codec/addr.h"
-#include "driver/uv/sock.h"
+#include "driver/uv/resolver.h"
 
-#include <netdb.h>
 #include <string.h>
+#include <sys/socket.h>
 
 /* ------------------------------------------------------------------ the text */
 
@@ -94,24 +94,12 @@ const char *br_uv_target_parse(struct br_uv_target *out, const char *text)
 
 /* ------------------------------------------------------------------ for a lookup */
 
-static const struct addrinfo resolver_hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
-
 static bool is_literal(struct bruit_addr *out, const struct br_uv_target *target, char host[BR_JOIN_NAME_SIZE_MAX + 1])
 {
     BR_ASSERT(target->host.size <= BR_JOIN_NAME_SIZE_MAX);
     memcpy(host, target->host.data, target->host.size);
     host[target->host.size] = '\0';
     return br_addr_parse_ip(out, host) == 0;
-}
-
-/* False for what is no IP address. */
-static bool read_found(struct bruit_addr *out, const struct addrinfo *found)
-{
-    union br_sockaddr address = {0};
-    if (found->ai_addrlen > sizeof address)
-        return false;
-    memcpy(&address, found->ai_addr, found->ai_addrlen);
-    return br_sockaddr_read(out, &address);
 }
 
 bool br_uv_host_needs_resolver(const char *text)
@@ -132,91 +120,53 @@ size_t br_uv_literal_seeds(const char *const *names, size_t count, struct bruit_
     return found;
 }
 
-/* Has the resolver reported that the name has no address? */
-static bool is_absent(int status)
-{
-#ifdef EAI_NODATA
-    if (status == EAI_NODATA)
-        return true;
-#endif
-    return status == EAI_NONAME;
-}
-
-/* One family at a time: asked for both, glibc reports an empty answer for one and drops the failure of the other. */
-static bool lacks_addresses(const char *absolute)
-{
-    static const int families[] = {AF_INET, AF_INET6};
-    for (size_t i = 0; i < 2; i++) {
-        const struct addrinfo hints = {.ai_family = families[i], .ai_socktype = SOCK_STREAM};
-        struct addrinfo *found;
-        int status = getaddrinfo(absolute, NULL, &hints, &found);
-        if (status == 0)
-            freeaddrinfo(found);
-        if (!is_absent(status))
-            return false;
-    }
-    return true;
-}
-
-/* In the words that Go has for it. */
-static const char *describe_status(int status)
-{
-    return is_absent(status) ? "no such host" : status == EAI_AGAIN ? "temporary failure" : gai_strerror(status);
-}
-
-/* 512 bytes hold more addresses than this, even behind a long name. A name server may also leave a cut answer empty. */
-#define UNCUT_ADDRESSES_MAX 8
-
-static bool may_be_cut(int status, const struct addrinfo *found)
-{
-    size_t count = 0;
-    for (; status == 0 && found != NULL; found = found->ai_next)
-        count++;
-    return status == 0 ? count > UNCUT_ADDRESSES_MAX : status != EAI_AGAIN;
-}
-
 /*
- * With the addresses of one family, glibc drops the failure of the other. Many name servers fail for IPv6 alone, so
- * only a name that seems to lack IPv4 addresses is asked again.
+ * Reports anything but an absence as BR_NAME_FOUND, which ends the search. It asks for one family at a time: asked for
+ * both, a resolver reports the empty answer for one and drops the failure of the other.
  */
-static bool may_hide_ipv4(const char *host, const struct addrinfo *found)
+static enum br_name_status find_doubt(void *context, const char *absolute)
 {
-    const struct addrinfo hints = {.ai_family = AF_INET, .ai_socktype = SOCK_STREAM};
-    struct addrinfo *more;
-    for (; found != NULL; found = found->ai_next)
-        if (found->ai_family == AF_INET)
-            return false;
-    int status = getaddrinfo(host, NULL, &hints, &more);
-    if (status == 0)
-        freeaddrinfo(more);
-    return status == 0 || status == EAI_AGAIN || status == EAI_FAIL;
+    (void)context;
+    bool is_absent = br_uv_name_look_up(absolute, AF_INET, NULL, NULL) == BR_NAME_ABSENT &&
+                     br_uv_name_look_up(absolute, AF_INET6, NULL, NULL) == BR_NAME_ABSENT;
+    return is_absent ? BR_NAME_ABSENT : BR_NAME_FOUND;
 }
 
+struct host_lookup {
+    struct br_uv_lookup *lookup;
+    uint16_t port;
+    bool has_ipv4;
+};
+
+static void add_found(void *context, struct bruit_addr addr)
+{
+    struct host_lookup *host = context;
+    host->has_ipv4 |= addr.size == 4;
+    br_uv_lookup_add(host->lookup, addr, host->port);
+}
+
+/* "Does not exist" lets an empty member found a cluster, so no failed query may hide behind it (J14 to J17). */
 static void add_host_addresses(struct br_uv_lookup *lookup, const struct br_uv_target *target)
 {
     char host[BR_JOIN_NAME_SIZE_MAX + 1];
     struct bruit_addr addr;
-    struct addrinfo *found = NULL;
+    struct host_lookup found = {.lookup = lookup, .port = target->port};
     if (is_literal(&addr, target, host)) {
         br_uv_lookup_add(lookup, addr, target->port);
         return;
     }
-    int status = getaddrinfo(host, NULL, &resolver_hints, &found);
-    const struct br_uv_resolver *own = br_uv_own_resolver();
-    bool is_done = own != NULL && may_be_cut(status, found) && br_uv_dns_add_addresses(lookup, own, host, target->port);
-    if (!is_done && is_absent(status) && !br_uv_dns_confirm_absence(host, lacks_addresses))
-        status = EAI_AGAIN;
-    if (status != 0) {
-        lookup->is_unanswered |= !is_done && !is_absent(status);
-        if (!is_done)
-            br_uv_lookup_fail(lookup, BRUIT_ENOENT, "lookup ", target->host, describe_status(status));
+    enum br_name_status status = br_uv_name_look_up(host, AF_UNSPEC, add_found, &found);
+    if (status == BR_NAME_ABSENT && br_uv_name_search(host, find_doubt, NULL) != BR_NAME_ABSENT)
+        status = BR_NAME_FAILED;
+    if (status != BR_NAME_FOUND) {
+        lookup->is_unanswered |= status != BR_NAME_ABSENT;
+        br_uv_lookup_fail(lookup, BRUIT_ENOENT, "lookup ", target->host, br_name_failure_text(status));
         return;
     }
-    for (const struct addrinfo *at = found; at != NULL && !is_done; at = at->ai_next)
-        if (read_found(&addr, at))
-            br_uv_lookup_add(lookup, addr, target->port);
-    lookup->is_unanswered |= !is_done && may_hide_ipv4(host, found);
-    freeaddrinfo(found);
+    /* The addresses of one family hide the failure of the other. Many name servers fail for IPv6 alone, so only a name
+     * that seems to lack IPv4 addresses is asked again. An address with a zone is no name. */
+    if (!found.has_ipv4 && strchr(host, ':') == NULL)
+        lookup->is_unanswered |= br_uv_name_look_up(host, AF_INET, NULL, NULL) != BR_NAME_ABSENT;
 }
 
 void br_uv_host_resolve(struct br_uv_lookup *lookup, const struct br_uv_target *target)
@@ -250,28 +200,22 @@ static void say(char *why, size_t why_size, const char *name, const char *reason
     (void)br_text_end(&t); /* Cut is fine. */
 }
 
-static bool pick(struct bruit_addr *out, const struct addrinfo *found, int family)
+/* Keeps the first IPv4 address, or else the first. */
+static void keep_best(void *context, struct bruit_addr addr)
 {
-    for (; found != NULL; found = found->ai_next) {
-        if (found->ai_family == family && read_found(out, found))
-            return true;
-    }
-    return false;
+    struct bruit_addr *best = context;
+    if (best->size == 0 || (best->size != 4 && addr.size == 4))
+        *best = addr;
 }
 
 static int ask_resolver(struct bruit_addr *out, const char *name, const char *host, char *why, size_t why_size)
 {
-    struct addrinfo *found;
-    int status = getaddrinfo(host, NULL, &resolver_hints, &found);
-    if (status != 0) {
-        say(why, why_size, name, gai_strerror(status));
-        return BRUIT_ENOENT;
-    }
-    bool ok = pick(out, found, AF_INET) || pick(out, found, AF_INET6);
-    freeaddrinfo(found);
-    if (!ok)
-        say(why, why_size, name, "it has no address");
-    return ok ? 0 : BRUIT_ENOENT;
+    *out = (struct bruit_addr){0};
+    enum br_name_status status = br_uv_name_look_up(host, AF_UNSPEC, keep_best, out);
+    if (out->size != 0)
+        return 0;
+    say(why, why_size, name, br_name_failure_text(status));
+    return BRUIT_ENOENT;
 }
 
 int bruit_uv_resolve(const char *name, uint16_t default_port, struct bruit_addr *out, char *why, size_t why_size)

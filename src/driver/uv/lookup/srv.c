@@ -1,20 +1,17 @@
-/* Reads answers of name servers: addresses, and SRV records (RFC 2782) without their priorities; see lookup.h. */
+/* SRV records (RFC 2782), without their priorities; see lookup.h. */
 #include "driver/uv/lookup.h"
 
 #include "base/bytes.h"
 #include "codec/addr.h"
+#include "driver/uv/resolver.h"
 
 #include <arpa/nameser.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <resolv.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
-#define CLASS_INTERNET 1
-#define TYPE_A 1
-#define TYPE_AAAA 28
 #define TYPE_SRV 33
 
 /* Reads a name that may point into the rest of `message`. The root is "". */
@@ -71,10 +68,8 @@ static void read_srv(struct br_uv_lookup *lookup, struct bruit_bytes message, st
     br_uv_host_resolve(lookup, &(struct br_uv_target){.host = br_bytes_string(host), .port = port});
 }
 
-/* Takes the records of the type `wanted`. `port` is for addresses. */
-static void read_dns_answer(struct br_uv_lookup *lookup, struct bruit_bytes message, uint16_t wanted, uint16_t port)
+static void read_dns_answer(struct br_uv_lookup *lookup, struct bruit_bytes message)
 {
-    struct bruit_addr addr;
     char owner[BR_JOIN_NAME_SIZE_MAX];
     struct br_reader r;
     br_reader_init(&r, message);
@@ -91,62 +86,31 @@ static void read_dns_answer(struct br_uv_lookup *lookup, struct bruit_bytes mess
         uint16_t type = br_read_u16(&r);
         (void)br_read_bytes(&r, 6); /* class and TTL */
         struct bruit_bytes data = br_read_bytes(&r, br_read_u16(&r));
-        if (r.failed || type != wanted)
-            continue;
-        if (type == TYPE_SRV)
+        if (!r.failed && type == TYPE_SRV)
             read_srv(lookup, message, data);
-        else if (br_addr_make(&addr, data, 0) == 0)
-            br_uv_lookup_add(lookup, br_addr_unmapped(&addr), port);
     }
     if (r.failed)
         br_uv_lookup_fail(lookup, BRUIT_ENOENT, "", br_bytes(NULL, 0), "the name server's answer is malformed");
 }
 
-bool br_uv_dns_add_addresses(struct br_uv_lookup *lookup, const struct br_uv_resolver *resolver, const char *host,
-                             uint16_t port)
+static enum br_name_status ask_for_srv(void *answer, const char *absolute)
 {
-    static const uint16_t types[] = {TYPE_A, TYPE_AAAA};
-    size_t count = lookup->count;
-    uint8_t *message = malloc(BR_DNS_ANSWER_SIZE_MAX);
-    for (size_t i = 0; i < 2 && message != NULL; i++) {
-        size_t size = br_uv_dns_ask(resolver, host, types[i], message);
-        if (size > 0)
-            read_dns_answer(lookup, br_bytes(message, size), types[i], port);
-    }
-    free(message);
-    return lookup->count > count;
-}
-
-static bool has_reported_absence(void)
-{
-    return h_errno == HOST_NOT_FOUND || h_errno == NO_DATA;
-}
-
-static bool lacks_srv_records(const char *absolute)
-{
-    uint8_t message[NS_PACKETSZ];
-    return res_query(absolute, CLASS_INTERNET, TYPE_SRV, message, sizeof message) < 0 && has_reported_absence();
+    return br_uv_name_ask_srv(absolute, answer);
 }
 
 void br_uv_srv_resolve(struct br_uv_lookup *lookup, const char *name)
 {
-    uint8_t *message = malloc(BR_DNS_ANSWER_SIZE_MAX);
-    if (message == NULL) {
+    struct br_srv_answer *answer = malloc(sizeof *answer);
+    if (answer == NULL) {
         br_uv_lookup_fail(lookup, BRUIT_ENOMEM, "", br_bytes(NULL, 0), "out of memory");
         return;
     }
-    const struct br_uv_resolver *own = br_uv_own_resolver();
-    int size = own == NULL ? 0 : (int)br_uv_dns_ask(own, name, TYPE_SRV, message);
-    if (size == 0)
-        size = res_search(name, CLASS_INTERNET, TYPE_SRV, message, BR_DNS_ANSWER_SIZE_MAX);
-    if (size > BR_DNS_ANSWER_SIZE_MAX)
-        size = BR_DNS_ANSWER_SIZE_MAX;
-    bool is_absent = size < 0 && has_reported_absence() && br_uv_dns_confirm_absence(name, lacks_srv_records);
-    lookup->is_unanswered |= size < 0 && !is_absent;
-    if (size >= 0)
-        read_dns_answer(lookup, br_bytes(message, (size_t)size), TYPE_SRV, 0);
+    enum br_name_status status = br_uv_name_search(name, ask_for_srv, answer);
+    lookup->is_unanswered |= status != BR_NAME_FOUND && status != BR_NAME_ABSENT;
+    if (status == BR_NAME_FOUND)
+        read_dns_answer(lookup, br_bytes(answer->message, answer->size));
     else
         br_uv_lookup_fail(lookup, BRUIT_ENOENT, "lookup ", br_bytes_string(name),
-                          is_absent ? "no SRV record" : "temporary failure");
-    free(message);
+                          status == BR_NAME_ABSENT ? "no SRV record" : br_name_failure_text(status));
+    free(answer);
 }
