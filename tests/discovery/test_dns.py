@@ -49,6 +49,19 @@ def test_dns_1_21_wildcard_address_and_public_clients(lab, network):
     becomes(lambda: len(node.log_since(0, "Ignoring the recursor 127.0.0.7")), 1)
 
 
+@discovery({"dc1": {"datacenter": "dc1"}, "dc": {"datacenter": "dc"}})
+def test_dns_6_the_datacenter_may_have_its_label(lab, datacenter):
+    node = Node(lab, dns=True, flags=["-datacenter=" + datacenter])
+    node.register("web", Port=80)
+    for name in ("web.service.%s.dc", "web.service.%s.DC", "web.service.%s", "alpha.node.%s.dc"):
+        same((name, resolve(node, name % datacenter + ".consul").data), (name, [node.address]))
+    same(len(resolve(node, f"_web._tcp.{datacenter}.dc.consul", "SRV").answers), 1)
+    for above in ("dc", f"{datacenter}.dc", f"service.{datacenter}.dc"):    # RFC 8020
+        same((above, resolve(node, above + ".consul").rcode), (above, "NOERROR"))
+    for name in ("web.service.other.dc", f"web.service.x{datacenter}.dc", f"web.service.{datacenter}.peer"):
+        same((name, resolve(node, name + ".consul").rcode), (name, "NXDOMAIN"))
+
+
 @discovery({"dots": {"name": "db1.rack.Service"}, "unfit": {"name": "my node " + "x" * 70}})
 def test_dns_8_9_each_srv_target_resolves(lab, name):
     node = Node(lab, name, ["-domain=corp.internal.", "-alt-domain=internal", "-datacenter=east"], dns=True)

@@ -5,6 +5,7 @@
 #include "codec/addr.h"
 
 #include <stdlib.h>
+#include <strings.h>
 
 #define POINTER 0xc000u
 
@@ -90,7 +91,7 @@ void br_dns_add_soa(struct br_dns_reply *reply)
 void br_dns_add_metadata(struct br_dns_reply *reply, size_t owner, const struct bruit_service_pair *pair)
 {
     struct br_blob text = BR_BLOB_EMPTY, data = BR_BLOB_EMPTY;
-    if (strncmp(pair->key, "rfc1035-", 8) != 0) {
+    if (strncasecmp(pair->key, "rfc1035-", 8) != 0) {
         for (const char *at = pair->key; *at != 0; at++)
             br_blob_printf(&text, "%s%c", strchr("`= ", *at) != NULL ? "`" : "", *at);
         br_blob_text(&text, "=");

@@ -6,6 +6,7 @@
 #include "text/why.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <strings.h>
 
 /* Leaves room for the longest name that we make: 32 digits, "addr" and a datacenter. */
@@ -165,6 +166,19 @@ static bool strip_label(char *text, const char *word)
     return true;
 }
 
+/* Removes our datacenter from the end, written as DC or DC.dc. A text that is only that becomes "dc", a branch. */
+static void strip_datacenter(char *text, const char *datacenter)
+{
+    char labelled[BR_DNS_LABEL_MAX + sizeof ".dc"];
+    size_t size = strlen(text), ending = (size_t)snprintf(labelled, sizeof labelled, "%s.dc", datacenter);
+    if (strcasecmp(text, labelled) == 0)
+        memcpy(text, "dc", sizeof "dc");
+    else if (size > ending && text[size - ending - 1] == '.' && strcasecmp(text + size - ending, labelled) == 0)
+        text[size - ending - 1] = 0;
+    else
+        (void)strip_label(text, datacenter);
+}
+
 /* _NAME._TAG (RFC 2782), where the tag "tcp" stands for any. */
 static bool parse_underscored(struct br_dns_subject *subject)
 {
@@ -202,7 +216,7 @@ static void parse_hex_address(struct bruit_addr *out, const char *digits)
 
 static enum br_dns_subject_kind parse_prefix(struct br_dns_subject *subject, const struct br_dns_zone *zone)
 {
-    const char *const branches[] = {"service", "query", "node", "addr", zone->datacenter};
+    const char *const branches[] = {"service", "query", "node", "addr", "dc", zone->datacenter};
     subject->name = subject->text;
     for (size_t i = 0; i < sizeof branches / sizeof branches[0]; i++)
         if (strcasecmp(subject->text, branches[i]) == 0)
@@ -276,7 +290,7 @@ void br_dns_zone_classify(const struct br_dns_zone *zone, const struct br_dns_na
     } else if (out->domain_offset == 0) {
         out->kind = BR_DNS_APEX;
     } else if (write_prefix(out, name)) {
-        (void)strip_label(out->text, zone->datacenter);
+        strip_datacenter(out->text, zone->datacenter);
         out->kind = parse_prefix(out, zone);
     }
 }
