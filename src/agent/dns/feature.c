@@ -7,6 +7,7 @@
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -18,6 +19,7 @@ struct dns {
     struct br_dns_server *servers[BR_LISTEN_ADDRS_MAX];
     size_t server_count; /* 0 without -dns-addr */
     struct br_dns_zone *zone;
+    struct br_dns_recursors recursors;
     struct br_listen_addrs binds;
     struct br_dns_stats stats;
 };
@@ -65,6 +67,7 @@ static int load_zone(struct br_agent *agent, const struct br_options *options, c
         memcpy(zone.datacenter, dns->zone->datacenter, sizeof zone.datacenter);
     br_dns_zone_fini(dns->zone);
     *dns->zone = zone;
+    br_dns_recursors_set(&dns->recursors, zone.recursors, zone.recursor_count);
     return 0;
 }
 
@@ -84,6 +87,7 @@ static int listen_for_dns(struct br_agent *agent, struct dns *dns, struct bruit_
         .loop = &agent->loop,
         .bind = bind,
         .zone = dns->zone,
+        .recursors = &dns->recursors,
         .stats = &dns->stats,
         .sources = &agent->access.sources,
         .catalog = read_catalog,
@@ -131,6 +135,7 @@ static void stop_dns(struct br_agent *agent)
     struct dns *dns = br_feature_state(agent, &br_feature_dns);
     for (size_t i = 0; i < dns->server_count; i++)
         br_dns_server_close(dns->servers[i]);
+    br_dns_recursors_set(&dns->recursors, NULL, 0);
     if (dns->zone != NULL)
         br_dns_zone_fini(dns->zone);
     free(dns->zone);
@@ -168,11 +173,33 @@ static const char *find_foreign_host(const struct br_dns_zone *zone, const struc
     return NULL;
 }
 
+/* A recursor may only be slow while its queries have not timed out. */
+static void write_silent_recursors(struct br_agent *agent, const struct dns *dns, struct br_blob *out)
+{
+    const struct br_dns_recursor *silent[BR_DNS_RECURSORS_MAX];
+    uint64_t now_ms = uv_now(&agent->loop);
+    size_t count = 0;
+    for (size_t i = 0; i < dns->recursors.count; i++) {
+        silent[count] = &dns->recursors.items[i];
+        count += br_dns_recursor_is_silent(silent[count], now_ms) &&
+                 now_ms - silent[count]->unanswered_since_ms >= dns->zone->recursor_timeout_ms;
+    }
+    if (count > 0)
+        br_pack_map(out, "silent_recursors", count);
+    for (size_t i = 0; i < count; i++) {
+        char text[80];
+        (void)snprintf(text, sizeof text, "its last %" PRIu64 " queries, the first %" PRIu64 " s ago",
+                       silent[i]->unanswered_count, (now_ms - silent[i]->unanswered_since_ms) / 1000);
+        br_pack_string(out, BR_ADDR_TEXT(silent[i]->addr), text);
+    }
+}
+
 void br_dns_write_stats(struct br_agent *agent, struct br_blob *out)
 {
     const struct dns *dns = br_feature_state(agent, &br_feature_dns);
     const char *names[UNRESOLVED_SHOWN_MAX], *hosts[UNRESOLVED_SHOWN_MAX];
     size_t count = 0;
+    write_silent_recursors(agent, dns, out);
     if (dns->server_count == 0 || dns->zone->recursor_count > 0 || !br_agent_prepare_catalog(agent))
         return;
     const struct br_catalog *catalog = br_agent_catalog(agent);

@@ -14,7 +14,6 @@
 
 #include "agent/dns/server.h"
 
-#include "agent/dns/exchange.h"
 #include "agent/dns/stream.h"
 #include "agent/files/shares.h"
 #include "base/check.h"
@@ -38,6 +37,12 @@
 
 /* Queries that wait for a recursor. This limit also ends a loop of servers that forward to each other. */
 #define RECURSIONS_MAX 256
+
+/* At that limit, the oldest query gives way if it has waited this long. Sooner, none would end under a flood. */
+#define GIVES_WAY_AFTER_MS 250
+
+/* Nobody gives way to a question that waits this often already. Or a loop of servers would keep it alive for ever. */
+#define EQUAL_QUESTIONS_MAX 16
 
 /* How long a query waits for a synced catalogue. Many resolvers ask again after a second. */
 #define SYNC_PATIENCE_MS 750
@@ -95,7 +100,9 @@ struct recursion {
     struct br_dns_server *server;
     struct client client;
     struct br_rng rng;
-    size_t tried_count;
+    struct br_dns_attempts attempts;
+    struct br_dns_question question; /* of `forwarded` */
+    uint64_t started_ms;
     uint64_t postponed_until_ms; /* 0: it waits for the recursors */
     struct br_dns_exchange *exchange;
     struct bruit_bytes query, forwarded; /* in `bytes` */
@@ -142,55 +149,84 @@ static void free_recursion(struct recursion *recursion)
 /* Returns false if no recursor is left. */
 static bool try_next_recursor(struct recursion *recursion)
 {
-    const struct br_dns_zone *zone = recursion->server->options.zone;
+    const struct br_dns_server_options *server = &recursion->server->options;
+    const struct br_dns_exchange_options options = {
+        .is_tcp = recursion->client.transport == BR_DNS_TCP,
+        .timeout_ms = server->zone->recursor_timeout_ms,
+        .query = recursion->forwarded,
+        .done = on_recursor_response,
+        .context = recursion,
+    };
     BR_ASSERT(recursion->exchange == NULL);
-    while (recursion->exchange == NULL && recursion->tried_count < zone->recursor_count) {
-        struct br_dns_exchange_options options = {
-            .recursor = &zone->recursors[recursion->tried_count++],
-            .is_tcp = recursion->client.transport == BR_DNS_TCP,
-            .timeout_ms = zone->recursor_timeout_ms,
-            .query = recursion->forwarded,
-            .done = on_recursor_response,
-            .context = recursion,
-        };
-        recursion->exchange = br_dns_exchange_start(recursion->server->options.loop, &options);
-    }
+    recursion->exchange = br_dns_recursors_ask(server->recursors, server->loop, &recursion->attempts, &options);
     return recursion->exchange != NULL;
 }
 
-static void on_recursor_response(void *context, struct bruit_bytes response)
+/* `response` is empty if no recursor has given one. */
+static void finish_recursion(struct recursion *recursion, struct bruit_bytes response)
 {
-    struct recursion *recursion = context;
     struct br_dns_server *server = recursion->server;
-    unsigned rcode = response.size > 0 ? br_load_u16(response.data + 2) & BR_DNS_RCODE : BR_DNS_SERVFAIL;
-    recursion->exchange = NULL;
-    if (rcode == BR_DNS_SERVFAIL || rcode == BR_DNS_REFUSED) {
-        if (try_next_recursor(recursion))
-            return;
-        response.size = 0;
-    }
     struct br_dns_result result =
         answer_client(server, &recursion->client, recursion->query, &recursion->rng, &response);
     send_reply(server, &recursion->client, result.message);
     free_recursion(recursion);
 }
 
+static void on_recursor_response(void *context, struct bruit_bytes response)
+{
+    struct recursion *recursion = context;
+    unsigned rcode = response.size > 0 ? br_load_u16(response.data + 2) & BR_DNS_RCODE : BR_DNS_SERVFAIL;
+    recursion->exchange = NULL;
+    if (response.size > 0)
+        br_dns_recursors_note_response(recursion->server->options.recursors, &recursion->attempts);
+    if (rcode != BR_DNS_NOERROR && rcode != BR_DNS_NXDOMAIN && try_next_recursor(recursion))
+        return;
+    if (rcode == BR_DNS_SERVFAIL || rcode == BR_DNS_REFUSED)
+        response.size = 0;
+    finish_recursion(recursion, response);
+}
+
+/* Fails the oldest query for the sake of a new one, so that the queries for one silent zone keep no others out. */
+static void make_place(struct br_dns_server *server, const struct br_dns_question *question)
+{
+    struct recursion *oldest = NULL;
+    unsigned equal_count = 0;
+    BR_LIST_EACH_SAFE(link, &server->recursions) {
+        struct recursion *waiting = BR_LIST_OF(link, struct recursion, link);
+        if (waiting->postponed_until_ms != 0)
+            continue;
+        oldest = oldest != NULL ? oldest : waiting;
+        if (uv_now(server->options.loop) - oldest->started_ms < GIVES_WAY_AFTER_MS)
+            return;
+        equal_count +=
+            waiting->question.type == question->type && br_dns_name_equal(&waiting->question.name, &question->name);
+    }
+    if (oldest != NULL && equal_count < EQUAL_QUESTIONS_MAX)
+        finish_recursion(oldest, (struct bruit_bytes){0});
+}
+
 /* Copies `pending` with its two messages. Returns false if no recursor can be asked. */
 static bool start_recursion(struct br_dns_server *server, const struct recursion *pending)
 {
     size_t size = sizeof *pending + pending->query.size + pending->forwarded.size;
-    bool has_place = server->recursion_count < br_files_share(BR_FILES_DNS, RECURSIONS_MAX);
-    struct recursion *recursion = has_place ? malloc(size) : NULL;
+    size_t count_max = br_files_share(BR_FILES_DNS, RECURSIONS_MAX);
+    struct br_dns_reader reader;
+    struct recursion *recursion = malloc(size);
     if (recursion == NULL)
         return false;
     *recursion = *pending;
     recursion->server = server;
+    recursion->started_ms = uv_now(server->options.loop);
     recursion->query.data = memcpy(recursion->bytes, pending->query.data, pending->query.size);
     recursion->forwarded.data =
         memcpy(recursion->bytes + pending->query.size, pending->forwarded.data, pending->forwarded.size);
+    bool has_question =
+        br_dns_open(&reader, recursion->forwarded) == 0 && br_dns_next_question(&reader, &recursion->question);
+    if (has_question && server->recursion_count >= count_max)
+        make_place(server, &recursion->question); /* overwrites server->out, where pending->forwarded is */
     br_list_push_back(&server->recursions, &recursion->link);
-    server->recursion_count++;
-    if (recursion->postponed_until_ms == 0 && !try_next_recursor(recursion)) {
+    if (server->recursion_count++ >= count_max ||
+        (recursion->postponed_until_ms == 0 && !try_next_recursor(recursion))) {
         free_recursion(recursion);
         return false;
     }
@@ -246,11 +282,18 @@ static bool serve_query(struct br_dns_server *server, struct client *client, str
 
 void br_dns_server_resume(struct br_dns_server *server)
 {
+    struct br_list due; /* apart, because serving one of them may end any query of server->recursions */
+    br_list_init(&due);
     BR_LIST_EACH_SAFE(link, &server->recursions) {
         struct recursion *waiting = BR_LIST_OF(link, struct recursion, link);
         if (waiting->postponed_until_ms == 0 ||
             (uv_now(server->options.loop) < waiting->postponed_until_ms && is_unsynced(server)))
             continue;
+        br_list_remove(link);
+        br_list_push_back(&due, link);
+    }
+    BR_LIST_EACH_SAFE(link, &due) {
+        struct recursion *waiting = BR_LIST_OF(link, struct recursion, link);
         (void)serve_query(server, &waiting->client, waiting->query, false); /* it had a reply before */
         free_recursion(waiting);
     }

@@ -4,6 +4,7 @@
 
 #include "agent/access/sources.h"
 #include "agent/dns/answer.h"
+#include "agent/dns/recursors.h"
 
 #include <uv.h>
 
@@ -18,9 +19,10 @@ struct br_dns_stats {
 struct br_dns_server_options {
     uv_loop_t *loop;
     struct bruit_addr bind;
-    const struct br_dns_zone *zone;    /* borrowed; it may change between turns of the loop */
-    struct br_dns_stats *stats;        /* borrowed */
-    struct br_client_sources *sources; /* borrowed */
+    const struct br_dns_zone *zone;     /* borrowed; it may change between turns of the loop */
+    struct br_dns_recursors *recursors; /* borrowed; those of the zone */
+    struct br_dns_stats *stats;         /* borrowed */
+    struct br_client_sources *sources;  /* borrowed */
     const struct br_catalog *(*catalog)(void *context);
     bool (*is_ready)(void *context); /* while it is false, queries stay in the kernel, and each turn asks again */
     void *context;

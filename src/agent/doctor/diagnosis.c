@@ -178,6 +178,7 @@ void br_diagnose_setup(struct br_diagnosis *diagnosis, struct br_reply stats)
     add_map_of_texts(diagnosis, BR_FAULT_PUBLIC_SOURCE, stats, "refused_sources");
     add_map_of_texts(diagnosis, BR_FAULT_LOOPBACK_ONLY, stats, "loopback_only");
     add_map_of_texts(diagnosis, BR_FAULT_NO_RECURSOR, stats, "no_recursor");
+    add_map_of_texts(diagnosis, BR_FAULT_SILENT_RECURSOR, stats, "silent_recursors");
     add_map_of_texts(diagnosis, BR_FAULT_NO_EFFECT, stats, "no_effect");
 }
 

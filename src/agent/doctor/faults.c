@@ -132,6 +132,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"no-recursor", "the service has a host name as its address, and this agent has no recursor",
          "DNS answers with a CNAME alone. Most programs cannot resolve the service then, also behind dnsmasq.",
          "Set recursors to a name server that knows the host, and reload. Or register the service with an IP address."},
+    [BR_FAULT_SILENT_RECURSOR] =
+        {"silent-recursor", "the recursor has not answered",
+         "DNS asks the other recursors first. Names outside the cluster fail if no other recursor knows them.",
+         "Ask it with dig from this host. Mend it or the firewall, or take it out of recursors and reload."},
     [BR_FAULT_ALONE] =
         {"alone", "this agent is alone",
          "It has tried to join a cluster and reached no other member. Events and writes stay on this agent.",
