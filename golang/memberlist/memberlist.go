@@ -139,8 +139,19 @@ func (m *Memberlist) setMeta(meta []byte, spread chan struct{}) engine.Code {
 	return code
 }
 
+// adoptMetaAfterJoin reads LocalNode().Meta when memberlist would: there, the gossip rounds after a join bring a member
+// its own announcement, which it compares with that field. Our gossip is over before Join returns.
+func (m *Memberlist) adoptMetaAfterJoin() {
+	for round := range time.Duration(echoRounds) {
+		time.AfterFunc((round+1)*m.config.GossipInterval, func() { m.turn(m.adoptMeta) })
+	}
+}
+
+// How often memberlist repeats a rumour in a small cluster, by default.
+const echoRounds = 4
+
 // adoptMeta takes what the application has written into LocalNode().Meta. It writes without a lock, so we read only
-// where memberlist does: a timer would race with programs that have no race there.
+// where memberlist does: a steady timer would race with programs that have no race there.
 func (m *Memberlist) adoptMeta() {
 	adopt := func(meta []byte) {
 		if m.setMeta(meta, make(chan struct{})) == engine.TooBig {
@@ -159,6 +170,9 @@ func (m *Memberlist) adoptMeta() {
 			adopt(former.Meta)
 		}
 	}
+	// memberlist reads under the lock that LocalNode takes. So a write after a later call of LocalNode is no race.
+	m.view.Lock()
+	defer m.view.Unlock()
 }
 
 // Leave tells the cluster that this member goes, and waits until gossip has spread that. A timeout of 0 is none.

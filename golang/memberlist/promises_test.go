@@ -45,6 +45,19 @@ func TestMetaThatIsWrittenOnTheLocalNodeReachesOthers(t *testing.T) {
 	}
 }
 
+func TestMetaThatIsWrittenJustAfterAJoinReachesOthersWithoutASync(t *testing.T) {
+	t.Parallel()
+	slow := func(c *Config, _ *app) { c.GossipInterval = time.Second } // a loaded machine gets four seconds to write
+	a, b := start(t, "a", slow), start(t, "b", slow)
+	must(t, b.join(a))
+	for _, each := range []*app{a, b} {
+		local := each.LocalNode()
+		each.turn(func() { local.Meta = []byte("late") })
+	}
+	a.awaits(t, "NotifyUpdate b late")
+	b.awaits(t, "NotifyUpdate a late")
+}
+
 func TestMetaThatIsWrittenOnAnEarlierLocalNodeReachesOthers(t *testing.T) {
 	t.Parallel()
 	a, b := start(t, "a"), start(t, "b")

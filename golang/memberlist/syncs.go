@@ -89,6 +89,9 @@ func (m *Memberlist) onSync(number int32, join, wantsState bool, theirs []engine
 		go m.turn(func() { m.end(number, engine.OK) })
 		return
 	}
+	if join {
+		m.adoptMetaAfterJoin()
+	}
 	m.syncs.Add(1)
 	go m.whileRunning(func() {
 		defer m.syncs.Add(-1)

@@ -57,7 +57,8 @@ func unmapped(addr netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 }
 
-// LocalNode returns this member. What the application writes into its Meta reaches others with the next join or sync.
+// LocalNode returns this member. What the application writes into its Meta reaches others with the next join or sync,
+// or by gossip if it is written just after a join.
 func (m *Memberlist) LocalNode() *Node {
 	m.view.RLock()
 	defer m.view.RUnlock()
