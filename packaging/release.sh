@@ -49,8 +49,7 @@ add_programs() {
 build_each() {
     for step in "$@"; do
         echo "==== packaging/build $step"
-        # shellcheck disable=SC2086 # the words of the step
-        packaging/build $step
+        packaging/build "$step"
     done
 }
 
@@ -61,9 +60,9 @@ build_release() {
     rm -rf "$done_folder" build/gathered
     mkdir -p $folder/sources
     sh tools/web
-    build_each go-memberlist images
+    build_each go-memberlist images # and with them the static programs
     add_sources_of_images
-    build_each wheel debian 'static amd64' 'static arm64'
+    build_each wheel debian
     add_programs
     add_folder packaging/chart bruit "bruit-$version.tgz" # Helm's names
     add_folder build/packages/go-memberlist "bruit-memberlist-$version" "bruit-memberlist-$version.tar.gz"

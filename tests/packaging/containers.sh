@@ -106,6 +106,23 @@ use_loaded_images() {
     done
     private_podman tag "bruit:$version" bruit
     use_image
+    use_stand_in "bruit-consul:$version"
+}
+
+# use_stand_in IMAGE: as a Compose file with `user: consul` does, and a Dockerfile that copies the program out.
+use_stand_in() {
+    image=$(private_buildah mount "$(private_buildah from --pull-never "$1")")
+    user=consul:consul
+    new_container stand-in 4
+    run_container stand-in stand-in docker-entrypoint.sh agent -server -node=own
+    await has own exec_in stand-in consul members
+    [ "$(stat -c %u:%g stand-in/data/bruit)" = 100:1000 ] || fail "the user is not the one of Consul's volumes"
+    exec_in stand-in touch /consul/config/more.hcl || fail "the user cannot add settings"
+    grep -q pkg:deb/debian/openssl "$image"/licenses/consul/*.cdx.json || fail "scanners miss the static libraries"
+    mkdir copied
+    cp "$image/bin/consul" copied
+    has own nsenter --net=/run/netns/stand-in chroot copied /consul members >/dev/null ||
+        fail "/bin/consul needs more of the image"
 }
 
 # serve_https NAME PORT: with a certificate that signs itself.
@@ -121,6 +138,10 @@ use_image() {
     for package in $(cut -d' ' -f1 "$image/licenses/packages") bruit libmicrohttpd12; do
         [ -s "$image/licenses/$package" ] || fail "the licence of $package is missing"
     done
+    grep -qx ID=debian "$image/etc/os-release" || fail "scanners do not see the release"
+    while read -r package _; do
+        grep -q ^Version: "$image/var/lib/dpkg/status.d/$package" || fail "scanners do not see $package"
+    done <"$image/licenses/packages"
     [ "$(grep -c BEGIN "$image/etc/ssl/certs/ca-certificates.crt")" -gt 100 ] || fail "the authorities are missing"
     new_container agent 2
     serve_https trusted 8443

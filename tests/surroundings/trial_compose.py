@@ -109,7 +109,7 @@ def try_consuls_files(host: Host) -> None:
         host.wait_for(f"docker compose exec -T {name} consul kv put colour green", 60)
     default = inline_code("spec/installation.md", "consul agent -dev")
     host.run(f"docker compose exec -T none xargs -0 -a /proc/1/cmdline | grep '{default}$'")
-    host.expect("stat -c %u /srv/of-consul/bruit /srv/missing/bruit | xargs", "100 65532")
+    host.expect("stat -c %u /srv/of-consul/bruit /srv/missing/bruit | xargs", "100 100")
     try_health_checks(host, image)
     host.run("docker compose down")
     say(f"{len(services)} kinds of Compose files for Consul run, also on a volume of its user")
