@@ -167,6 +167,10 @@ use_bundles_of_hosts() {
 test_wheel() {
     python3 -m venv venv
     PATH=$PWD/venv/bin pip install --quiet --only-binary=:all: "$top"/build/packages/bruit-"$version"-*manylinux*.whl
+    # RHEL 9 and Amazon Linux 2023 have glibc 2.34. A newer Debian than 12 binds a build to newer functions.
+    ! grep -q '^12' /etc/debian_version || venv/bin/pip install --quiet --no-index --no-deps --only-binary=:all: \
+        --platform "manylinux_2_34_$machine" --target old "$top"/build/packages/bruit-"$version"-*manylinux*.whl ||
+        fail "the wheel needs a newer glibc than 2.34"
     for package in libuv1 libjansson4; do
         grep -q 'Permission is hereby granted' venv/lib/*/*/bruit-*.dist-info/licenses/$package ||
             fail "no licence of $package"
