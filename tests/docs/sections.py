@@ -10,7 +10,7 @@ from functools import wraps
 from pathlib import Path
 
 from hosts import Host, Lan, run_shell
-from manual import inline_code, path_of, script_of, shell_blocks
+from manual import DOCS, inline_code, path_of, script_of, shell_blocks
 from rig.waiting import Skip, until
 
 SECONDS = 60
@@ -145,6 +145,21 @@ def link_program(network: Lan, script: str) -> None:
     host.write("/usr/bin/consul", "#!/bin/false\n")
     host.run(script)
     start_as_consul(host, "", "/usr/bin/consul agent -server -config-dir=/etc/consul.d")
+
+
+@follows("from-consul.md", "With Ansible")
+def compare_as_the_role_does(network: Lan, variables: str) -> None:
+    """The role installs unless the first line of the program has its version. It then takes the zip of a release."""
+    host = network.new_host()
+    host.run(f'mkdir {host.folder}/role; ln -s "$(command -v bruit)" {host.folder}/role/consul')
+    start_as_consul(host, "server = true", f"{host.folder}/role/consul agent -config-dir=/etc/consul.d")
+    values = {name: value.strip('"') for name, value in re.findall(r"(\w+): (.*)", variables)}
+    version = values["consul_version"].replace("{{ bruit_version }}", values["bruit_version"])
+    host.run(f"PATH={host.folder}/role:$PATH\nconsul version | grep -x 'Consul v{version}'\nconsul bruit doctor")
+    archives = (DOCS.parent / "packaging/static/archives.sh").read_text()
+    name = values["consul_pkg"].replace("{{ bruit_version }}", "$version")
+    name = name.replace("{{ ansible_architecture }}", "$machine")
+    assert f"name={name.removesuffix('-consul.zip')}\n" in archives and "$name-consul.zip" in archives
 
 
 @follows("from-consul.md", "Move side by side")
