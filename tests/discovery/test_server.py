@@ -158,7 +158,7 @@ def test_limits_of_size(lab):
     node.get("catalog/services", {"Cookie": "a=" + "x" * 7000}).expect(200)
     node.get("catalog/services?" + "&tag=a" * 63).expect(200)
     node.get("catalog/services?" + "&tag=a" * 64).expect(414, "64 parameters")
-    node.get("catalog/services", {"X-Long": "x" * 8200}).expect(431, "8192 bytes")
+    node.get("catalog/services", {"X-Long": "x" * 65536}).expect(431, "65536 bytes")
     for text in ("/" + "x" * 70000 + " HTTP/1.0", "/?" + "a&" * 3000 + " HTTP/1.0", "/ HTTP/1.0" + "\r\na: b" * 3000):
         assert exchange(node, "GET %s\r\n\r\n" % text).startswith(("HTTP/1.1 414", "HTTP/1.1 431")), text[:20]
     for text in ("GET", "GET  HTTP/1.0", "\0\1\2", "PUT /v1/kv/a HTTP/1.0\r\nContent-Length: -1",
@@ -167,18 +167,26 @@ def test_limits_of_size(lab):
     node.get("kv/a").expect(404)
 
 
+def hold_connections(node, count):
+    """Each sends a byte, because the kernel would keep a silent one from the agent."""
+    held = [node.connect() for _ in range(count)]
+    for connection in held:
+        connection.sock.send(b"G")
+    return held
+
+
 @discovery()
 def test_limit_of_connections(lab):
     resource.setrlimit(resource.RLIMIT_NOFILE, (300, 300))
     node = Node(lab)
-    held = [node.connect() for _ in range(100)]
+    held = hold_connections(node, 100)
     node.get("status/leader").expect(429, "this agent serves 100")
-    held += [node.connect() for _ in range(60)]
+    held += hold_connections(node, 60)
     node.get("status/leader").expect(429, "this agent serves 100")
     same(list(node.members()), ["alpha"])
     for connection in held:     # these clients go in the middle of a request
         with contextlib.suppress(OSError):
-            connection.sock.send(b"GET /v1", socket.MSG_MORE)
+            connection.sock.send(b"ET /v1", socket.MSG_MORE)
         connection.close()
     becomes(lambda: node.get("status/leader").status, 200)
 
@@ -189,14 +197,12 @@ def test_probes_are_answered_beyond_the_limit_of_connections(lab):
     resource.setrlimit(resource.RLIMIT_NOFILE, (2000, 2000))
     node = Node(lab)
     node.get("bruit/ready").expect(200)
-    held = [node.connect() for _ in range(666)]
+    held = hold_connections(node, 666)
     node.get("status/leader").expect(429)
     node.pause()
-    held += [node.connect() for _ in range(300)]
+    held += hold_connections(node, 300)
     probes = [node.send("GET", path) for path in ("/", "bruit/ready")]
-    held += [node.connect() for _ in range(300)]
-    for connection in held[666:]:
-        connection.sock.send(b"G")  # the kernel would keep a silent one
+    held += hold_connections(node, 300)
     node.resume()
     for probe in probes:
         same((probe.answer().status, probe.connection.sock), (200, None))
@@ -218,7 +224,7 @@ def test_probes_and_members_are_answered_when_clients_fill_all_shares(lab, files
     node.get("bruit/ready").expect(200)
     held = [socket.create_connection(node.rpc_address) for _ in range(files * 9 // 16)]
     held += [socket.create_connection(node.dns_address) for _ in range(256)]
-    held += [node.connect() for _ in range(files // 3)]
+    held += hold_connections(node, files // 3)
     node.get("bruit/ready").expect(200)
     node.get("status/leader").expect(429, "open files")
     node.pause()

@@ -83,6 +83,24 @@ static unsigned find_route(struct br_http_connection *connection, unsigned metho
     return methods;
 }
 
+/* Consul leads /v1/kv to /v1/kv/. A 404 would tell the client that there are no keys. */
+static bool lacks_final_slash(const struct br_http_connection *connection)
+{
+    const struct br_http_options *options = &connection->http->options;
+    const char *path = (const char *)connection->target.data;
+    size_t size = strlen(path);
+    bool has_children = false;
+    for (size_t i = 0; i < options->group_count && has_api_prefix(path); i++) {
+        for (const struct br_http_route *route = options->groups[i].routes; route->path != NULL; route++) {
+            if (strcmp(route->path, path) == 0)
+                return false;
+            has_children |= strncmp(route->path, path, size) == 0 && strcmp(route->path + size, "/*") == 0 &&
+                            !br_http_is_own_route(route);
+        }
+    }
+    return has_children;
+}
+
 /* The key or topic of a request, as its handler will read it. */
 static const char *name_for_rule(const struct br_http_request *request)
 {
@@ -164,16 +182,22 @@ void br_http_refuse_surplus(const struct br_http *http, int fd)
     send_refusal(fd, NULL, 429, text);
 }
 
+static const char *advise_on_room(const struct br_http_connection *connection)
+{
+    return connection->head_max < BR_HTTP_HEAD_MAX ? ". A new connection for plain HTTP takes 64 KiB" : "";
+}
+
 /* If parameters fill its memory, libmicrohttpd 0.9.75 neither answers nor closes. So this answers before it. */
 bool br_http_admit_target(const struct br_http_connection *connection, const char *target)
 {
-    char text[80];
+    char text[160];
     size_t size = 0, count = 1;
     for (; target[size] != 0; size++)
         count += target[size] == '&';
-    if (size <= BR_HTTP_HEAD_MAX && count <= PARAMS_MAX)
+    if (size <= connection->head_max && count <= PARAMS_MAX)
         return true;
-    (void)snprintf(text, sizeof text, "A URL may have %d bytes and %d parameters", BR_HTTP_HEAD_MAX, PARAMS_MAX);
+    (void)snprintf(text, sizeof text, "A URL may have %zu bytes and %d parameters%s", connection->head_max, PARAMS_MAX,
+                   advise_on_room(connection));
     br_http_refuse_directly(connection, 414, text);
     connection->http->stats.refused++;
     return false;
@@ -226,9 +250,10 @@ static bool admit_head(struct br_http_connection *connection, const char *versio
         br_http_fail(request, BR_HTTP_SHUTDOWN.status, "%s", BR_HTTP_SHUTDOWN.reason);
     else if (connection->tls != NULL && !br_tls_has_same_clients(connection->tls, connection->http->options.tls))
         br_http_fail(request, 503, "The authorities for client certificates have changed: connect again");
-    else if (size != NULL && *size > BR_HTTP_HEAD_MAX)
-        br_http_fail(request, 431, "The URL and the headers may have %d bytes in all: shorten them, or clear cookies",
-                     BR_HTTP_HEAD_MAX);
+    else if (size != NULL && *size > connection->head_max)
+        br_http_fail(request, 431,
+                     "The URL and the headers may have %zu bytes in all: shorten them, or clear cookies%s",
+                     connection->head_max, advise_on_room(connection));
     else if (ambiguity != NULL)
         br_http_fail(request, 400, "%s", ambiguity);
     else if (connection->target.size == 0)
@@ -318,6 +343,8 @@ bool br_http_admit(struct br_http_connection *connection, const char *method, co
         br_http_fail(request, refusal.status, "%s", refusal.reason);
     } else if (br_http_has_unclean_path(request) && (of_path == NULL || !ends_in_literal_name(request, of_path))) {
         br_http_redirect_to_clean_path(request);
+    } else if (request->route == NULL && lacks_final_slash(connection)) {
+        br_http_redirect_to_final_slash(request);
     } else if (methods == 0) {
         br_http_fail(request, 404,
                      "Invalid URL path: this agent has no such endpoint; those of the API begin with /v1/");

@@ -230,7 +230,7 @@ static void end_greeting(struct br_http_connection *connection)
     connection->is_greeting = false;
 }
 
-static struct br_http_connection *open_connection(struct br_http *http, struct MHD_Connection *handle)
+static struct br_http_connection *open_connection(struct br_http *http, struct MHD_Connection *handle, size_t head_max)
 {
     union br_sockaddr name = {.any.sa_family = AF_UNSPEC};
     int fd = *(const int *)br_mhd.get_connection_info(handle, BR_MHD_CONNECTION_INFO_CONNECTION_FD);
@@ -242,6 +242,7 @@ static struct br_http_connection *open_connection(struct br_http *http, struct M
     connection->http = http;
     connection->handle = handle;
     connection->fd = fd;
+    connection->head_max = head_max;
     (void)getpeername(fd, &name.any, &(socklen_t){sizeof name});
     (void)br_sockaddr_read(&connection->peer, &name); /* an empty address is not loopback */
     if (name.any.sa_family == AF_UNIX)
@@ -266,13 +267,16 @@ static void on_connection_handle_closed(uv_handle_t *handle)
 }
 
 /* The library calls this after it has taken a socket, and before it closes it. */
-void br_http_on_connection(void *server, struct MHD_Connection *handle, void **context, int event)
+void br_http_on_connection(void *daemon, struct MHD_Connection *handle, void **context, int event)
 {
     struct br_http_connection *connection = *context;
-    struct br_http *http = server;
-    http->library_count += event == BR_MHD_CONNECTION_NOTIFY_STARTED ? 1 : (size_t)-1;
+    struct br_http_daemon *holder = daemon;
+    struct br_http *http = holder->http;
+    size_t step = event == BR_MHD_CONNECTION_NOTIFY_STARTED ? 1 : (size_t)-1;
+    http->library_count += step;
+    holder->count += step;
     if (event == BR_MHD_CONNECTION_NOTIFY_STARTED) {
-        *context = open_connection(http, handle);
+        *context = open_connection(http, handle, holder->head_max);
     } else if (connection != NULL) {
         end_greeting(connection);
         reset_request(connection);
@@ -331,6 +335,8 @@ void *br_http_on_target(void *server, const char *target, struct MHD_Connection 
     } else if (connection != NULL && target != NULL) {
         br_blob_release(&connection->target);
         (void)br_http_target_parse(&connection->target, target); /* br_http_admit() refuses an empty target */
+        /* We read no cookies. libmicrohttpd 0.9 copies the first such header, which would halve its room. */
+        (void)br_mhd.set_connection_value(handle, BR_MHD_HEADER_KIND, "Cookie", "");
     }
     return connection;
 }

@@ -7,9 +7,12 @@
 #include "base/check.h"
 #include "driver/uv/listener.h"
 
-/* Bytes in a request's line and headers. The library's memory for a connection must hold them and the answer's. */
-#define BR_HTTP_HEAD_MAX 8192
-#define BR_HTTP_CONNECTION_MEMORY ((size_t)16 * 1024)
+/* Bytes in a request's line and headers, on a roomy connection and on another one; room.c chooses. */
+#define BR_HTTP_HEAD_MAX 65536
+#define BR_HTTP_SHORT_HEAD_MAX 12288
+
+/* The library's memory for a connection also holds its lists of parameters and headers, and the head of the answer. */
+#define BR_HTTP_CONNECTION_MEMORY(head_max) ((size_t)(head_max) + (head_max) / 3)
 
 /* Connections beyond the limit that stay open for one request: a probe gets its answer, and others the limit. */
 #define BR_HTTP_SURPLUS_MAX 32
@@ -22,19 +25,26 @@
 /* The number of reasons for which a TLS handshake fails; handshake.c has them. */
 #define BR_HTTP_HANDSHAKE_FAULTS 12
 
-/* A daemon of the library speaks either plain HTTP or TLS. */
+/* A daemon of the library speaks either plain HTTP or TLS, and gives each connection the same memory. */
 struct br_http_daemon {
+    struct br_http *http;
     struct MHD_Daemon *handle; /* NULL without an address of its kind */
     uv_poll_t poll;
+    size_t head_max;
+    bool is_due;  /* it has got a connection or an event, which `count` may not show */
+    size_t count; /* connections that the library holds, also those that it is about to close */
 };
+
+#define BR_HTTP_DAEMON_COUNT 4
+#define BR_HTTP_DAEMON(http, is_tls, is_roomy) (&(http)->daemons[2 * (is_tls) + (is_roomy)])
 
 struct br_http {
     struct br_http_options options;
     struct br_http_guard guard;
     struct br_http_stats stats;
-    struct br_http_daemon plain, secure;
+    struct br_http_daemon daemons[BR_HTTP_DAEMON_COUNT];
     size_t listener_count;
-    size_t library_count;  /* connections that the library holds, also those that it is about to close */
+    size_t library_count;  /* the sum of their `count` */
     size_t greeting_count; /* HTTPS connections before their first request */
     unsigned quiet_turns;  /* of the library, since a socket or a feature last woke it */
     uint64_t turn_count;   /* of the library, since the start */
@@ -47,7 +57,6 @@ struct br_http {
     struct br_list sliced;    /* requests of br_http_write_in_slices() */
     struct br_list surplus;   /* connections beyond the limit, the oldest first */
     size_t connections_max, surplus_count, surplus_max;
-    bool is_deferring; /* the listeners accept a connection only once it speaks */
     size_t held;
     struct br_http_body *spent_bodies; /* request.c: large ones that are being freed */
     /* Until then, a failed handshake of this kind is a repeat. */
@@ -76,6 +85,7 @@ struct br_http_connection {
     uint64_t first_turn; /* the server's `turn_count` when it came */
     struct br_tls *tls;  /* these two are NULL for plain HTTP */
     void *session;
+    size_t head_max;
     bool is_greeting;   /* counted in `greeting_count` */
     bool is_surplus;    /* beyond the limit, so open for one request only */
     bool is_parked;     /* suspended in the library */
@@ -110,8 +120,11 @@ struct br_http_connection {
 /* server.c: lets the library work in the next turn of the loop. */
 void br_http_schedule(struct br_http *http);
 
+/* room.c: the daemon for a new connection. */
+struct br_http_daemon *br_http_choose_daemon(struct br_http *http, int fd, bool is_tls);
+
 /* connection.c: the library's callbacks. */
-void br_http_on_connection(void *server, struct MHD_Connection *handle, void **context, int event);
+void br_http_on_connection(void *daemon, struct MHD_Connection *handle, void **context, int event);
 void *br_http_on_target(void *server, const char *target, struct MHD_Connection *handle);
 br_mhd_request_fn br_http_on_request;
 void br_http_on_completed(void *server, struct MHD_Connection *handle, void **context, int reason);

@@ -119,7 +119,7 @@ static enum handshake_fault find_fault(void *session)
 static void tell_client(const struct br_http_connection *connection, enum handshake_fault fault)
 {
     static const char answer[] = "HTTP/1.0 400 Bad Request\r\n\r\nThis port speaks HTTPS: use https://";
-    char unread[BR_HTTP_HEAD_MAX];
+    char unread[BR_HTTP_SHORT_HEAD_MAX];
     int alert = faults[fault].alert;
     if (fault == NO_CERTIFICATE && br_gnutls.protocol_get_version(connection->session) != BR_GNUTLS_TLS1_3)
         alert = BR_GNUTLS_A_BAD_CERTIFICATE; /* TLS 1.2 has no alert of its own for it */

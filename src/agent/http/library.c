@@ -9,7 +9,7 @@
     X(start_daemon) X(stop_daemon) X(get_daemon_info) X(run) X(get_timeout) X(add_connection)                 \
     X(get_connection_info) X(lookup_connection_value) X(get_connection_values) X(suspend_connection)          \
     X(resume_connection) X(create_response_from_buffer) X(create_response_from_callback) X(add_response_header) \
-    X(queue_response) X(destroy_response)
+    X(queue_response) X(destroy_response) X(set_connection_value)
 /* clang-format on */
 
 struct br_mhd br_mhd;

@@ -65,6 +65,7 @@ struct br_mhd {
     const void *(*get_connection_info)(struct MHD_Connection *, int, ...);
     const char *(*lookup_connection_value)(struct MHD_Connection *, int, const char *);
     int (*get_connection_values)(struct MHD_Connection *, int, br_mhd_value_fn *, void *);
+    int (*set_connection_value)(struct MHD_Connection *, int, const char *, const char *);
     void (*suspend_connection)(struct MHD_Connection *);
     void (*resume_connection)(struct MHD_Connection *);
     struct MHD_Response *(*create_response_from_buffer)(size_t, const void *, int);

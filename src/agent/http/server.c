@@ -26,7 +26,7 @@
 /* A handshake with an RSA key of 4,096 bits takes 10 ms. Further connections wait in the kernel for the next turn. */
 #define TLS_ACCEPTS_MAX 8
 
-/* Once the limit of connections was reached, a client may take this long from its connect to its request. */
+/* The kernel keeps a connection for this long before its first byte. */
 #define SILENCE_SECONDS 3
 
 static void on_library_turn(uv_idle_t *turn);
@@ -34,26 +34,32 @@ static void on_library_timer(uv_timer_t *timer);
 
 /*
  * Beyond the limit, new connections push old ones out, also a probe that has not sent its request yet. So the kernel
- * is to keep each until it speaks, which costs us no file.
+ * is to keep each until it speaks, which costs us no file. And room.c then sees its first head.
  */
-static void defer_silent_clients(struct br_http *http)
+static void defer_silent_clients(const struct br_uv_listener *listener)
 {
+    (void)listener;
 #ifdef TCP_DEFER_ACCEPT
-    const int seconds = SILENCE_SECONDS;
-    for (size_t i = 0; i < http->listener_count && !http->is_deferring; i++)
-        (void)setsockopt(http->listeners[i].fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &seconds, sizeof seconds);
+    (void)setsockopt(listener->fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){SILENCE_SECONDS}, sizeof(int));
 #endif
-    http->is_deferring = true;
 }
 
 /* Runs a daemon, and returns the milliseconds until it needs to run again. */
 static unsigned long long run_daemon(struct br_http *http, struct br_http_daemon *daemon)
 {
     unsigned long long delay_ms;
-    if (daemon->handle == NULL || http->closing_handles > 0)
+    if (daemon->handle == NULL || http->closing_handles > 0 || (daemon->count == 0 && !daemon->is_due))
         return ULLONG_MAX;
+    daemon->is_due = false;
     (void)br_mhd.run(daemon->handle); /* fails only for a daemon with threads */
     return br_mhd.get_timeout(daemon->handle, &delay_ms) == BR_MHD_YES ? delay_ms : ULLONG_MAX;
+}
+
+static unsigned long long run_daemons(struct br_http *http, bool is_tls)
+{
+    unsigned long long roomy_ms = run_daemon(http, BR_HTTP_DAEMON(http, is_tls, true));
+    unsigned long long other_ms = run_daemon(http, BR_HTTP_DAEMON(http, is_tls, false));
+    return roomy_ms < other_ms ? roomy_ms : other_ms;
 }
 
 static void run_library(struct br_http *http)
@@ -61,12 +67,10 @@ static void run_library(struct br_http *http)
     BR_ASSERT(http->closing_handles == 0);
     http->turn_spent = 0;
     (void)uv_idle_stop(&http->library_turn);
-    unsigned long long plain_ms = run_daemon(http, &http->plain), secure_ms = run_daemon(http, &http->secure);
+    unsigned long long plain_ms = run_daemons(http, false), secure_ms = run_daemons(http, true);
     if (http->closing_handles > 0)
         return;
     http->turn_count++;
-    if (http->surplus_count > 0)
-        defer_silent_clients(http);
     if (br_http_shed_surplus(http))
         plain_ms = 0;
     if (br_http_free_spent_bodies(http))
@@ -97,6 +101,7 @@ static void on_library_readable(uv_poll_t *poll, int status, int events)
     struct br_http *http = poll->data;
     (void)status;
     (void)events;
+    BR_LIST_OF(poll, struct br_http_daemon, poll)->is_due = true;
     http->quiet_turns = 0;
     run_library(http);
 }
@@ -108,16 +113,18 @@ void br_http_schedule(struct br_http *http)
         (void)uv_idle_start(&http->library_turn, on_library_turn);
 }
 
-static void add_connection(struct br_http *http, struct br_http_daemon *daemon, int fd)
+static void add_connection(struct br_http *http, bool is_tls, int fd)
 {
     union br_sockaddr unused = {.any.sa_family = AF_INET}; /* the connection asks the socket for its peer */
     size_t served_max = br_files_is_reserved(fd) ? http->stats.connections : http->connections_max;
     if (fd >= 0 && http->library_count >= served_max + CONNECTIONS_SPARE(http)) {
-        if (daemon == &http->plain)
+        if (!is_tls)
             br_http_refuse_surplus(http, fd);
         (void)close(fd);
         fd = -1;
     }
+    struct br_http_daemon *daemon = br_http_choose_daemon(http, fd, is_tls);
+    daemon->is_due = true;
     if (fd < 0 || br_mhd.add_connection(daemon->handle, fd, &unused.any, sizeof unused.v4) != BR_MHD_YES)
         http->stats.refused++; /* the library has closed the socket */
     br_http_schedule(http);
@@ -125,18 +132,18 @@ static void add_connection(struct br_http *http, struct br_http_daemon *daemon, 
 
 static void on_accepted(void *server, int fd)
 {
-    add_connection(server, &((struct br_http *)server)->plain, fd);
+    add_connection(server, false, fd);
 }
 
 void br_http_adopt(struct br_http *http, int fd)
 {
     BR_ASSERT(http->options.adopts);
-    add_connection(http, &http->plain, fd);
+    add_connection(http, false, fd);
 }
 
 static void on_tls_accepted(void *server, int fd)
 {
-    add_connection(server, &((struct br_http *)server)->secure, fd);
+    add_connection(server, true, fd);
 }
 
 /* The library demands a source of certificates. GnuTLS asks it only for a session that br_tls_attach() has missed. */
@@ -145,20 +152,21 @@ static int offer_no_certificate(void)
     return -1;
 }
 
-static bool start_daemon(struct br_http *http, struct br_http_daemon *daemon)
+static bool start_daemon(struct br_http *http, bool is_tls, bool is_roomy)
 {
-    bool is_tls = daemon == &http->secure;
+    struct br_http_daemon *daemon = BR_HTTP_DAEMON(http, is_tls, is_roomy);
+    *daemon = (struct br_http_daemon){.http = http, .head_max = is_roomy ? BR_HTTP_HEAD_MAX : BR_HTTP_SHORT_HEAD_MAX};
     /* clang-format off */
     daemon->handle = br_mhd.start_daemon(
         BR_MHD_USE_EPOLL | BR_MHD_USE_NO_LISTEN_SOCKET | BR_MHD_ALLOW_SUSPEND_RESUME |
             (is_tls ? BR_MHD_USE_TLS | BR_MHD_USE_ERROR_LOG : 0),
         0, NULL, NULL, br_http_on_request, http,
         BR_MHD_OPTION_EXTERNAL_LOGGER, br_http_on_library_error, http,
-        BR_MHD_OPTION_NOTIFY_CONNECTION, br_http_on_connection, http,
+        BR_MHD_OPTION_NOTIFY_CONNECTION, br_http_on_connection, daemon,
         BR_MHD_OPTION_URI_LOG_CALLBACK, br_http_on_target, http,
         BR_MHD_OPTION_NOTIFY_COMPLETED, br_http_on_completed, http,
         BR_MHD_OPTION_CONNECTION_LIMIT, (unsigned)(http->connections_max + CONNECTIONS_SPARE(http)),
-        BR_MHD_OPTION_CONNECTION_MEMORY_LIMIT, BR_HTTP_CONNECTION_MEMORY,
+        BR_MHD_OPTION_CONNECTION_MEMORY_LIMIT, BR_HTTP_CONNECTION_MEMORY(daemon->head_max),
         BR_MHD_OPTION_CONNECTION_TIMEOUT, BR_HTTP_IDLE_SECONDS,
         is_tls ? BR_MHD_OPTION_HTTPS_PRIORITIES : BR_MHD_OPTION_END,
         http->options.needs_tls13 ? BR_TLS_PRIORITIES ":-VERS-TLS1.2" : BR_TLS_PRIORITIES,
@@ -172,9 +180,8 @@ static bool start_daemon(struct br_http *http, struct br_http_daemon *daemon)
     return uv_poll_start(&daemon->poll, UV_READABLE, on_library_readable) == 0;
 }
 
-static int start_listeners(struct br_http *http, struct br_http_daemon *daemon, char why[BR_WHY_MAX])
+static int start_listeners(struct br_http *http, bool is_tls, char why[BR_WHY_MAX])
 {
-    bool is_tls = daemon == &http->secure;
     const struct br_listen_addrs *binds = is_tls ? &http->options.tls_binds : &http->options.binds;
     for (size_t i = 0; i < binds->count; i++, http->listener_count++) {
         struct br_uv_listener *listener = &http->listeners[http->listener_count];
@@ -186,8 +193,10 @@ static int start_listeners(struct br_http *http, struct br_http_daemon *daemon, 
             return br_why(why, BRUIT_EIO, "listen tcp %s: %s: give another -http%s-addr", BR_ADDR_TEXT(binds->items[i]),
                           uv_strerror(error), is_tls ? "s" : "");
         listener->accepts_max = is_tls ? TLS_ACCEPTS_MAX : (int)http->surplus_max;
+        defer_silent_clients(listener);
     }
-    if ((binds->count > 0 || (!is_tls && http->options.adopts)) && !start_daemon(http, daemon))
+    if ((binds->count > 0 || (!is_tls && http->options.adopts)) &&
+        !(start_daemon(http, is_tls, false) && start_daemon(http, is_tls, true)))
         return br_why(why, BRUIT_EIO, "libmicrohttpd did not start: it needs epoll, memory and open files (ulimit -n)");
     return 0;
 }
@@ -220,9 +229,9 @@ int br_http_new(struct br_http **out, uv_loop_t *loop, const struct br_http_opti
     (void)uv_timer_init(loop, &http->library_timer);
     (void)uv_idle_init(loop, &http->library_turn);
     http->library_timer.data = http->library_turn.data = http;
-    error = start_listeners(http, &http->plain, why);
+    error = start_listeners(http, false, why);
     if (error == 0)
-        error = start_listeners(http, &http->secure, why);
+        error = start_listeners(http, true, why);
     if (error != 0) {
         br_http_close(http);
         return error;
@@ -280,8 +289,8 @@ static void on_server_handle_closed(uv_handle_t *handle)
         http->closing_handles--;
         return;
     }
-    stop_daemon(&http->plain);
-    stop_daemon(&http->secure);
+    for (size_t i = 0; i < BR_HTTP_DAEMON_COUNT; i++)
+        stop_daemon(&http->daemons[i]);
     while (br_http_free_spent_bodies(http))
         continue;
     br_tls_release(http->options.tls);
@@ -292,8 +301,10 @@ static void on_server_handle_closed(uv_handle_t *handle)
 
 void br_http_close(struct br_http *http)
 {
-    uv_handle_t *handles[] = {(uv_handle_t *)&http->plain.poll, (uv_handle_t *)&http->secure.poll,
-                              (uv_handle_t *)&http->library_timer, (uv_handle_t *)&http->library_turn};
+    uv_handle_t *handles[2 + BR_HTTP_DAEMON_COUNT] = {(uv_handle_t *)&http->library_timer,
+                                                      (uv_handle_t *)&http->library_turn};
+    for (size_t i = 0; i < BR_HTTP_DAEMON_COUNT; i++)
+        handles[2 + i] = (uv_handle_t *)&http->daemons[i].poll;
     BR_ASSERT(http->closing_handles == 0);
     for (; http->closing_handles < http->listener_count; http->closing_handles++)
         br_uv_listener_close(&http->listeners[http->closing_handles], on_server_handle_closed);

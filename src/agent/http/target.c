@@ -115,7 +115,7 @@ static void encode_part(struct br_blob *out, char separator, const char *text, s
             br_blob_printf(out, "%%%02X", (uint8_t)text[i]);
 }
 
-void br_http_redirect_to_clean_path(struct br_http_request *request)
+static void redirect(struct br_http_request *request, bool adds_slash)
 {
     const struct br_blob *target = &BR_HTTP_CONNECTION_OF(request)->target;
     const char *path = (const char *)target->data, *at = path;
@@ -129,7 +129,7 @@ void br_http_redirect_to_clean_path(struct br_http_request *request)
         else if (size > 0 && count_dots(at) == 0)
             encode_part(&url, '/', at, size);
     }
-    if (url.size == 0 || at[-1] == '/')
+    if (url.size == 0 || at[-1] == '/' || adds_slash)
         br_blob_text(&url, "/");
     for (size_t i = 0; ++at < path + target->size; i++, at += strlen(at))
         encode_part(&url, (char)(i == 0 ? '?' : i % 2 == 1 ? '=' : '&'), at, strlen(at));
@@ -137,4 +137,14 @@ void br_http_redirect_to_clean_path(struct br_http_request *request)
     request->status = 301;
     br_http_static(request, BR_HTTP_TEXT, br_bytes_string("Moved Permanently"));
     br_blob_release(&url);
+}
+
+void br_http_redirect_to_clean_path(struct br_http_request *request)
+{
+    redirect(request, false);
+}
+
+void br_http_redirect_to_final_slash(struct br_http_request *request)
+{
+    redirect(request, true);
 }

@@ -31,4 +31,7 @@ bool br_http_has_unclean_path(const struct br_http_request *request);
 /* Answers with 301 and the cleaned path, which keeps a final slash and the parameters. */
 void br_http_redirect_to_clean_path(struct br_http_request *request);
 
+/* The same, and adds a final slash. */
+void br_http_redirect_to_final_slash(struct br_http_request *request);
+
 #endif

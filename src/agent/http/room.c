@@ -1,0 +1,27 @@
+/*
+ * Chooses which connections get room for long heads.
+ *
+ * libmicrohttpd fixes the memory of a connection before its first byte, and zeroes all of it after each answer. With
+ * room for 64 KiB everywhere, a thousand blocking queries would hold 85 MiB, and each request would be slower.
+ */
+#include "agent/http/connection.h"
+
+#include "text/libc.h"
+
+/* A client whose first head is longer may soon send one that does not fit, such as a browser that collects cookies. */
+#define USUAL_HEAD_MAX 4096
+
+/* So many connections are roomy although they have sent no long head. They hold 4.3 MiB more than others would. */
+#define ROOMY_GUESSES_MAX 64
+
+struct br_http_daemon *br_http_choose_daemon(struct br_http *http, int fd, bool is_tls)
+{
+    char head[USUAL_HEAD_MAX];
+    ssize_t size = is_tls ? 0 : recv(fd, head, sizeof head, MSG_PEEK | MSG_DONTWAIT);
+    struct br_http_daemon *roomy = BR_HTTP_DAEMON(http, is_tls, true);
+    if (size > 0 && memmem(head, (size_t)size, "\r\n\r\n", 4) == NULL)
+        return roomy;
+    /* A service that registers or reports on this connection may later send a stack trace as its ?note. */
+    bool may_need_room = size <= 0 || memmem(head, (size_t)size, " /v1/agent/", 11) != NULL;
+    return may_need_room && roomy->count < ROOMY_GUESSES_MAX ? roomy : BR_HTTP_DAEMON(http, is_tls, false);
+}
