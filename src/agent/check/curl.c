@@ -11,6 +11,8 @@
 struct br_curl br_curl;
 
 #ifdef BRUIT_STATIC
+uint64_t SSL_CTX_set_options(void *context, uint64_t options);
+
 /* A system's own libcurl has the path of the CA bundle built in. Ours runs on any system. */
 static CURL *init_with_system_file(void)
 {
@@ -28,6 +30,7 @@ static const char *find_functions(void)
 #define LINK(name) br_curl.name = curl_##name;
     BR_CURL_FUNCTIONS(LINK)
     br_curl.easy_init = init_with_system_file;
+    br_curl.set_openssl_options = SSL_CTX_set_options;
     return NULL;
 #else
 #define ROW(name) {"curl_" #name, offsetof(struct br_curl, name)},
@@ -37,7 +40,15 @@ static const char *find_functions(void)
         library = dlopen("libcurl-gnutls.so.4", RTLD_LAZY | RTLD_LOCAL);
     if (library == NULL)
         return "cannot be loaded";
-    return br_library_resolve(library, functions, &br_curl) ? NULL : "is older than 7.62";
+    static const struct br_library_function openssl[] = {
+        {"SSL_CTX_set_options", offsetof(struct br_curl, set_openssl_options)}, {0}};
+    if (!br_library_resolve(library, functions, &br_curl))
+        return "is older than 7.62";
+    /* libldap or libssh may bring OpenSSL along, although libcurl does not use it. */
+    const char *tls = br_curl.version_info(CURLVERSION_NOW)->ssl_version;
+    if (tls != NULL && strncmp(tls, "OpenSSL/", 8) == 0)
+        (void)br_library_resolve(library, openssl, &br_curl); /* else the pointer stays NULL */
+    return NULL;
 #endif
 }
 

@@ -26,6 +26,7 @@ struct br_curl {
 #define BR_CURL_MEMBER(name) __typeof__(curl_##name) *(name);
     BR_CURL_FUNCTIONS(BR_CURL_MEMBER)
 #undef BR_CURL_MEMBER
+    uint64_t (*set_openssl_options)(void *context, uint64_t options); /* NULL if libcurl has another TLS library */
 };
 
 /* Valid after br_curl_load, until the process ends. */
