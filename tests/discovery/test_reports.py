@@ -55,7 +55,8 @@ def test_an_expired_ttl_keeps_its_last_output(lab: Any) -> None:
 def test_check_output_max_size_limits_each_kind(lab: Any, size: int) -> None:
     web = WebServer(lab.block.address(10))
     node = Node(lab, flags=["-enable-local-script-checks"], config={"check_output_max_size": size, "checks": [
-        {"id": "job", "ttl": "1h"}, {"id": "rpc", "ttl": "1h"}, {"id": "own", "ttl": "1h", "output_max_size": 15},
+        {"id": "job", "ttl": "1h", "output_max_size": 65537}, {"id": "rpc", "ttl": "1h"},
+        {"id": "own", "ttl": "1h", "output_max_size": 15},
         {"id": "http", "http": web.url + "/endless", "interval": "1h"},
         {"id": "script", "args": ["seq", "9000"], "interval": "1h"}]})
     for check in ("job", "own"):

@@ -623,7 +623,13 @@ void br_consul_get_view(struct br_http_request *request)
 void br_consul_execute_query(struct br_http_request *request)
 {
     const char *verb = strrchr(request->rest, '/');
-    if (verb != NULL && strcmp(verb, "/execute") == 0)
+    const char *text = br_http_param(request, "connect");
+    bool wants_mesh = false;
+    if (text != NULL && text[0] != 0 && !br_consul_read_flag(request, "connect", &wants_mesh))
+        return;
+    if (wants_mesh)
+        br_consul_refuse(request, BR_LACKS_MESH);
+    else if (verb != NULL && strcmp(verb, "/execute") == 0)
         br_consul_get_view(request);
     else
         br_consul_refuse(request, BR_LACKS_PREPARED_QUERIES);

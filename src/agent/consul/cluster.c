@@ -152,7 +152,7 @@ void br_consul_get_members(struct br_http_request *request)
     bool is_wan;
     if (!br_consul_read_flag(request, "wan", &is_wan))
         return;
-    if (is_wan) {
+    if (is_wan && br_http_param(request, "wan")[0] != 0) { /* Consul takes an empty value for none */
         br_json_printf(&request->json, NULL, "null");
         return;
     }

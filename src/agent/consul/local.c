@@ -194,7 +194,8 @@ static int write_local_health(struct br_http_request *request, const struct brui
 static bool wants_text(const struct br_http_request *request)
 {
     const char *format = br_http_param(request, "format"), *accept = br_http_header(request, "Accept");
-    return format != NULL ? strcmp(format, "text") == 0 : accept != NULL && strncmp(accept, "text/plain", 10) == 0;
+    return (format != NULL && strcmp(format, "text") == 0) ||
+           (accept != NULL && strncmp(accept, "text/plain", 10) == 0);
 }
 
 void br_consul_get_local_health(struct br_http_request *request)

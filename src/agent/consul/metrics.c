@@ -51,13 +51,22 @@ static const struct br_metrics_interval *choose_interval(const struct br_metrics
     return chosen;
 }
 
+/* Prometheus asks for OpenMetrics or its own version of text/plain. Consul knows that one as 0.4.0. */
+static bool wants_prometheus(const struct br_http_request *request)
+{
+    const char *format = br_http_param(request, "format"), *accept = br_http_header(request, "Accept");
+    if (format != NULL && strcmp(format, "prometheus") == 0)
+        return true;
+    return accept != NULL && (strcasestr(accept, "application/openmetrics-text") != NULL ||
+                              strstr(accept, "version=0.0.4") != NULL || strstr(accept, "version=0.4.0") != NULL);
+}
+
 void br_consul_get_metrics(struct br_http_request *request)
 {
-    const char *format = br_http_param(request, "format");
     struct br_json *json = &request->json;
     char text[40] = "";
     struct tm parts;
-    if (format != NULL && strcmp(format, "prometheus") == 0) {
+    if (wants_prometheus(request)) {
         br_serve_prometheus(request);
         return;
     }

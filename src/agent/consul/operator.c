@@ -46,6 +46,10 @@ void br_consul_force_leave(struct br_http_request *request)
     static const struct br_api_command command = {.name = "force-leave", .write_answer = write_outcome};
     struct br_blob body = BR_BLOB_EMPTY;
     struct bruit_status_member member;
+    if (br_http_param(request, "wan") != NULL) {
+        br_consul_refuse(request, BR_LACKS_FEDERATION);
+        return;
+    }
     if (bruit_status_find(request->agent->engine, br_bytes_string(request->rest), &member) != 0) {
         br_http_fail(request, 500, "agent: No node found with name '%s'", request->rest);
         return;

@@ -48,7 +48,8 @@ enum source {
     CHECK_MODIFY_INDEX,
 };
 
-enum presence { ALWAYS, NULL_IF_EMPTY, ABSENT_IF_EMPTY, ONLY_IN_FILTERS };
+/* With NULL_IF_BARE, only an external node's empty map is null. Consul's agents always have metadata. */
+enum presence { ALWAYS, NULL_IF_EMPTY, NULL_IF_BARE, ABSENT_IF_EMPTY, ONLY_IN_FILTERS };
 
 /* clang-format off */
 #define TEXT(name, source) {name, NULL, BR_FIELD_TEXT, source, ALWAYS}
@@ -97,8 +98,8 @@ const struct br_field br_schema_node[] = {
     TEXT("Node", NODE_NAME),
     TEXT("Address", NODE_ADDRESS),
     TEXT("Datacenter", DATACENTER),
-    MAP("TaggedAddresses", NODE_ADDRESSES, text_item, ALWAYS),
-    MAP("Meta", NODE_META, text_item, ALWAYS),
+    MAP("TaggedAddresses", NODE_ADDRESSES, text_item, NULL_IF_BARE),
+    MAP("Meta", NODE_META, text_item, NULL_IF_BARE),
     NUMBER("CreateIndex", NODE_CREATE_INDEX),
     NUMBER("ModifyIndex", NODE_MODIFY_INDEX),
     {0},
@@ -169,8 +170,8 @@ const struct br_field br_schema_catalog_entry[] = {
     TEXT("Node", NODE_NAME),
     TEXT("Address", NODE_ADDRESS),
     TEXT("Datacenter", DATACENTER),
-    MAP("TaggedAddresses", NODE_ADDRESSES, text_item, ALWAYS),
-    MAP("NodeMeta", NODE_META, text_item, ALWAYS),
+    MAP("TaggedAddresses", NODE_ADDRESSES, text_item, NULL_IF_BARE),
+    MAP("NodeMeta", NODE_META, text_item, NULL_IF_BARE),
     TEXT("ServiceKind", NOTHING),
     TEXT("ServiceID", SERVICE_ID),
     TEXT("ServiceName", SERVICE_NAME),
@@ -372,12 +373,13 @@ static void write_field(struct br_json *json, const char *key, const struct br_f
         write_check_definition(json, key, row);
     } else if (field->kind == BR_FIELD_OBJECT) {
         br_row_write(json, key, field->inner, row);
-    } else if (field->presence == ALWAYS || br_field_item(field, row, 0, &item)) {
+    } else if (field->presence == ALWAYS || (field->presence == NULL_IF_BARE && !row->node->is_external) ||
+               br_field_item(field, row, 0, &item)) {
         (is_map ? br_json_object : br_json_array)(json, key);
         for (size_t i = 0; br_field_item(field, row, i, &item); i++)
             write_field(json, is_map ? item.item.tag : NULL, field->inner, &item);
         br_json_close(json);
-    } else if (field->presence == NULL_IF_EMPTY) {
+    } else if (field->presence != ABSENT_IF_EMPTY) {
         br_json_printf(json, key, "null");
     }
 }

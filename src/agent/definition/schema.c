@@ -22,6 +22,7 @@ enum value_type {
     TEXT,
     TEXTS,
     NUMBER,
+    SIZE,
     PROCESS,
     PID_FILE,
     SWITCH,
@@ -66,8 +67,8 @@ static const struct {
     {BR_SCHEMA_CHECK, TEXT, "pid_identity wrapper_token"},
     {BR_SCHEMA_CHECK, SWITCH, "wrapper"},
     {BR_SCHEMA_CHECK, TEXTS, "args script_args=args"},
-    {BR_SCHEMA_CHECK, NUMBER,
-     "success_before_passing failures_before_warning failures_before_critical output_max_size"},
+    {BR_SCHEMA_CHECK, NUMBER, "success_before_passing failures_before_warning failures_before_critical"},
+    {BR_SCHEMA_CHECK, SIZE, "output_max_size"},
     {BR_SCHEMA_CHECK, SWITCH, "tls_skip_verify disable_redirects grpc_use_tls tcp_use_tls"},
     {BR_SCHEMA_CHECK, DURATION, "interval timeout ttl deregister_critical_service_after"},
     {BR_SCHEMA_CHECK, HEALTH, "status"},
@@ -263,6 +264,11 @@ static json_t *read_value(struct br_schema_reader *reader, enum value_type type,
     case NUMBER:
         return expect_value(reader, number >= 0 && number <= UINT16_MAX && number == (int)number, key,
                             "a whole number from 0 to 65535, without quotes")
+                   ? json_integer((int)number)
+                   : NULL;
+    case SIZE:
+        return expect_value(reader, number >= 0 && number <= INT32_MAX && number == (int)number, key,
+                            "a number of bytes, without quotes")
                    ? json_integer((int)number)
                    : NULL;
     case PROCESS:

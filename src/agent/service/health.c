@@ -38,7 +38,7 @@ size_t br_local_cut_output(struct bruit_bytes text, size_t max)
 /* As in Consul, a check may lower the agent's limit, but not raise it. */
 static size_t output_max_of(const struct br_local_check *check)
 {
-    size_t own = br_schema_number(check->definition, "output_max_size");
+    size_t own = (size_t)json_integer_value(json_object_get(check->definition, "output_max_size"));
     size_t common = (size_t)check->local->agent->options.check_output_max_size;
     return own > 0 && own < common ? own : common;
 }
