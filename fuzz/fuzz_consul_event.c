@@ -19,9 +19,10 @@ static struct br_local *get_local(struct br_agent *agent)
     return &local;
 }
 
-static void check_list(struct br_consul *consul, bool is_plain)
+static void check_list(struct br_consul *consul, struct br_agent *agent, bool is_plain)
 {
-    struct br_http_connection connection = {.state = BR_HTTP_HANDLING, .request = {.state = consul, .status = 200}};
+    struct br_http_connection connection = {.state = BR_HTTP_HANDLING,
+                                            .request = {.agent = agent, .state = consul, .status = 200}};
     struct br_json *json = &connection.request.json;
     br_consul_list_events(&connection.request);
     br_json_close_all(json);
@@ -50,7 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     br_list_init(&consul.event_queries);
     br_list_init(&consul.event_fires);
     br_consul_on_user_event(&consul, &agent, &event);
-    check_list(&consul, data[0] != 'c' && size <= BRUIT_USER_EVENT_SIZE_MAX);
+    check_list(&consul, &agent, data[0] != 'c' && size <= BRUIT_USER_EVENT_SIZE_MAX);
     br_consul_free_events(&consul);
     free(http);
     return 0;
