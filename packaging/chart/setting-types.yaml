@@ -33,6 +33,7 @@ words:
   watch: ["on", fast, "off"]
 # In bytes or seconds. A number or duration of 0 means not given.
 ranges:
+  check_output_max_size: [1, 2147483647]
   dns_config.a_record_limit: [0, 2147483647]
   dns_config.soa.min_ttl: [0, 2147483647]
   dns_config.srv_record_limit: [0, 2147483647]

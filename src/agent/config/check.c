@@ -160,9 +160,9 @@ static int check_discovery(const struct br_options *options, char *why)
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
         if (*numbers[i] < 0 || *numbers[i] > INT32_MAX)
             return REFUSE(numbers[i], BRUIT_EINVAL, "Invalid number for DNS: write 0 to %d", INT32_MAX);
-    if (options->check_output_max_size < 1)
+    if (options->check_output_max_size < 1 || options->check_output_max_size > INT32_MAX)
         return REFUSE(&options->check_output_max_size, BRUIT_EINVAL,
-                      "Invalid check_output_max_size: write a number of bytes, or set discard_check_output");
+                      "Invalid check_output_max_size: write 1 to %d, or set discard_check_output", INT32_MAX);
     for (size_t i = 0; i < options->dns_service_ttl.count; i++) {
         const char *pair = options->dns_service_ttl.items[i];
         bruit_time ttl;
