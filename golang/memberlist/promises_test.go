@@ -38,7 +38,8 @@ func TestMetaThatIsWrittenOnTheLocalNodeReachesOthers(t *testing.T) {
 	must(t, b.join(a))
 	b.has(t, 1, "Ignoring LocalNode().Meta")
 	must(t, b.UpdateNode(0))
-	b.LocalNode().Meta = []byte("third")
+	local = b.LocalNode()
+	b.turn(func() { local.Meta = []byte("third") })
 	must(t, b.UpdateNode(0))
 	if meta := b.LocalNode().Meta; len(meta) > 0 {
 		t.Fatalf("NodeMeta has not replaced %q", meta)
