@@ -21,6 +21,8 @@ one of "consul bruit keygen"
 box$ for format in text json; do consul bruit doctor -token-file=tokens -format=$format | grep -o '`.* keygen`'; done
 `consul bruit keygen`
 `consul bruit keygen`
+box$ curl -s -H 'X-Consul-Token: changeme' localhost:8500/v1/bruit/doctor | grep -o '`.* keygen`'
+`consul bruit keygen`
 box$ bruit doctor -token-file=tokens | grep -o '`.* keygen`'
 `bruit keygen`
 box$ consul bruit doctor -token-file=tokens | grep -o 'a bruit agent'

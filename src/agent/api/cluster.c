@@ -5,6 +5,7 @@
 #include "agent/doctor/diagnosis.h"
 #include "codec/addr.h"
 #include "member/cause.h"
+#include "text/spelling.h"
 #include "text/weight.h"
 
 #include <stdlib.h>
@@ -167,6 +168,7 @@ void br_api_serve_doctor(struct br_http_request *request)
         diagnose_failures(&diagnosis);
         br_json_object(&request->json, NULL);
         br_diagnosis_conclude(&diagnosis, &request->json);
+        br_spell(&request->json.out);
     } else {
         br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
     }
