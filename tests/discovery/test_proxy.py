@@ -2,11 +2,15 @@
 import os
 import shutil
 import subprocess
+import sys
 from typing import Any
 
 from certificates import Authority, Secure
-from harness import SECONDS, discovery, folder, same
+from harness import SECONDS, becomes, discovery, folder, same
+from programs import output_of, start
 from stories import Site
+from test_check_kinds import make_certificate
+from test_consul_forms import LEGACY_SERVER
 
 # The variables, the agent's address, and whether the request goes to the proxy.
 CASES = [
@@ -71,3 +75,12 @@ def test_a_folder_of_authorities_needs_no_hashed_names(lab: Any) -> None:
     system = {"SSL_CERT_FILE": secure.authority.certificate}
     same([is_trusted(CONSUL_CAPATH=ours), is_trusted(**system), is_trusted()], [True, True, False])
     same([is_trusted(CONSUL_CAPATH=path, **system) for path in (others, folder(lab))], [False, False])
+
+
+@discovery()
+def test_commands_reach_a_proxy_below_a_path_and_without_secure_renegotiation(lab: Any) -> None:
+    host, (certificate, key) = lab.block.address(10), make_certificate(lab)
+    start(lab, sys.executable, "-c", LEGACY_SERVER, host, certificate, key)
+    becomes(lambda: output_of(lab.binaries["ours"], "consul", "reload", f"-http-addr=https://{host}:8443/consul",
+                              "-ca-file=" + certificate, "-tls-server-name=web.test"),
+            "Configuration reload triggered\n")
