@@ -227,6 +227,12 @@ func (m *Member) lookupSeeds(ctx context.Context, seeds []string) []lookup {
 		}(i)
 	}
 	all.Wait()
+	mayHaveAddress := func(l lookup) bool { return len(l.addrs) > 0 || !seed.IsAnswer(l.err) }
+	if len(found) > 0 && !slices.ContainsFunc(found, mayHaveAddress) {
+		m.input(func(now C.bruit_time) {
+			C.bruit_seeds_note_lookup(m.engine, borrow(""), C.BRUIT_LOOKUP_NO_ADDRESS, now)
+		})
+	}
 	return found
 }
 

@@ -4,6 +4,7 @@
  *     search/attempts.c   joins that the program has not asked for: of remembered members, and of one that pings us
  *     search/obstacles.c  seeds that refuse us, and lookups without an answer
  *     search/unheard.c    which seeds have answered, and which have not
+ *     search/founding.c   who may found a cluster
  *     search/census.c     finds the bruit members among those that a Serf agent has listed
  */
 #ifndef BR_ENGINE_SEARCH_H
@@ -115,6 +116,12 @@ void br_unheard_note_member(struct bruit_engine *engine, uint32_t slot);
 /* A member has failed or left. */
 void br_unheard_note_gone(struct bruit_engine *engine, uint32_t slot);
 void br_unheard_fini(struct bruit_engine *engine);
+
+/* ---- search/founding.c ---- */
+
+bool br_founding_is_own_seed(const struct bruit_engine *engine);
+/* A lookup of all seeds has answered, and has given no address. */
+void br_founding_forget_addresses(struct bruit_engine *engine);
 
 /* ---- search/census.c ---- */
 

@@ -11,10 +11,11 @@
 #include <bruit/module.h>
 
 enum br_search_news {
-    BR_SEARCH_BEGUN,    /* the engine goes to join members that the program has not named */
-    BR_SEARCH_SILENT,   /* each of them was asked once, and none has answered; it goes on asking */
-    BR_SEARCH_FUTILE,   /* the same, but all had failed before our restart, so that no answer is to be expected */
-    BR_SEARCH_ANSWERED, /* all pings of a round of the census were answered */
+    BR_SEARCH_BEGUN,      /* the engine goes to join members that the program has not named */
+    BR_SEARCH_SILENT,     /* each of them was asked once, and none has answered; it goes on asking */
+    BR_SEARCH_FUTILE,     /* the same, but all had failed before our restart, so that no answer is to be expected */
+    BR_SEARCH_ANSWERED,   /* all pings of a round of the census were answered */
+    BR_SEARCH_NO_ADDRESS, /* the seeds had addresses, and have none now */
 };
 
 typedef void (*br_search_fn)(void *self, enum br_search_news news);
@@ -58,6 +59,13 @@ struct br_obstacle br_host_obstacle(const struct bruit_host *host);
  * does the last answer that has shown a live holder of our name.
  */
 struct br_obstacle br_host_lasting_obstacle(const struct bruit_host *host);
+
+/* ---- founding ---- */
+
+/* Has some seed an address, while none leads to this member itself? Cost: a pass over the seeds. */
+bool br_host_leaves_founding_to_seeds(const struct bruit_host *host);
+/* Has this process ever listed another member as alive? */
+bool br_host_has_met_anybody(const struct bruit_host *host);
 
 /* ---- reception ---- */
 

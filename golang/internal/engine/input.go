@@ -36,6 +36,7 @@ package engine
 // #include "engine/request.c"
 // #include "engine/search/attempts.c"
 // #include "engine/search/census.c"
+// #include "engine/search/founding.c"
 // #include "engine/search/obstacles.c"
 // #include "engine/search/unheard.c"
 // #include "engine/seeds.c"

@@ -9,6 +9,7 @@
 #include "agent/features/list.h"
 
 #include "agent/dropin/feature.h"
+#include "agent/dropin/settings.h"
 #include "base/time.h"
 #include "codec/addr.h"
 #include "driver/uv/last_join.h"
@@ -145,6 +146,13 @@ static bool has_reached_another(const struct br_agent *agent, const struct bruit
     return false;
 }
 
+/* Roles put all servers into retry_join, so the only server of a cluster lists just itself. */
+static bool is_whole_cluster(const struct br_agent *agent, bool has_failures)
+{
+    const struct br_options *options = &agent->options;
+    return !has_failures && options->is_server && br_setting_number(options->consul, "bootstrap_expect") == 1;
+}
+
 /* Remembers a join that reached no other member, for `stats`. Returns the reason, with the first failed address. */
 static const char *remember_failure(const struct attempt *attempt, const struct bruit_uv_joined *joined)
 {
@@ -160,7 +168,7 @@ static const char *remember_failure(const struct attempt *attempt, const struct 
     br_blob_release(&first);
     memcpy(joins->targets, attempt->targets, sizeof joins->targets);
     joins->is_retried = attempt->join.is_retried;
-    joins->failure_count++;
+    joins->failure_count += !is_whole_cluster(attempt->agent, joined->contacted < joined->count);
     return joins->reason;
 }
 
@@ -310,7 +318,8 @@ static bool is_join_complete(const struct br_agent *agent, const struct br_join_
 {
     if (bruit_kv_is_held_back(agent->engine, NULL, 0))
         return false;
-    return result->has_joined || (!result->has_failures && bruit_member_alive_count(agent->engine) > 1);
+    return result->has_joined || is_whole_cluster(agent, result->has_failures) ||
+           (!result->has_failures && bruit_member_alive_count(agent->engine) > 1);
 }
 
 /* Hands the seeds of -retry-join to the driver, if the agent has company. Then it needs no further attempt. */

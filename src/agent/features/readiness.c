@@ -102,8 +102,8 @@ static bool lists_other_member(const struct br_agent *agent)
 }
 
 /*
- * A client of `consul agent` founds no cluster. If it named a leader without having met anybody, start scripts would go
- * on, and their programs would read that no key and no service exists.
+ * A client of `consul agent` founds no cluster, even if its seeds have no address. If it named a leader without having
+ * met anybody, start scripts would go on, and their programs would read that no key and no service exists.
  */
 static void hold_lone_client(struct br_agent *agent)
 {

@@ -148,6 +148,10 @@ void bruit_seeds_note_lookup(struct bruit_engine *engine, struct bruit_bytes see
     char buffer[OBSTACLE_WHY_MAX];
     struct br_text why;
     br_engine_input(engine, now);
+    if (outcome == BRUIT_LOOKUP_NO_ADDRESS) {
+        br_founding_forget_addresses(engine);
+        return;
+    }
     /* Later lookups would put the end of the wait off for ever, although the first has had its answer. */
     if (outcome == BRUIT_LOOKUP_BEGUN && engine->search.has_looked_up)
         return;

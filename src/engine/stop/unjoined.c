@@ -29,22 +29,10 @@ bool br_host_is_unjoined(const struct bruit_host *host)
     return br_is_unjoined(host->engine);
 }
 
-/* A seed may be another address of ours. A look at it tells that, and so does a join that has brought no company. */
 bool br_host_is_no_seed(const struct bruit_host *host)
 {
     const struct bruit_engine *engine = host->engine;
-    struct bruit_addr home = br_core_addr(&engine->core, engine->core.self);
-    for (uint32_t i = 0; i < engine->seeds.count; i++) {
-        const struct br_seed *seed = &engine->seeds.items[i];
-        if (br_addr_equal(&seed->addr, &home) || br_addr_equal(&seed->last_seen.addr, &home))
-            return false;
-    }
-    for (uint32_t i = 0; i < engine->search.asked_count; i++) {
-        const struct br_asked_seed *seed = &engine->search.asked[i];
-        if (br_addr_equal(&seed->addr, &home) || (seed->state == BR_SEED_MET && !engine->seeds.had_company))
-            return false;
-    }
-    return engine->last_lookup != BR_LAST_LOOKUP_NONE || engine->seeds.count > 0;
+    return !br_founding_is_own_seed(engine) && (engine->last_lookup != BR_LAST_LOOKUP_NONE || engine->seeds.count > 0);
 }
 
 bool br_host_is_about_to_join(const struct bruit_host *host)

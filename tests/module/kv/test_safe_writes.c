@@ -282,7 +282,7 @@ static void test_who_may_write_and_flush_alone(void **state)
     }
 }
 
-/* The driver keeps the seeds only a moment after the join. Until then the seed must not pass for a worker of the pool. */
+/* The driver keeps the seeds only a moment after the join. Until then a seed must not pass for a worker of the pool. */
 static void test_a_flush_right_after_the_join_counts_a_seed_on_the_same_host(void **state)
 {
     (void)state;

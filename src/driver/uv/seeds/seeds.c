@@ -19,8 +19,10 @@ static void cancel_lookups(struct br_uv_seeds *seeds)
 
 void br_uv_seeds_note_lookups(struct bruit_uv *uv, const struct br_uv_lookups *lookups, bool have_ended)
 {
+    bool has_no_address = have_ended;
     for (size_t i = 0; i < lookups->count; i++) {
         const struct br_uv_lookup *lookup = &lookups->items[i];
+        has_no_address = has_no_address && lookup->count == 0 && !lookup->is_unanswered && !lookup->is_skipped;
         if (!lookup->needs_thread)
             continue;
         enum bruit_lookup outcome = !have_ended             ? BRUIT_LOOKUP_BEGUN
@@ -28,6 +30,8 @@ void br_uv_seeds_note_lookups(struct bruit_uv *uv, const struct br_uv_lookups *l
                                                             : BRUIT_LOOKUP_ANSWERED;
         bruit_seeds_note_lookup(uv->engine, br_uv_seed_shown(lookup->text), outcome, bruit_uv_now(uv));
     }
+    if (has_no_address)
+        bruit_seeds_note_lookup(uv->engine, (struct bruit_bytes){0}, BRUIT_LOOKUP_NO_ADDRESS, bruit_uv_now(uv));
 }
 
 void br_uv_seeds_note_ranges(struct bruit_uv *uv, const struct br_uv_lookups *lookups)

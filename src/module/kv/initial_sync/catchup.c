@@ -168,6 +168,7 @@ static void on_search_news(void *self, enum br_search_news news)
     case BR_SEARCH_SILENT: c->is_unanswered = true; break;
     case BR_SEARCH_FUTILE: c->is_searching = false; break;
     case BR_SEARCH_ANSWERED: c->wants_next = true; break;
+    case BR_SEARCH_NO_ADDRESS: br_kv_catchup_on_progress(kv); break; /* the names may be about to get new ones */
     }
 }
 

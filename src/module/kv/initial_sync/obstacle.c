@@ -20,17 +20,40 @@
 #define SEED_STORE_TIME (2 * BRUIT_SECOND)
 #define HELD_WARNING_INTERVAL (60 * BRUIT_SECOND)
 
+#define NO_SERVER "it has met no other server, but bootstrap_expect is above 1: 1 lets it run alone"
+#define NO_SEED                                                                                                       \
+    "it reaches none of its seeds, and is no seed itself: start a seed, or check the seeds' addresses, the route to " \
+    "the addresses that they advertise, and the firewall"
+
+/* Does the disk say that the store has been complete, among other members? Then its cluster had no keys. */
+static bool has_served_cluster(const struct br_kv *kv)
+{
+    return br_kv_is_last_member(kv) || (kv->is_loaded && kv->catchup->has_members && !kv->catchup->was_incomplete);
+}
+
+/* Stores that have failed before any has answered us do not count as met: we may have no route to their addresses. */
+static bool has_met_nobody(const struct br_kv *kv)
+{
+    return !br_host_has_met_anybody(kv->host) ||
+           (!kv->catchup->has_any_answer && !br_kv_knows_others(kv) && (br_kv_doubt_flags(kv) & BR_KV_LOST_SOURCE));
+}
+
+static bool awaits_founder(const struct br_kv *kv)
+{
+    return br_kv_catchup_is_awaited(kv) && has_met_nobody(kv) && !has_served_cluster(kv) &&
+           br_host_leaves_founding_to_seeds(kv->host);
+}
+
 /* Once our store serves, only a recent obstacle counts. Otherwise one old refusal by a seed would make us hold
  * newcomers back for ever. */
 static struct br_obstacle own_obstacle(const struct br_kv *kv)
 {
     struct br_obstacle own =
         br_kv_catchup_is_awaited(kv) ? br_host_lasting_obstacle(kv->host) : br_host_obstacle(kv->host);
-    if (!kv->catchup->needs_server)
+    if (!kv->catchup->needs_server && !awaits_founder(kv))
         return own;
     if (own.until <= br_kv_now(kv))
-        own = (struct br_obstacle){
-            .why = br_bytes_text("it has met no other server, but bootstrap_expect is above 1: 1 lets it run alone")};
+        own = (struct br_obstacle){.why = br_bytes_string(kv->catchup->needs_server ? NO_SERVER : NO_SEED)};
     own.until = BRUIT_NEVER;
     return own;
 }

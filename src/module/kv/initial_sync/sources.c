@@ -45,8 +45,11 @@ void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes
         br_kv_doubt_note_lost(kv, node);
         c->has_lost_store |= br_host_runs_0_4(kv->host, node);
     }
-    if (br_kv_catchup_is_awaited(kv) && c->round_at == BRUIT_NEVER && changes & BRUIT_CHANGE_JOINED)
-        c->round_at = br_kv_now(kv); /* the next round asks the new member whether it has a store */
+    if (br_kv_catchup_is_awaited(kv) && c->round_at == BRUIT_NEVER && changes & BRUIT_CHANGE_JOINED) {
+        c->round_at = br_kv_now(kv);        /* the next round asks the new member whether it has a store */
+        if (c->give_up_at <= br_kv_now(kv)) /* we were held back, and would give up before its answer */
+            br_kv_catchup_on_progress(kv);
+    }
     if (br_kv_catchup_is_done(kv) || !(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) ||
         !bruit_host_is_peer(kv->host, node))
         return;
