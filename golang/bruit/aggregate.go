@@ -80,24 +80,58 @@ func (m *Member) callAggregates(ctx context.Context, texts whys, change func(now
 	return m.call(ctx, func(now C.bruit_time) error { return check(change(now), texts) })
 }
 
-// Aggregate computes a statistic from this member's data, and sends nothing. The name "tag:role" means the tag role
-// of all live members. The error is ErrNotFound if no member is known to have a value.
-func (m *Member) Aggregate(name string, statistic Statistic) (Answer, error) {
-	var raw C.struct_bruit_aggregate_answer
-	err := m.callAggregates(context.Background(), askLimits(name), func(now C.bruit_time) C.int {
-		return C.bruit_aggregate_ask_sized(m.engine, borrow(name), statistic.what, C.double(statistic.argument), &raw,
-			now, C.sizeof_struct_bruit_aggregate_answer)
-	})
-	return Answer{Value: float64(raw.value), Error: float64(raw.error), Age: time.Duration(raw.age),
-		Included: int(raw.nodes), Members: int(raw.members), Exact: bool(raw.is_exact)}, inOp("aggregate", err)
+// A member compares its values with those of its seed one round trip after the join. No event tells the end of that.
+const (
+	aggregatePatience = 3 * time.Second
+	aggregatePause    = 2 * time.Millisecond
+)
+
+// askAggregates repeats ask until the gate lets it answer. ask returns its result, and whether it has found a value.
+func (m *Member) askAggregates(name string, ask func(now C.bruit_time) (C.int, bool)) error {
+	for until := time.Now().Add(aggregatePatience); ; m.sleep(m.life, aggregatePause) {
+		var mayAnswer bool
+		err := m.call(context.Background(), func(now C.bruit_time) (err error) {
+			result, isFound := ask(now)
+			if mayAnswer, err = m.mayAnswer(C.BRUIT_READ_AGGREGATE, "", emptyIf(!isFound)); !mayAnswer {
+				return err
+			}
+			return check(result, askLimits(name))
+		})
+		if mayAnswer || err != nil {
+			return err
+		}
+		if time.Now().After(until) {
+			return fail(ErrBusy, "%s", m.explain(unsynced))
+		}
+	}
 }
 
-// Top returns up to count of the most frequent texts of name, or of its largest numbers.
+// Aggregate computes a statistic from this member's data, and sends nothing. The name "tag:role" means the tag role
+// of all live members. The error is ErrNotFound if no member is known to have a value.
+//
+// It waits up to 3 s for the first sync, and then fails with ErrBusy. In a minority the answer is not Exact, and without
+// any value the error is ErrUnreachable.
+func (m *Member) Aggregate(name string, statistic Statistic) (Answer, error) {
+	var raw C.struct_bruit_aggregate_answer
+	err := m.askAggregates(name, func(now C.bruit_time) (C.int, bool) {
+		result := C.bruit_aggregate_ask_sized(m.engine, borrow(name), statistic.what, C.double(statistic.argument), &raw,
+			now, C.sizeof_struct_bruit_aggregate_answer)
+		return result, result == 0 && raw.nodes > 0
+	})
+	if err != nil {
+		return Answer{}, inOp("aggregate", err)
+	}
+	return Answer{Value: float64(raw.value), Error: float64(raw.error), Age: time.Duration(raw.age),
+		Included: int(raw.nodes), Members: int(raw.members), Exact: bool(raw.is_exact)}, nil
+}
+
+// Top returns up to count of the most frequent texts of name, or of its largest numbers. It waits as Aggregate does.
 func (m *Member) Top(name string, count int) (top []TopItem, err error) {
 	if count < 1 {
 		return nil, inOp("top", fail(ErrInvalid, "count is %d: write at least 1", count))
 	}
-	err = m.callAggregates(context.Background(), askLimits(name), func(now C.bruit_time) C.int {
+	err = m.askAggregates(name, func(now C.bruit_time) (C.int, bool) {
+		top = nil
 		size := min(C.size_t(count), C.bruit_member_count(m.engine))
 		items := make([]C.struct_bruit_aggregate_item, size)
 		result := C.bruit_aggregate_top_sized(m.engine, borrow(name), &items[0], &size, nil, now, 0)
@@ -105,9 +139,12 @@ func (m *Member) Top(name string, count int) (top []TopItem, err error) {
 			top = append(top, TopItem{copyText(items[i].text), float64(items[i].count), float64(items[i].number),
 				copyText(items[i].node)})
 		}
-		return result
+		return result, result == 0
 	})
-	return top, inOp("top", err)
+	if err != nil {
+		return nil, inOp("top", err)
+	}
+	return top, nil
 }
 
 func askLimits(name string) whys {

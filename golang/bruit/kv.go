@@ -63,47 +63,53 @@ func (m *Member) explain(state string) string {
 }
 
 // WaitSynced returns when this member has the replicated state of the cluster that it joins. A member without seeds
-// is synced at once; one that reaches nobody, after 30 s. One with an empty store goes on waiting while a seed
-// refuses it: see [Config.StartEmpty]. Reads of state, services and owners wait in the same way.
+// is synced at once. One with an empty store goes on waiting while a seed refuses it, or while it reaches nobody and is
+// no seed itself: see [Config.StartEmpty]. Reads of state, services and owners wait in the same way.
 //
 // If the state does not fit into Config.KVMemory, the error is ErrFull. So is that of each read that might be wrong for
-// this reason: a key that is missing here, a listing, or the instances of a service. A member that is shut out returns
+// this reason: a key that is missing or outdated here, a listing, or a service that may lack instances. A member that is shut out returns
 // ErrExpired or ErrRevoked, as do its reads that find nothing.
 func (m *Member) WaitSynced(ctx context.Context) error {
 	return inOp("wait", m.until(ctx, unsynced, func(C.bruit_time) (bool, error) { return m.hasState() }))
 }
 
 // hasState reports whether a key that this member lacks does not exist. It fails if waiting does not help.
-func (m *Member) hasState() (bool, error) {
-	return settled(core.DoubtState(unsafe.Pointer(m.engine)))
+func (m *Member) hasState() (bool, error) { return m.askGate(C.BRUIT_READ_KEY, "", C.BRUIT_READ_EMPTY) }
+
+// mayAnswer asks the engine's gate. Without an error, false means that the read must wait.
+func (m *Member) mayAnswer(read C.enum_bruit_read, name string, flags C.uint32_t) (bool, error) {
+	if err := m.needModules(); err != nil {
+		return false, err
+	}
+	return m.askGate(read, name, flags)
 }
 
-func settled(doubt int, why string) (bool, error) {
-	if doubt != 0 && Code(doubt) != ErrBusy {
-		return false, fail(Code(doubt), "%s", why)
+func (m *Member) askGate(read C.enum_bruit_read, name string, flags C.uint32_t) (bool, error) {
+	if C.bruit_gate(m.engine, read, borrow(name), flags) == 0 {
+		return true, nil
 	}
-	return doubt == 0, nil
+	code, why := core.Gate(unsafe.Pointer(m.engine), int(read), name, uint32(flags))
+	if code == 0 || Code(code) == ErrBusy {
+		return code == 0, nil
+	}
+	return false, fail(Code(code), "%s", why)
 }
 
-// checkRoom returns ErrFull if the cluster's state does not fit.
-func (m *Member) checkRoom() error {
-	if _, err := m.hasState(); errors.Is(err, ErrFull) {
-		return err
+func emptyIf(isEmpty bool) C.uint32_t {
+	if isEmpty {
+		return C.BRUIT_READ_EMPTY
 	}
-	return nil
+	return 0
 }
 
-// standing returns ErrExpired or ErrRevoked while this member is shut out.
-func (m *Member) standing() error { return check(C.bruit_tls_standing(m.engine), nil) }
-
-// noteFull reports whether the state does not fit. It returns the error only if that is new to a watcher.
-func (m *Member) noteFull(wasFull *bool) (isFull bool, news error) {
-	err := m.checkRoom()
-	if !*wasFull {
-		news = err
+// watchMayAnswer is mayAnswer for a watcher, which gets only ErrFull, and that once for each time that it begins.
+func (m *Member) watchMayAnswer(read C.enum_bruit_read, name string, flags C.uint32_t, wasFull *bool) (bool, error) {
+	mayAnswer, err := m.mayAnswer(read, name, flags)
+	isNews := errors.Is(err, ErrFull) && !*wasFull
+	if *wasFull = errors.Is(err, ErrFull); !isNews {
+		err = m.needModules()
 	}
-	*wasFull = err != nil
-	return *wasFull, news
+	return mayAnswer, err
 }
 
 // Synced reports whether WaitSynced would succeed at once.
@@ -117,49 +123,42 @@ func (m *Member) Synced() bool {
 	return isSynced
 }
 
-func (m *Member) whenSynced(ctx context.Context, look func() error) error {
-	return m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
-		if err := m.needModules(); err != nil {
-			return false, err
-		}
-		if !C.bruit_kv_is_synced(m.engine) {
-			return false, m.standing()
-		}
-		return true, look()
-	})
+// Complete is like Synced, but also false after the member has given up waiting for a silent seed that may hold keys.
+func (m *Member) Complete() bool {
+	m.lock.Lock()
+	defer m.lock.Unlock()
+	return m.engine != nil && bool(C.bruit_kv_is_complete(m.engine)) && C.bruit_tls_standing(m.engine) == 0
 }
 
 // Get reads a key from this member's copy of the state, or returns ErrNotFound. Before the first sync, it waits if the
-// key is missing, because the cluster may well have it.
-func (m *Member) Get(ctx context.Context, key string) (entry Entry, err error) {
-	err = m.until(ctx, unsynced, func(C.bruit_time) (isFound bool, err error) {
-		if err := m.needModules(); err != nil {
-			return false, err
-		}
-		if C.bruit_kv_can_answer(m.engine, borrow(key), false) {
-			if entry, isFound = m.entryOf(key); isFound {
-				return true, nil
-			}
-		}
-		if isCertain, err := m.hasState(); !isCertain {
-			return false, err
-		}
-		return false, fail(ErrNotFound, "there is no key %q", key)
-	})
+// key is missing, because the cluster may well have it. If a newer value has found no room here, the error is ErrFull.
+func (m *Member) Get(ctx context.Context, key string) (Entry, error) {
+	entry, err := m.get(ctx, key, 0)
 	return entry, inOp("get", err)
+}
+
+func (m *Member) get(ctx context.Context, key string, flags C.uint32_t) (entry Entry, err error) {
+	err = m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
+		held, isFound := m.entryOf(key)
+		if mayAnswer, err := m.mayAnswer(C.BRUIT_READ_KEY, key, flags|emptyIf(!isFound)); !mayAnswer {
+			return false, err
+		}
+		if entry = held; !isFound {
+			return false, fail(ErrNotFound, "there is no key %q", key)
+		}
+		return true, nil
+	})
+	return entry, err
 }
 
 // List returns the entries whose keys begin with prefix, in byte order.
 func (m *Member) List(ctx context.Context, prefix string) (entries []Entry, err error) {
 	err = m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
-		if err := m.needModules(); err != nil {
-			return false, err
-		}
-		if isCertain, err := settled(core.DoubtPrefix(unsafe.Pointer(m.engine), prefix)); !isCertain {
+		if mayAnswer, err := m.mayAnswer(C.BRUIT_READ_KEYS, prefix, 0); !mayAnswer {
 			return false, err
 		}
 		entries = m.entriesOf(prefix)
-		return true, nil
+		return m.mayAnswer(C.BRUIT_READ_KEYS, prefix, emptyIf(len(entries) == 0))
 	})
 	return entries, inOp("list", err)
 }
@@ -209,7 +208,7 @@ func (m *Member) Put(ctx context.Context, key string, value []byte, options *Wri
 // Delete removes the values of a key that this member has seen, or returns ErrNotFound. Before the first sync it
 // waits as Get does.
 func (m *Member) Delete(ctx context.Context, key string, options *WriteOptions) error {
-	_, err := m.Get(ctx, key)
+	_, err := m.get(ctx, key, C.BRUIT_READ_STALE)
 	if err == nil {
 		err = m.write(ctx, key, nil, true, options)
 	}
@@ -235,11 +234,10 @@ func (m *Member) write(ctx context.Context, key string, value []byte, isDelete b
 	}
 	if how.mode == C.BRUIT_KV_COMPARE {
 		// A full store can still compare the version of a key that it holds.
-		err := m.whenSynced(ctx, func() (err error) {
-			if _, isHeld := m.entryOf(key); !isHeld {
-				_, err = m.hasState()
-			}
-			return err
+		err := m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
+			_, isHeld := m.entryOf(key)
+			mayAnswer, err := m.mayAnswer(C.BRUIT_READ_KEY, key, C.BRUIT_READ_STALE|emptyIf(!isHeld))
+			return mayAnswer && bool(C.bruit_kv_is_synced(m.engine)), err
 		})
 		if err != nil {
 			return err
@@ -287,6 +285,13 @@ func (m *Member) makeWrite(ctx context.Context, key string, value []byte, isDele
 	}
 	if how.ack == 0 && how.ack_zones == 0 && how.lifetime != C.BRUIT_KV_OWNED && errors.Is(err, ctx.Err()) && err != nil {
 		return m.explainInterrupted(ctx, err, isMade, isUnsynced)
+	}
+	// The engine's timer has the context's deadline, and may beat the timer of the context.
+	deadline, hasDeadline := ctx.Deadline()
+	if late, ok := err.(*Error); ok && (late.Code == ErrBusy || late.Code == ErrTimeout) && late.Cause == nil &&
+		hasDeadline && time.Until(deadline) < time.Millisecond {
+		<-ctx.Done()
+		late.Cause = ctx.Err()
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package bruit_test
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,11 +74,21 @@ func TestAMemberThatHoldsOnlySomeInstancesSaysSo(t *testing.T) {
 	expect(t, len(must(services.Next(ctx))), 1)
 	expect(t, must(keys.Next(ctx)).All, true)
 	expect(t, seed.Put(ctx, "large", make([]byte, 100_000), atOnce), nil)
-	for _, err := range []error{errorOf(services.Next(ctx)), errorOf(keys.Next(ctx)),
+	expectError(t, errorOf(keys.Next(ctx)), bruit.ErrFull, "raise Config.KVMemory")
+	expect(t, len(must(small.Lookup(ctx, "web"))), 1) // a key that does not fit hides no instance
+	for n := 0; n < 40; n++ {
+		expect(t, seed.Register(ctx, bruit.Service{Name: "db", ID: fmt.Sprint(n), Meta: map[string]string{
+			"a": strings.Repeat("x", 500), "b": strings.Repeat("x", 500), "c": strings.Repeat("x", 500),
+			"d": strings.Repeat("x", 500)}}), nil)
+	}
+	for _, err := range []error{errorOf(services.Next(ctx)),
 		errorOf(small.Lookup(ctx, "web")), errorOf(small.Instances(ctx, "web"))} {
 		expectError(t, err, bruit.ErrFull, "raise Config.KVMemory")
 	}
 	expect(t, seed.Delete(ctx, "large", nil), nil)
+	for n := 0; n < 40; n++ {
+		expect(t, seed.Deregister(ctx, fmt.Sprint(n)), nil)
+	}
 	expect(t, len(must(services.Next(ctx))), 1)
 	expect(t, must(keys.Next(ctx)).All, true)
 }

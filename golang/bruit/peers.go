@@ -266,7 +266,10 @@ func (m *Member) OwnersAmong(ctx context.Context, key string, count int, tags ma
 		wanted = append(wanted, C.struct_bruit_owner_tag{key: a.bytes([]byte(name)), value: a.bytes([]byte(value))})
 	}
 	var owners []Peer
-	err := m.whenSynced(ctx, func() error {
+	err := m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
+		if mayAnswer, err := m.mayAnswer(C.BRUIT_READ_MEMBERS, "", 0); !mayAnswer {
+			return false, err
+		}
 		nodes := make([]C.bruit_node, count)
 		found := C.bruit_owner_find_among(m.engine, borrow(key), unsafe.SliceData(wanted), C.size_t(len(wanted)),
 			&nodes[0], C.size_t(count))
@@ -274,7 +277,7 @@ func (m *Member) OwnersAmong(ctx context.Context, key string, count int, tags ma
 			peer, _ := m.peerAt(node)
 			owners = append(owners, peer)
 		}
-		return check(found, nil)
+		return true, check(found, nil)
 	})
 	return owners, inOp("owners", err)
 }

@@ -5,6 +5,7 @@ import "C"
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"reflect"
@@ -147,14 +148,13 @@ func (m *Member) Deregister(ctx context.Context, id string) error {
 // Instances returns the instances of a service in any health, by member and ID; with an empty name, of all services.
 // It waits for the first sync.
 func (m *Member) Instances(ctx context.Context, name string) (instances []Instance, err error) {
-	err = m.whenSynced(ctx, func() error {
-		if err := m.checkRoom(); err != nil {
-			return err
+	err = m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
+		held := m.instancesOf(name)
+		mayAnswer, err := m.mayAnswer(C.BRUIT_READ_SERVICES, "", emptyIf(len(held) == 0))
+		if mayAnswer {
+			instances = held
 		}
-		if instances = m.instancesOf(name); len(instances) == 0 {
-			return m.standing()
-		}
-		return nil
+		return mayAnswer, err
 	})
 	return instances, inOp("instances", err)
 }
@@ -162,20 +162,22 @@ func (m *Member) Instances(ctx context.Context, name string) (instances []Instan
 // Lookup returns the instances of a service that are not critical. It waits for the first sync. An empty result means
 // that there is none. If this member is cut off from all that were healthy, the error is ErrUnreachable.
 func (m *Member) Lookup(ctx context.Context, name string) (healthy []Instance, err error) {
-	err = m.whenSynced(ctx, func() error {
-		if err := m.checkRoom(); err != nil {
-			return err
+	err = m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
+		held := m.instancesOf(name)
+		wasHealthy := slices.ContainsFunc(held, func(i Instance) bool { return i.OutOfReach })
+		held = slices.DeleteFunc(held, func(i Instance) bool { return i.Health == Critical })
+		found := emptyIf(len(held) == 0)
+		if len(held) == 0 && wasHealthy {
+			found = C.BRUIT_READ_OUT_OF_REACH
 		}
-		instances := m.instancesOf(name)
-		isInDoubt := slices.ContainsFunc(instances, func(i Instance) bool { return i.OutOfReach })
-		healthy = slices.DeleteFunc(instances, func(i Instance) bool { return i.Health == Critical })
-		if len(healthy) == 0 && isInDoubt {
-			return fail(ErrUnreachable, "this member is cut off from all healthy instances of %q", name)
+		mayAnswer, err := m.mayAnswer(C.BRUIT_READ_SERVICES, "", found)
+		if errors.Is(err, ErrUnreachable) {
+			err = fail(ErrUnreachable, "this member is cut off from all healthy instances of %q", name)
 		}
-		if len(healthy) == 0 {
-			return m.standing()
+		if mayAnswer {
+			healthy = held
 		}
-		return nil
+		return mayAnswer, err
 	})
 	return healthy, inOp("lookup", err)
 }
@@ -235,23 +237,20 @@ func (m *Member) WatchService(name string) *ServiceWatcher {
 }
 
 // Next returns the instances when they differ from its last result. The first call waits only for the first sync.
-// When the cluster's state stops fitting into Config.KVMemory, one call returns ErrFull; the next waits until it fits.
+// When instances find no room in Config.KVMemory, one call returns ErrFull; the next waits until they do.
 func (w *ServiceWatcher) Next(ctx context.Context) (instances []Instance, err error) {
 	m := w.member
 	err = m.until(ctx, "no instance has changed", func(C.bruit_time) (bool, error) {
-		if err := m.needModules(); err != nil || !C.bruit_kv_is_synced(m.engine) {
-			return false, err
+		present := w.last
+		if !w.hasResult || w.changes != m.serviceChanges {
+			present = m.instancesOf(w.name)
 		}
-		if isFull, news := m.noteFull(&w.wasFull); isFull {
-			w.hasResult = false
-			return false, news
+		if mayAnswer, err := m.watchMayAnswer(C.BRUIT_READ_SERVICES, "", emptyIf(len(present) == 0), &w.wasFull); !mayAnswer {
+			w.hasResult = w.hasResult && !w.wasFull // otherwise the last list stands
+			return false, err
 		}
 		if w.hasResult && w.changes == m.serviceChanges {
 			return false, nil
-		}
-		present := m.instancesOf(w.name)
-		if len(present) == 0 && m.standing() != nil {
-			return false, nil // the last list stands
 		}
 		isNew := !w.hasResult || !reflect.DeepEqual(present, w.last)
 		w.hasResult, w.changes, w.last = true, m.serviceChanges, present

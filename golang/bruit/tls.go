@@ -151,5 +151,5 @@ func (m *Member) Standing() error {
 	if m.engine == nil {
 		return inOp("standing", ErrClosed)
 	}
-	return inOp("standing", m.standing())
+	return inOp("standing", check(C.bruit_tls_standing(m.engine), nil))
 }

@@ -28,12 +28,14 @@ func (m *Member) Watch(prefix string) *Watcher { return &Watcher{member: m, pref
 func (w *Watcher) Next(ctx context.Context) (changes Changes, err error) {
 	m := w.member
 	err = m.until(ctx, "no key has changed", func(C.bruit_time) (bool, error) {
-		if err := m.needModules(); err != nil || !C.bruit_kv_is_synced(m.engine) {
+		if mayAnswer, err := m.watchMayAnswer(C.BRUIT_READ_KEYS, w.prefix, 0, &w.wasFull); !mayAnswer {
+			if w.wasFull {
+				w.cursor = 0
+			}
 			return false, err
 		}
-		if isFull, news := m.noteFull(&w.wasFull); isFull {
-			w.cursor = 0
-			return false, news
+		if !C.bruit_kv_is_synced(m.engine) { // the keys on our disk will not do
+			return false, nil
 		}
 		changes = w.collect()
 		return changes.All || len(changes.Entries)+len(changes.Deleted) > 0, nil

@@ -83,14 +83,31 @@ static int add_note(struct br_py_context *c)
     return error;
 }
 
+static int ask_gate(struct br_py_context *c, enum bruit_read read, bool is_empty)
+{
+    return br_thread_gate(c->engine, read, c->call->name, is_empty ? BRUIT_READ_EMPTY : 0, c->why);
+}
+
 static int require_whole_state(struct br_py_context *c)
 {
-    return br_thread_doubt_state(c->engine, c->why);
+    return ask_gate(c, BRUIT_READ_KEY, true);
 }
 
 static int require_whole_prefix(struct br_py_context *c)
 {
-    return br_thread_doubt_prefix(c->engine, c->call->name, c->why);
+    struct bruit_kv_entry entry;
+    return ask_gate(c, BRUIT_READ_KEYS, !bruit_kv_list(c->engine, c->call->name, bruit_text(""), &entry));
+}
+
+static int require_services(struct br_py_context *c)
+{
+    return br_thread_gate(c->engine, BRUIT_READ_SERVICES, c->call->name, (uint32_t)c->call->number, c->why);
+}
+
+static int tell_completeness(struct br_py_context *c)
+{
+    br_pack_bool(c->out, NULL, bruit_kv_is_complete(c->engine));
+    return 0;
 }
 
 static void pack_entry(struct br_blob *out, const struct bruit_kv_entry *entry)
@@ -116,8 +133,7 @@ static int read_key(struct br_py_context *c)
     struct bruit_kv_entry entry;
     for (uint32_t sibling = 0; bruit_kv_get(c->engine, c->call->name, sibling, &entry) == 0; sibling++)
         pack_entry(c->out, &entry);
-    bool is_certain = c->out->size > 0 && bruit_kv_can_answer(c->engine, c->call->name, false);
-    return !is_certain && c->call->number != 0 ? require_whole_state(c) : 0;
+    return c->call->number != 0 ? ask_gate(c, BRUIT_READ_KEY, c->out->size == 0) : 0;
 }
 
 static int list_keys(struct br_py_context *c)
@@ -203,13 +219,17 @@ static int compute_aggregate(struct br_py_context *c)
     struct bruit_aggregate_answer answer;
     int error = bruit_aggregate_ask(c->engine, c->call->name, (enum bruit_aggregate_what)c->call->number, c->call->real,
                                     &answer, c->now);
-    if (error != 0)
-        return error == BRUIT_ENOENT ? 0 : error;
+    if (error != 0 && error != BRUIT_ENOENT)
+        return error;
+    int doubt = ask_gate(c, BRUIT_READ_AGGREGATE, error != 0 || answer.nodes == 0);
+    if (error != 0 || doubt != 0)
+        return doubt;
     br_pack_float(c->out, NULL, answer.value);
     br_pack_float(c->out, NULL, answer.error);
     br_pack_float(c->out, NULL, (double)answer.age / BRUIT_SECOND);
     br_pack_uint(c->out, NULL, answer.nodes);
     br_pack_bool(c->out, NULL, answer.is_exact);
+    br_pack_uint(c->out, NULL, answer.members);
     return 0;
 }
 
@@ -227,7 +247,7 @@ static int list_top(struct br_py_context *c)
         br_pack_float(c->out, NULL, items[i].is_text ? items[i].count : items[i].number);
     }
     free(items);
-    return error == BRUIT_ENOENT ? 0 : error;
+    return error == 0 || error == BRUIT_ENOENT ? ask_gate(c, BRUIT_READ_AGGREGATE, error != 0) : error;
 }
 
 /* ---- the table ---- */
@@ -257,7 +277,9 @@ static const struct br_py_operation operations[] = {
     {"expect no join", expect_no_join, NULL},
     {"require state", require_whole_state, NULL},   /* fails while a key that we lack may exist */
     {"require prefix", require_whole_prefix, NULL}, /* name: the same for a listing */
-    {"add note", add_note, NULL},                   /* value */
+    {"require services", require_services, NULL},   /* number: the flags of bruit_gate() */
+    {"is complete", tell_completeness, NULL},
+    {"add note", add_note, NULL}, /* value */
 
     {"publish number", publish_number, &bruit_aggregate_module}, /* name, real */
     {"publish text", publish_text, &bruit_aggregate_module},     /* name, value */

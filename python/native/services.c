@@ -59,19 +59,18 @@ static int list_instances(struct br_py_context *c)
     struct bruit_bytes changed, all = {0};
     while (bruit_service_next_change(c->engine, &changed))
         continue; /* only then does the next change cause an event */
-    br_pack_bool(c->out, NULL, bruit_service_is_synced(c->engine));
     for (const struct bruit_instance *i = NULL; (i = bruit_service_next(c->engine, all, i)) != NULL;) {
         struct bruit_bytes name = bruit_text(i->service->name); /* empty for the member's own checks */
         if (name.size > 0 && (c->call->name.size == 0 || br_bytes_equal(name, c->call->name)))
             pack_instance(c->out, i);
     }
-    return 0;
+    return br_thread_gate(c->engine, BRUIT_READ_SERVICES, all, 0, c->why);
 }
 
 const struct br_py_operation br_py_service_operations[] = {
     {"put service", put_service, &bruit_service_module},       /* options: bruit_service */
     {"remove service", remove_service, &bruit_service_module}, /* options: the ID -> whether it existed */
     {"service grace", set_grace, &bruit_service_module},       /* number: duration */
-    {"instances", list_instances, &bruit_service_module},      /* name, or all -> is synced, instances */
+    {"instances", list_instances, &bruit_service_module},      /* name, or all -> instances */
     {0},
 };

@@ -100,10 +100,12 @@ async def test_a_member_that_holds_only_some_instances_says_so():
         watch = small.services.watch("web")
         assert len(await anext(watch)) == 1
         waiting = asyncio.ensure_future(anext(watch))
-        await seed.kv.put("large", bytes(100 * KIB), ack=1)
+        for number in range(40):
+            seed.services.register("db", 5432, id=str(number), meta=dict.fromkeys("abcd", "x" * 500))
         with pytest.raises(bruit.Incomplete, match="raise kv_memory"):
             await waiting
         with pytest.raises(bruit.Incomplete):
             small.services.find("web")
-        await seed.kv.delete("large")
+        for number in range(40):
+            seed.services.deregister(str(number))
         assert await anext(watch) == small.services.find("web") != []

@@ -25,6 +25,9 @@ uint64_t br_kv_count_reserved(const struct bruit_engine *engine);
 void br_kv_count_extra(const struct bruit_engine *engine, uint64_t *keys, uint64_t *bytes);
 /* Has the store had no room for a write of others, which it still lacks? */
 bool br_kv_is_too_small(const struct bruit_engine *engine);
+/* The same for a write of a key that the store holds, and for a record of a service that a live peer can serve. */
+bool br_kv_is_outdated(const struct bruit_engine *engine, struct bruit_bytes key);
+bool br_kv_lacks_services(const struct bruit_engine *engine);
 /* Does it hold more than its limits allow? That takes a call of bruit_kv_set_limits(). */
 bool br_kv_is_overfull(const struct bruit_engine *engine);
 /*
@@ -36,8 +39,6 @@ bool br_kv_is_cut_off(const struct bruit_engine *engine);
 bool br_kv_is_catching_up(const struct bruit_engine *engine);
 /* Has an empty store that founded a cluster met members that it has not compared with? They may be the real cluster. */
 bool br_kv_may_lack_all(const struct bruit_engine *engine);
-/* Is the store unsynced, and the join that the program has announced still to succeed? Also for the owner module. */
-bool br_kv_awaits_join(const struct bruit_engine *engine);
 /* Restarts the 30 s of an unsynced store that has never had its cluster's state. Returns false for any other store. */
 bool br_kv_prolong_wait(struct bruit_engine *engine, bruit_time now);
 /*

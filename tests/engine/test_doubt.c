@@ -68,7 +68,7 @@ static void test_a_member_that_restarts_on_an_island_is_cut_off(void **state)
     world_free(w);
 }
 
-static void test_a_store_that_is_too_small_counts_no_instances(void **state)
+static void test_a_store_that_is_too_small_denies_no_service(void **state)
 {
     (void)state;
     static const uint8_t zeros[8192];
@@ -93,7 +93,8 @@ static void test_a_store_that_is_too_small_counts_no_instances(void **state)
                          0);
         world_settle(w, 1);
         world_run(w, 120 * S);
-        assert_int_equal(bruit_service_count(small, "web", BRUIT_HEALTH_PASSING), turn == 0 ? BRUIT_EFULL : 1);
+        assert_int_equal(bruit_service_count(small, "web", BRUIT_HEALTH_PASSING), 1);
+        assert_int_equal(bruit_service_count(small, "db", BRUIT_HEALTH_PASSING), turn == 0 ? BRUIT_EFULL : 0);
         assert_true(bruit_service_next_change(small, &changed) && changed.size == 0);
     }
     world_free(w);
@@ -104,7 +105,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_record_without_memory_is_not_counted_as_absent),
         cmocka_unit_test(test_a_member_that_restarts_on_an_island_is_cut_off),
-        cmocka_unit_test(test_a_store_that_is_too_small_counts_no_instances),
+        cmocka_unit_test(test_a_store_that_is_too_small_denies_no_service),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

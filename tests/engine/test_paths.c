@@ -164,8 +164,9 @@ static void test_a_member_without_datagrams_greets_many_at_first_and_then_two(vo
         assert_true(w->now < until);
         connections = world_stats(w, 0).streams_out;
     }
+    world_run(w, 10 * MS);
     assert_in_range(world_stats(w, 0).streams_out - connections, 11, 12);
-    world_run(w, 4980 * MS);
+    world_run(w, 4970 * MS);
     connections = world_stats(w, 0).streams_out;
     world_run(w, 1020 * MS); /* until the next probe, which may add a stream of its own */
     assert_in_range(world_stats(w, 0).streams_out - connections, 2, 3);

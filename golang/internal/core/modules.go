@@ -72,10 +72,11 @@ func borrow(data []byte) C.struct_bruit_bytes {
 	return C.struct_bruit_bytes{data: (*C.uint8_t)(unsafe.SliceData(bytes)), size: C.size_t(len(bytes))}
 }
 
-// DoubtState returns the code and the sentence of br_thread_doubt_state().
-func DoubtState(engine unsafe.Pointer) (int, string) {
+// Gate returns the code and the sentence of br_thread_gate().
+func Gate(engine unsafe.Pointer, read int, name string, flags uint32) (int, string) {
 	var why explanation
-	code := C.br_thread_doubt_state((*C.struct_bruit_engine)(engine), &why[0])
+	code := C.br_thread_gate((*C.struct_bruit_engine)(engine), C.enum_bruit_read(read), borrow([]byte(name)),
+		C.uint32_t(flags), &why[0])
 	return int(code), why.String()
 }
 
@@ -106,13 +107,6 @@ func ExplainResponse(engine unsafe.Pointer, handle uint64, payload []byte, code 
 	C.br_thread_explain_response((*C.struct_bruit_engine)(engine), C.uint64_t(handle), borrow(payload), C.int(code),
 		&why[0])
 	return why.String()
-}
-
-// DoubtPrefix returns the code and the sentence of br_thread_doubt_prefix().
-func DoubtPrefix(engine unsafe.Pointer, prefix string) (int, string) {
-	var why explanation
-	code := C.br_thread_doubt_prefix((*C.struct_bruit_engine)(engine), borrow([]byte(prefix)), &why[0])
-	return int(code), why.String()
 }
 
 // CheckService returns the code of br_thread_check_service(). id is a text of C.

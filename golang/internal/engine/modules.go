@@ -23,6 +23,7 @@ package engine
 // #include "module/direct/peers.c"
 // #include "module/direct/stop.c"
 // #include "module/direct/verify.c"
+// #include "module/gate/table.c"
 // #include "module/owner/map.c"
 // #include "module/owner/module.c"
 // #include "module/owner/tags.c"

@@ -1,6 +1,7 @@
 """Converts values between Python and the bridge in python/native."""
 import operator
 import re
+import time
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -114,20 +115,21 @@ class Engine:
             check(code, out.decode(errors="replace"))
         return unpack(out)
 
-    def await_first_join(self) -> bool:
-        """Sleeps for a moment and returns True, if the first attempt to join may end soon."""
+    def await_sync(self, since: float) -> bool:
+        """Sleeps for a moment and returns True, if a wait for the sync that began at `since` may end soon."""
         return False
 
-    def call_joined(self, operation: str, *arguments: Any, **options: Any) -> list[Any]:
-        """As call(), for an operation that the engine refuses until the member has joined."""
+    def call_synced(self, consequence: str, operation: str, *arguments: Any, **options: Any) -> list[Any]:
+        """As call(), for an operation that the gate makes wait for the initial sync."""
+        since = time.monotonic()
         while True:
             try:
                 return self.call(operation, *arguments, **options)
             except Error as error:
                 if error.code != Unsynced.code:
                     raise
-            if not self.await_first_join():
-                return self.call(operation, *arguments, **options)  # the attempt may have succeeded just now
+                if not self.await_sync(since):
+                    raise Unsynced(f"{consequence}, because {error}") from None
 
 
 def shown_seed(seed: str) -> str:

@@ -7,7 +7,7 @@ from typing import Literal, get_args
 
 from ._config import check_meta, choose, encode_tags
 from ._convert import Data, Engine, to_count
-from ._errors import Error, Invalid, Unsynced
+from ._errors import Error, Invalid
 from ._events import Peer
 from ._ffi import lib
 
@@ -17,13 +17,17 @@ FUNCTIONS = {name: getattr(lib, "BRUIT_AGGREGATE_" + name.upper()) for name in g
 
 @dataclass(frozen=True, slots=True)
 class Aggregate:
-    """A value over `nodes` members. It may be wrong by `error`, and `age` seconds old."""
+    """A value over `nodes` of the `members` that we list. It may be wrong by `error`, and `age` seconds old.
+
+    `is_exact` is False for an estimate, and in a minority, where the values of the other side are missing.
+    """
 
     value: float
     error: float
     age: float
     nodes: int
     is_exact: bool
+    members: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,17 +89,12 @@ class LocalMember:
         With `tags`, it chooses only among members that have all these values, so the list may be empty.
         It passes over members that are leaving, unless all are.
 
-        Raises Unsynced, as reads of keys do, while a join in the background has not succeeded. Before that it
-        blocks for the first attempt, until at most a second after the start.
+        Raises Unsynced before the initial sync. While that is about to end, it first blocks for up to a second.
         """
         count = to_count("count", count, 1, lib.BRUIT_OWNERS_MAX)
         wanted = encode_tags(tags) if tags else b""
-        try:
-            return [Peer(*fields) for fields in self._engine.call_joined("owners", key, wanted, number=count)]
-        except Error as error:
-            if error.code == Unsynced.code:
-                raise Unsynced(f"the owners of {key!r} are unknown, because {error}") from None
-            raise
+        rows = self._engine.call_synced(f"the owners of {key!r} are unknown", "owners", key, wanted, number=count)
+        return [Peer(*fields) for fields in rows]
 
     def publish(self, name: str, value: float | str) -> None:
         """The earlier name of set_number() and set_text(). It sends no message: that is topic(name).publish()."""
@@ -144,12 +143,15 @@ class LocalMember:
         """A function of all members' values of `name`, or None without values. "tag:role" means the tag `role`.
 
         The functions are "count", "sum", "mean", "min", "max", "variance", "distinct", and "quantile" with `q`.
+        It waits for the initial sync as owners() does. In a minority that has no value, it raises Unreachable.
         """
         if not 0 <= q <= 1:
             raise Invalid(f"the quantile q must be 0 to 1, not {q}")
-        fields = self._engine.call("aggregate", name, number=choose("function", function, FUNCTIONS), real=q)
+        fields = self._engine.call_synced(f"the values of {name!r} are unknown", "aggregate", name,
+                                          number=choose("function", function, FUNCTIONS), real=q)
         return Aggregate(*fields) if fields else None
 
     def top(self, name: str, count: int = 10) -> list[tuple[str, float]]:
-        """The most frequent texts with their counts, or the members with the largest numbers."""
-        return self._engine.call("top", name, number=to_count("count", count, 1, 65536))
+        """The most frequent texts with their counts, or the members with the largest numbers. Raises as aggregate()."""
+        return self._engine.call_synced(f"the values of {name!r} are unknown", "top", name,
+                                        number=to_count("count", count, 1, 65536))

@@ -67,7 +67,7 @@ class Member(LocalMember):
     service_grace  how long the services of a crashed member keep their health here; by default a suspicion
     memberlist  joins plain memberlist programs, which have no events, queries, state or services
     meta        our metadata as bytes instead of `tags`, for such a cluster
-    start_empty  for the first start of a cluster: an empty store becomes synced even if a seed refuses us
+    start_empty  for the first start of a cluster: an empty store becomes synced even if its seeds refuse us or are down
     """
 
     _engine: EngineThread

@@ -5,7 +5,7 @@ from typing import Any, Literal
 
 from ._config import choose
 from ._convert import Arena, Engine, host_of, to_count, to_list
-from ._errors import Incomplete, Invalid, ShutOut, Unreachable, Unsynced
+from ._errors import Incomplete, Invalid, Unreachable, Unsynced
 from ._ffi import ffi, lib
 from ._inbox import Inbox
 from ._store import read_certainly
@@ -89,7 +89,7 @@ class LocalServices:
     def find(self, name: str, *, tag: str | None = None, health: Health = "passing") -> list[Instance]:
         """The instances whose health is `health` or better, by member and ID. An empty list means that there is none.
 
-        In doubt it raises: Unsynced before the initial sync, Incomplete while the cluster's state does not fit into
+        In doubt it raises: Unsynced before the initial sync, Incomplete if instances may have found no room in
         `kv_memory`, Unreachable if a partition hides all that were healthy, ShutOut if we know none and our certificate
         is expired or revoked.
         """
@@ -98,32 +98,28 @@ class LocalServices:
         worst = choose("health", health, HEALTHS)
         tagged = [(instance, last) for instance, last in self._list(name) if tag is None or tag in instance.tags]
         found = [instance for instance, _ in tagged if HEALTHS[instance.health] <= worst]
-        if not found and any(HEALTHS[last] <= worst for _, last in tagged):
-            raise Unreachable(f"we are cut off from all instances of {name!r}; they may be well: keep your last list")
         if not found:
-            self._require_standing()
+            was_healthy = any(HEALTHS[last] <= worst for _, last in tagged)
+            try:
+                self._confirm(lib.BRUIT_READ_OUT_OF_REACH if was_healthy else lib.BRUIT_READ_EMPTY)
+            except Unreachable:
+                raise Unreachable(f"we are cut off from all instances of {name!r}; they may be well: keep your last "
+                                  "list") from None
         return sorted(found, key=lambda instance: (instance.member, instance.id))
 
     def names(self) -> list[str]:
         """The names of all services, whatever their health. Raises Unsynced as find() does."""
         names = sorted({instance.name for instance, _ in self._list("")})
         if not names:
-            self._require_standing()
+            self._confirm(lib.BRUIT_READ_EMPTY)
         return names
 
-    def _require_standing(self) -> None:
-        read_certainly(self._engine, "services may be missing", "require state")
+    def _confirm(self, finding: int) -> None:
+        read_certainly(self._engine, "services may be missing", "require services", number=finding)
 
     def _list(self, wanted: str) -> list[tuple[Instance, Health]]:
         """Each instance with the health that it had while we reached it."""
-        is_synced, *rows = self._engine.call("instances", wanted)
-        try:
-            read_certainly(self._engine, "services may be missing", "require state")
-        except ShutOut:
-            if not is_synced:  # otherwise it answers from what it holds
-                raise
-        if not is_synced:
-            raise Unsynced("this member has not got the cluster's services yet: try again, or use watch()")
+        rows = read_certainly(self._engine, "services may be missing", "instances", wanted, is_read=False)
         return [(Instance(name, member, id, address or host_of(member_addr), port, tags, meta, health), last)
                 for name, member, id, member_addr, address, port, tags, meta, health, last in rows]
 

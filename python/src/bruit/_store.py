@@ -31,10 +31,11 @@ class Entry:
     index: int = 0
 
 
-def read_certainly(engine: Engine, consequence: str, operation: str, name: Data = b"") -> list[Any]:
+def read_certainly(engine: Engine, consequence: str, operation: str, name: Data = b"", *, number: int = 1,
+                   is_read: bool = True) -> list[Any]:
     """Runs an operation that fails while this member may lack what the cluster has."""
     try:
-        return engine.call(operation, name, number=True, is_read=True)
+        return engine.call(operation, name, number=number, is_read=is_read)
     except Error as error:
         for doubt in Unsynced, Incomplete:
             if error.code == doubt.code:
@@ -56,6 +57,11 @@ class LocalStore:
         """
         return self._doubt() is None
 
+    @property
+    def complete(self) -> bool:
+        """Like `synced`, but also False after the member has given up waiting for a silent seed that may hold keys."""
+        return bool(self._engine.call("is complete", is_read=True)[0]) and self.synced
+
     def _doubt(self) -> Unsynced | None:
         try:
             read_certainly(self._engine, "keys may be missing", "require state")
@@ -74,8 +80,12 @@ class LocalStore:
         return entries[0].value if entries else default
 
     def entries(self, key: Data) -> list[Entry]:
-        """All concurrent values of the key, the winner first. Raises Unsynced if we lack it, and are not synced."""
-        return [Entry(*fields) for fields in read_certainly(self._engine, f"{key!r} may well exist", "get", key)]
+        """All concurrent values of the key, the winner first.
+
+        Raises Unsynced if we lack it and are not synced, and Incomplete if we have had no room for its newest value.
+        """
+        rows = read_certainly(self._engine, f"{key!r} may well exist with a value that we lack", "get", key)
+        return [Entry(*fields) for fields in rows]
 
     def items(self, prefix: Data = "") -> Iterator[tuple[str, bytes]]:
         """The keys that begin with `prefix`, in byte order, with their values. Raises Unsynced in doubt."""

@@ -16,7 +16,7 @@ from ._unpatched import RLock
 
 LOG_LEVELS = {1: logging.ERROR, 2: logging.WARNING, 3: logging.INFO, 4: logging.DEBUG, 5: 5}  # by bruit_trace_level
 SEEDS_MAX = 1024  # of bruit_uv_keep_seeds()
-FIRST_JOIN_TIME = 1.0  # a call may block an event loop until so long after the start
+FIRST_JOIN_TIME = 1.0  # a call may block an event loop until so long after the start, or for so long after a join
 QUICK_GOODBYE_NANOSECONDS = 5_000_000
 
 # Of the running members. The collector would otherwise free a dropped member before it has flushed.
@@ -160,8 +160,10 @@ class EngineThread(Engine):
         call_explained(lib.br_py_join_in_background, self.require_running(), texts, len(texts))
         self._first_join_until = time.monotonic() + FIRST_JOIN_TIME
 
-    def await_first_join(self) -> bool:
-        if time.monotonic() + POLL_PAUSE > self._first_join_until or lib.br_py_has_tried_join(self.require_running()):
+    def await_sync(self, since: float) -> bool:
+        until = time.monotonic() + POLL_PAUSE
+        is_joining = until < self._first_join_until and not lib.br_py_has_tried_join(self.require_running())
+        if not is_joining and (until > since + FIRST_JOIN_TIME or self.call("reach")[0] == 1):
             return False
         time.sleep(POLL_PAUSE)  # the caller may be the loop that reads the news, so we cannot wait for those
         return True

@@ -151,7 +151,7 @@ static bool admit_edit(struct br_http_request *request, const struct edit *edit)
         br_http_fail(request, 503, "%s", why);
     else if (edit->has_version && version != edit->version)
         br_http_fail(request, 409, "Nothing was written, because the key has another version: read it again");
-    else if (misses_key && !must_wait && br_gate_why_missing(request->agent, BR_GATE_MAY_LACK_KEYS) == NULL)
+    else if (misses_key && !must_wait && br_gate_why_missing(request->agent) == NULL)
         br_http_fail(request, 404, "There is no such key");
     return request->status == 200;
 }

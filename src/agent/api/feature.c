@@ -97,15 +97,20 @@ static const struct br_api_command commands[VARIANTS] = {
 };
 /* clang-format on */
 
-static bool needs_sync(const struct br_http_request *request)
+/* The command cannot wait at the gate for an HTTP client, so the request does. Returns false if it must. */
+static bool pass_gate(struct br_http_request *request)
 {
-    unsigned variant = request->route->variant;
-    const char *key = variant == KEYS ? br_http_param(request, "prefix") : request->rest;
-    struct bruit_bytes name = br_bytes_string(key == NULL ? "" : key);
-    enum br_read_answer answer = variant == KEYS ? BR_ANSWER_KEYS : BR_ANSWER_VALUE;
-    if (variant == KEYS || variant == KEY)
-        return br_doubt_of_read(request->agent->engine, answer, &name) != BR_DOUBT_NONE;
-    return variant == OWNERS || variant == SHARES;
+    const char *prefix = br_http_param(request, "prefix");
+    switch (request->route->variant) {
+    case KEY: return br_gate_http_read(request, BRUIT_READ_KEY, br_bytes_string(request->rest));
+    case KEYS: return br_gate_http_read(request, BRUIT_READ_KEYS, br_bytes_string(prefix == NULL ? "" : prefix));
+    case OWNERS:
+    case SHARES: return br_gate_http_read(request, BRUIT_READ_MEMBERS, BR_GATE_NO_NAME);
+    case VALUES:
+    case AGGREGATE:
+    case TOP: return br_gate_http_read(request, BRUIT_READ_AGGREGATE, BR_GATE_NO_NAME);
+    default: return true;
+    }
 }
 
 static bool is_gossiped(const struct br_http_request *request)
@@ -122,7 +127,7 @@ static void serve_command(struct br_http_request *request)
     else if (is_gossiped(request) && request->body.size > DATAGRAM_SIZE_MAX)
         br_http_fail(request, 413, "The %s must fit into one datagram: put large data into a key",
                      commands[request->route->variant].name);
-    else if (!needs_sync(request) || br_gate_http(request))
+    else if (pass_gate(request))
         br_api_serve_command(request, &commands[request->route->variant]);
 }
 

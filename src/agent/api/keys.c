@@ -72,7 +72,7 @@ void br_api_serve_folder(struct br_http_request *request)
         br_http_fail(request, 400, "The parameter 'page' must be the Next of an earlier answer, URL-encoded");
         return;
     }
-    if (br_doubt_of_read(engine, BR_ANSWER_KEYS, &prefix) != BR_DOUBT_NONE && !br_gate_http(request))
+    if (!br_gate_http_read(request, BRUIT_READ_KEYS, prefix))
         return;
     struct bruit_kv_entry entry = {.key = br_bytes(after, after_size)};
     br_json_object(&request->json, NULL);
@@ -84,7 +84,7 @@ void br_api_serve_folder(struct br_http_request *request)
     struct bruit_bytes last = folder.size > 0 ? folder : entry.key;
     if (count == FOLDER_ROWS && find_next_row(engine, prefix, &entry))
         br_json_base64(&request->json, "Next", last); /* no URL can hold a key with a zero byte */
-    const char *doubt = br_gate_why_missing(request->agent, BR_GATE_MAY_LACK_KEYS);
+    const char *doubt = br_gate_why_missing(request->agent);
     if (doubt != NULL)
         br_json_string(&request->json, "Warning", doubt);
 }

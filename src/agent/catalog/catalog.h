@@ -16,6 +16,7 @@
 #include "base/list.h"
 #include "codec/kv.h"
 
+#include <bruit/gate.h>
 #include <bruit/service.h>
 
 #define BR_CHECK_SERF "serfHealth"
@@ -70,8 +71,7 @@ struct br_catalog {
     const char *datacenter;
     bool is_unsynced;                     /* anything may be missing */
     bool is_name_lost;                    /* anything may be outdated: the news goes to the holder of our name */
-    bool may_lack_nodes;                  /* a node that is missing here may exist */
-    const char *why_missing;              /* why a service may be missing even after the initial sync, or NULL */
+    const struct bruit_engine *engine;    /* for br_catalog_gate(); may be NULL */
     const struct br_catalog_node *self;   /* NULL once this agent has left */
     struct br_catalog_node **nodes;       /* sorted by name, without regard to case */
     struct br_catalog_service **services; /* likewise */
@@ -92,6 +92,12 @@ struct br_catalog {
     char **check_keys;                  /* private: external.c */
     struct br_list snapshots, retired;  /* private: snapshot.c; the oldest first */
 };
+
+/* bruit_gate() for an answer from the catalogue. */
+static inline int br_catalog_gate(const struct br_catalog *catalog, enum bruit_read read, uint32_t flags)
+{
+    return catalog->engine == NULL ? 0 : bruit_gate(catalog->engine, read, (struct bruit_bytes){0}, flags);
+}
 
 /* These ignore case, and return NULL for an unknown name. Cost: a binary search. */
 const struct br_catalog_service *br_catalog_find_service(const struct br_catalog *catalog, const char *name);

@@ -150,9 +150,7 @@ const struct br_catalog *br_agent_catalog(struct br_agent *agent)
     (void)build_catalog(agent, catalog, BRUIT_NEVER); /* without a deadline it finishes */
     catalog->model.is_unsynced = agent->engine != NULL && !br_agent_is_synced(agent);
     catalog->model.is_name_lost = agent->engine != NULL && br_reception_of(agent->engine) == BR_RECEPTION_NAME_LOST;
-    catalog->model.may_lack_nodes =
-        agent->engine != NULL && br_doubt_of_read(agent->engine, BR_ANSWER_MEMBERS, NULL) != BR_DOUBT_NONE;
-    catalog->model.why_missing = agent->engine != NULL ? br_gate_why_missing(agent, BR_GATE_TOO_SMALL) : NULL;
+    catalog->model.engine = agent->engine;
     return &catalog->model;
 }
 

@@ -272,7 +272,7 @@ const struct br_option br_option_table[] = {
     KEY("dns_config.recursor_timeout", BR_FLAG_DURATION, dns_recursor_timeout, "2s",
         "How long to wait for a recursor before asking the next."),
     KEY("dns_config.serve_stale", BR_FLAG_SWITCH, dns_serve_stale, NULL,
-        "If a partition hides all healthy instances of a service, name the last known ones and do not fail."),
+        "In a partition or at a full store, name the last known instances of a service and do not fail."),
     PAIRS(NULL, dns_service_ttl, NULL, "dns_config.service_ttl",
           "How long resolvers may cache a service, by name, prefix* or *."),
     KEY("dns_config.soa.min_ttl", BR_FLAG_INT, dns_soa_min_ttl, "0",

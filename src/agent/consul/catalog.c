@@ -12,6 +12,7 @@
 #include "agent/catalog/snapshot.h"
 #include "agent/catalog/sorted.h"
 #include "agent/consul/rank.h"
+#include "agent/core/gate.h"
 #include "agent/http/feature.h"
 #include "agent/http/local.h"
 #include "agent/http/target.h"
@@ -318,7 +319,8 @@ static void visit_healthy(struct view *view, const struct br_catalog_instance *i
 /* Only ?stale may see the last known state. Other clients get an error, and so keep their list. */
 static bool allows_last_known(struct view *view, const char *service)
 {
-    if (br_consul_allows_stale(view->request))
+    uint32_t flags = BRUIT_READ_OUT_OF_REACH | (br_consul_allows_stale(view->request) ? BRUIT_READ_STALE : 0);
+    if (bruit_gate(view->request->agent->engine, BRUIT_READ_SERVICES, BR_GATE_NO_NAME, flags) != BRUIT_EUNREACHABLE)
         return true;
     br_http_fail(view->request, 500,
                  "No cluster leader: this agent is cut off from all healthy instances of %s; ?stale gives their last "
@@ -506,6 +508,14 @@ static void update_view_mark(const struct br_http_request *request, struct br_so
     BR_ASSERT(mark->index > 0);
 }
 
+/* Returns false after it has answered that the agent lacks instances. */
+static bool admit_view(struct br_http_request *request)
+{
+    if (request->route->variant == BR_VIEW_NODES || request->route->variant == BR_VIEW_EMPTY)
+        return true;
+    return br_consul_pass_gate(request, BRUIT_READ_SERVICES, BR_GATE_NO_NAME, 0);
+}
+
 /* Returns NULL without memory. The request may have an error afterwards. */
 static struct view *open_view(struct br_http_request *request)
 {
@@ -513,10 +523,12 @@ static struct view *open_view(struct br_http_request *request)
     struct view *view = malloc(sizeof *view);
     if (view == NULL)
         return NULL;
-    *view = (struct view){
-        .request = request, .doubt = catalog->why_missing, .schema = views[request->route->variant].schema};
+    *view = (struct view){.request = request,
+                          .doubt = br_gate_why(request->agent, BRUIT_READ_SERVICES, BR_GATE_NO_NAME, BRUIT_READ_EMPTY),
+                          .schema = views[request->route->variant].schema};
     br_catalog_open_snapshot(catalog, &view->snapshot);
-    if (br_consul_begin_filter(request, view->schema, &view->filter) && views[request->route->variant].begin != NULL)
+    if (admit_view(request) && br_consul_begin_filter(request, view->schema, &view->filter) &&
+        views[request->route->variant].begin != NULL)
         views[request->route->variant].begin(view, catalog);
     return view;
 }
@@ -611,7 +623,7 @@ void br_consul_get_view(struct br_http_request *request)
     }
     if (request->route->variant != BR_VIEW_EMPTY && !br_gate_http(request))
         return;
-    if (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request))
+    if (!admit_view(request) || (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request)))
         return;
     narrow_writable_services(request);
     if (is_misspelt(request))

@@ -9,6 +9,8 @@
 #include "agent/http/request.h"
 #include "agent/service/local.h"
 
+#include <bruit/gate.h>
+
 /* How long a write waits for -data-dir before its client gets an error. */
 #define BR_CONSUL_DISK_TIMEOUT (10 * BRUIT_SECOND)
 
@@ -55,6 +57,10 @@ bool br_consul_begin_filter(struct br_http_request *request, const struct br_fie
 
 /* Whether the client takes a last known state: by ?stale, or by ?max_stale until the partition is older. */
 bool br_consul_allows_stale(const struct br_http_request *request);
+
+/* Asks the gate with the client's ?stale. `found` is 0, or BRUIT_READ_EMPTY for keys. The read must have waited. */
+bool br_consul_pass_gate(struct br_http_request *request, enum bruit_read read, struct bruit_bytes name,
+                         uint32_t found);
 
 /* Frees the filter. If it was exhausted, an error replaces the answer. */
 void br_consul_end_filter(struct br_http_request *request, struct br_filter *filter);

@@ -43,8 +43,8 @@ static void remove_failed_service(struct br_http_request *request, struct bruit_
     const struct bruit_instance *found = bruit_service_find(agent->engine, member, id);
     const struct br_token *token = br_http_token(request);
     char why[BR_WHY_MAX];
-    if (found == NULL && br_gate_why_missing(agent, BR_GATE_NO_ROOM) != NULL)
-        br_http_fail(request, 503, "Nothing was written: %s", br_gate_why_missing(agent, BR_GATE_NO_ROOM));
+    if (found == NULL && br_gate_why_missing(agent) != NULL)
+        br_http_fail(request, 503, "Nothing was written: %s", br_gate_why_missing(agent));
     else if (found != NULL && !br_token_allows(token, BR_WRITE_SERVICE, br_bytes_string(found->service->name), why))
         br_http_deny(request, why);
     else if (found != NULL && !br_service_remove_foreign(agent->engine, member, id, br_agent_now(agent)))
@@ -65,7 +65,7 @@ static void carry_out_plan(struct br_http_request *request, const struct br_regi
 {
     const struct br_token *token = br_http_token(request);
     const char *why_shut_out = br_gate_why_shut_out(request->agent);
-    bool may_lack_records = br_doubt_of_read(plan->engine, BR_ANSWER_WHOLE, NULL) != BR_DOUBT_NONE;
+    bool may_lack_records = bruit_gate(plan->engine, BRUIT_READ_KEYS, BR_GATE_NO_NAME, 0) != 0;
     char why[BR_WHY_MAX];
     if (plan->datacenter[0] != 0 && strcasecmp(plan->datacenter, request->agent->options.datacenter) != 0)
         br_http_fail(request, 500, "No path to datacenter");

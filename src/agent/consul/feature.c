@@ -58,7 +58,7 @@ static void sweep_after_slice(struct br_agent *agent)
 static void schedule_sweep(struct br_agent *agent, struct consul_feature *feature)
 {
     /* An agent that lacks room or is shut out may no longer deny a key or service, whichever name has changed. */
-    if (br_doubt_of_read(agent->engine, BR_ANSWER_ABSENT, NULL) != BR_DOUBT_NONE) {
+    if (br_agent_is_synced(agent) && br_gate_why_missing(agent) != NULL) {
         br_interests_wake_all(&feature->consul.key_results);
         br_interests_wake_all(&feature->consul.catalog_results);
     }

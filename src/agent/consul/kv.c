@@ -128,20 +128,15 @@ static void render_export_page(struct br_http_request *request, struct bruit_byt
         br_http_add_header(request, "X-Bruit-Hidden", "%" PRIu64, hidden);
 }
 
+static enum bruit_read kind_of_read(const struct br_http_request *request)
+{
+    return br_http_lists_keys(request) ? BRUIT_READ_KEYS : BRUIT_READ_KEY;
+}
+
 static void refuse_doubtful_keys(struct br_http_request *request)
 {
-    bool is_empty = request->status == 404;
-    enum br_read_doubt doubt =
-        br_doubt_of_read(request->agent->engine, is_empty ? BR_ANSWER_ABSENT : BR_ANSWER_WHOLE, NULL);
-    if (doubt == BR_DOUBT_NONE)
-        return;
-    const char *shut_out = br_gate_why_shut_out(request->agent); /* this route names it before a lack of room */
-    /* A list denies each key that it lacks. As in a Consul without a leader, ?stale accepts an outdated one. */
-    bool needs_all = br_http_lists_keys(request) && br_http_param(request, "stale") == NULL;
-    if (doubt == BR_DOUBT_NO_ROOM && needs_all && (!is_empty || shut_out != NULL))
-        br_http_fail(request, 500, "Only ?stale lists the keys here, since " BR_GATE_MAY_LACK_KEYS);
-    else if (is_empty)
-        br_http_fail(request, 500, "No such key is known, but %s", shut_out != NULL ? shut_out : BR_GATE_MAY_LACK_KEYS);
+    (void)br_consul_pass_gate(request, kind_of_read(request), br_bytes_string(request->rest),
+                              request->status == 404 ? BRUIT_READ_EMPTY : 0);
 }
 
 static void render_kv(struct br_http_request *request, struct br_source_mark *mark)
@@ -207,9 +202,9 @@ static bool check_key(struct br_http_request *request, bool is_prefix, size_t si
 
 static bool gate_key(struct br_http_request *request)
 {
-    struct bruit_bytes key = br_bytes_string(request->rest);
-    enum br_read_answer answer = br_http_lists_keys(request) ? BR_ANSWER_KEYS : BR_ANSWER_VALUE;
-    return br_doubt_of_read(request->agent->engine, answer, &key) == BR_DOUBT_NONE || br_gate_http(request);
+    if (br_http_param(request, "consistent") != NULL) /* the keys on our disk will not do */
+        return br_gate_http(request);
+    return br_gate_http_read(request, kind_of_read(request), br_bytes_string(request->rest));
 }
 
 static bool is_known_absent(const struct br_http_request *request)
@@ -217,7 +212,7 @@ static bool is_known_absent(const struct br_http_request *request)
     struct bruit_engine *engine = request->agent->engine;
     struct bruit_bytes key = br_bytes_string(request->rest);
     struct bruit_kv_entry entry;
-    if (br_doubt_of_read(engine, BR_ANSWER_ABSENT, NULL) != BR_DOUBT_NONE)
+    if (bruit_gate(engine, kind_of_read(request), key, BRUIT_READ_EMPTY) != 0)
         return false;
     return br_http_lists_keys(request) ? !br_listing_next(request, br_bytes(NULL, 0), &entry)
                                        : bruit_kv_get(engine, key, 0, &entry) != 0;
@@ -231,11 +226,14 @@ void br_consul_get_kv(struct br_http_request *request)
     const char *after = br_http_lists_keys(request) ? br_http_param(request, "bruit-after") : NULL;
     if (!check_key(request, br_http_lists_keys(request), BRUIT_KV_KEY_MAX) || !gate_key(request))
         return;
+    /* The refusal of a write is no change, so the cache may still have the value that it replaces. */
+    if (!br_http_lists_keys(request) && !br_consul_pass_gate(request, BRUIT_READ_KEY, br_bytes_string(request->rest), 0))
+        return;
     if (br_consul_note_unclean_key(request) && request->agent->options.dialect != NULL && is_known_absent(request))
         br_http_redirect_to_clean_path(request);
     else if (after == NULL)
         br_consul_query(request, br_http_lists_keys(request) ? &of_list : &of_key);
-    else if (br_consul_check_scope(request))
+    else if (br_consul_check_scope(request) && br_consul_admit_consistent(request))
         render_export_page(request, br_bytes_string(after));
     if (after != NULL) /* its caveat may have begun comparisons, and the server does this only after a write */
         br_agent_kick(request->agent);
@@ -491,7 +489,7 @@ static struct kv_write *admit_kv_write(struct br_http_request *request, bool is_
     bool may_skip_keys = request->method == BR_HTTP_DELETE &&
                          (is_recursive || !br_kv_is_deletable(engine, br_bytes_string(request->rest)));
     *write = (struct kv_write){.ack = ack, .began_at = ack == 1 ? BRUIT_NEVER : may_skip_keys ? 0 : began_at};
-    write->may_miss = may_skip_keys && br_doubt_of_read(engine, BR_ANSWER_WHOLE, NULL) != BR_DOUBT_NONE;
+    write->may_miss = may_skip_keys && br_kv_is_too_small(engine);
     request->on_close = free_kv_write;
     if (is_recursive)
         log_recursive_delete(request);

@@ -1,6 +1,7 @@
 /* The query parameters that many of Consul's endpoints share. Errors begin with Consul's words. */
 #include "agent/consul/consul.h"
 
+#include "agent/core/gate.h"
 #include "agent/http/scope.h"
 #include "base/time.h"
 
@@ -49,6 +50,19 @@ bool br_consul_allows_stale(const struct br_http_request *request)
     if (!parse_duration_param(request, "max_stale", &max_stale) || max_stale == 0)
         return br_http_param(request, "stale") != NULL;
     return br_time_since(bruit_service_cut_since(request->agent->engine), br_agent_now(request->agent)) <= max_stale;
+}
+
+bool br_consul_pass_gate(struct br_http_request *request, enum bruit_read read, struct bruit_bytes name, uint32_t found)
+{
+    if (bruit_gate(request->agent->engine, read, name, found) == 0) /* the usual case needs no parameter */
+        return true;
+    const char *why =
+        br_gate_why(request->agent, read, name, found | (br_consul_allows_stale(request) ? BRUIT_READ_STALE : 0));
+    if (why != NULL && (found & BRUIT_READ_EMPTY))
+        br_http_fail(request, 500, "No such key is known, but %s", why);
+    else if (why != NULL)
+        br_http_fail(request, 500, "Only ?stale reads this here, since %s", why);
+    return why == NULL;
 }
 
 bool br_consul_read_wait(struct br_http_request *request, bruit_time *out)

@@ -19,6 +19,7 @@
 #include "agent/consul/consul.h"
 
 #include "agent/consul/draft.h"
+#include "agent/consul/servers.h"
 #include "agent/core/gate.h"
 #include "agent/http/local.h"
 #include "base/siphash.h"
@@ -193,6 +194,8 @@ void br_consul_free_results(struct br_consul *consul)
 static void answer_from_result(struct br_http_request *request)
 {
     const struct result *result = request->context;
+    if (!result->knew_leader && !br_consul_admit_consistent(request)) /* the leader has gone during the wait */
+        return;
     if (result->answer != NULL)
         br_http_reuse_answer(request, result->answer);
     else
@@ -208,7 +211,7 @@ uint64_t br_consul_next_index(uint64_t previous)
 /* There is no leader. Clients take these two headers for "the answer is current", and for its age. */
 static bool knows_leader(const struct br_agent *agent)
 {
-    return br_doubt_of_read(agent->engine, BR_ANSWER_CURRENT, NULL) == BR_DOUBT_NONE &&
+    return br_consul_has_leader(agent) && bruit_gate(agent->engine, BRUIT_READ_KEYS, BR_GATE_NO_NAME, 0) == 0 &&
            bruit_service_cut_since(agent->engine) == BRUIT_NEVER;
 }
 
@@ -404,7 +407,7 @@ static struct br_list *choose_list(struct result *result, const struct br_http_r
 static bool read_query_params(struct br_http_request *request, uint64_t *index, bruit_time *wait)
 {
     const char *text = br_http_param(request, "index");
-    if (!br_consul_check_consistency(request))
+    if (!br_consul_check_consistency(request) || !br_consul_admit_consistent(request))
         return false;
     if (text == NULL || *text == 0 || br_number_parse(text, index))
         return br_consul_check_scope(request) && br_consul_read_wait(request, wait);

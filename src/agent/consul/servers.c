@@ -78,43 +78,6 @@ static struct server_list list_shown_servers(const struct br_agent *agent, enum 
     return agent->options.consul != NULL ? list_servers(agent, status) : (struct server_list){.memory = BR_BLOB_EMPTY};
 }
 
-/* Scripts wait until the leader is not "", and then expect reads to work. */
-static bool names_leader(const struct br_agent *agent)
-{
-    return br_doubt_of_read(agent->engine, BR_ANSWER_MEMBERS, NULL) == BR_DOUBT_NONE;
-}
-
-void br_consul_write_server_stats(struct br_json *json, const struct br_agent *agent)
-{
-    struct server_list servers = list_servers(agent, BRUIT_STATUS_ALIVE);
-    bool has_leader = servers.count > 0 && names_leader(agent), is_leader = has_leader && servers.items[0].is_self;
-    br_json_object(json, "consul");
-    if (agent->options.is_server) {
-        br_json_string(json, "leader", is_leader ? "true" : "false");
-        br_json_string(json, "leader_addr", has_leader ? servers.items[0].address : "");
-    } else {
-        br_json_printf(json, "known_servers", "\"%zu\"", servers.count);
-    }
-    br_json_string(json, "server", agent->options.is_server ? "true" : "false");
-    br_json_close(json);
-    if (agent->options.is_server)
-        br_json_printf(json, "raft", "{\"num_peers\":\"%zu\",\"state\":\"%s\"}", servers.count - (servers.count > 0),
-                       is_leader ? "Leader" : "Follower");
-    br_blob_release(&servers.memory);
-}
-
-/* ------------------------------------------------------------------ writes in a minority */
-
-bool br_consul_read_ack(struct br_http_request *request, uint32_t *ack)
-{
-    const char *text = br_http_param(request, "ack");
-    *ack = text != NULL || br_kv_default_ack(request->agent->engine) == 1;
-    if (text == NULL || strcmp(text, "1") == 0)
-        return true;
-    br_http_fail(request, 400, "Invalid value for ?ack: this route takes only 1, and \"bruit kv put\" more");
-    return false;
-}
-
 static size_t count_reached_servers(const struct bruit_engine *engine, size_t most)
 {
     struct bruit_status_member member;
@@ -138,6 +101,62 @@ static bool is_in_minority_of_servers(const struct bruit_engine *engine)
     if (bruit_is_cut_off(engine) && (has_untagged || (unreached == 0 && count_reached_servers(engine, 1) == 0)))
         return true;
     return unreached > 0 && count_reached_servers(engine, unreached + 1) <= unreached;
+}
+
+/* Scripts wait until there is a leader or a peer, and then expect reads to work. */
+static bool knows_servers(const struct br_agent *agent)
+{
+    return br_agent_is_synced(agent) &&
+           bruit_gate(agent->engine, BRUIT_READ_MEMBERS, BR_GATE_NO_NAME, BRUIT_READ_EMPTY) == 0;
+}
+
+bool br_consul_has_leader(const struct br_agent *agent)
+{
+    return knows_servers(agent) && !is_in_minority_of_servers(agent->engine);
+}
+
+void br_consul_write_server_stats(struct br_json *json, const struct br_agent *agent)
+{
+    struct server_list servers = list_servers(agent, BRUIT_STATUS_ALIVE);
+    bool has_leader = servers.count > 0 && br_consul_has_leader(agent), is_leader = has_leader && servers.items[0].is_self;
+    br_json_object(json, "consul");
+    if (agent->options.is_server) {
+        br_json_string(json, "leader", is_leader ? "true" : "false");
+        br_json_string(json, "leader_addr", has_leader ? servers.items[0].address : "");
+    } else {
+        br_json_printf(json, "known_servers", "\"%zu\"", servers.count);
+    }
+    br_json_string(json, "server", agent->options.is_server ? "true" : "false");
+    br_json_close(json);
+    if (agent->options.is_server)
+        br_json_printf(json, "raft", "{\"num_peers\":\"%zu\",\"state\":\"%s\"}", servers.count - (servers.count > 0),
+                       is_leader ? "Leader" : "Follower");
+    br_blob_release(&servers.memory);
+}
+
+/* ------------------------------------------------------------------ requests in a minority */
+
+bool br_consul_read_ack(struct br_http_request *request, uint32_t *ack)
+{
+    const char *text = br_http_param(request, "ack");
+    *ack = text != NULL || br_kv_default_ack(request->agent->engine) == 1;
+    if (text == NULL || strcmp(text, "1") == 0)
+        return true;
+    br_http_fail(request, 400, "Invalid value for ?ack: this route takes only 1, and \"bruit kv put\" more");
+    return false;
+}
+
+bool br_consul_admit_consistent(struct br_http_request *request)
+{
+    if (br_http_param(request, "consistent") == NULL || br_consul_has_leader(request->agent))
+        return true;
+    const char *shut_out = br_gate_why_shut_out(request->agent);
+    br_http_fail(request, 500, "No cluster leader: %s", /* clients know Consul's words */
+                 shut_out != NULL ? shut_out
+                                  : "this agent reaches no majority, so others may have newer data: check the "
+                                    "network, or read without ?consistent");
+    br_http_add_header(request, "X-Consul-KnownLeader", "false");
+    return false;
 }
 
 bool br_consul_require_majority(struct br_http_request *request)
@@ -169,7 +188,7 @@ void br_consul_get_leader(struct br_http_request *request)
 {
     if (!br_consul_check_scope(request))
         return;
-    if (names_leader(request->agent))
+    if (br_consul_has_leader(request->agent))
         write_peers(request, 1);
     else
         br_json_string(&request->json, NULL, "");
@@ -178,7 +197,7 @@ void br_consul_get_leader(struct br_http_request *request)
 void br_consul_get_peers(struct br_http_request *request)
 {
     br_json_array(&request->json, NULL);
-    if (names_leader(request->agent) && br_consul_check_scope(request))
+    if (knows_servers(request->agent) && br_consul_check_scope(request))
         write_peers(request, SIZE_MAX);
 }
 
@@ -189,7 +208,7 @@ static bool admit_operator_read(struct br_http_request *request, size_t server_c
 {
     if (server_count == 0)
         br_consul_refuse(request, BR_LACKS_SERVERS);
-    else if (!names_leader(request->agent))
+    else if (!(br_consul_allows_stale(request) ? knows_servers : br_consul_has_leader)(request->agent))
         br_http_fail(request, 500, "No cluster leader: \"bruit doctor\" says what this agent waits for");
     else if (br_consul_check_scope(request))
         return br_agent_prepare_catalog(request->agent) || !br_http_retry_soon(request);
@@ -209,7 +228,7 @@ static void begin_server(struct br_http_request *request, const struct server_li
     br_json_string(&request->json, "ID", node == NULL ? "" : node->id);
     br_json_text(&request->json, name_key, server->name);
     br_json_string(&request->json, "Address", server->address);
-    br_json_bool(&request->json, "Leader", index == 0 && server->is_alive);
+    br_json_bool(&request->json, "Leader", index == 0 && server->is_alive && br_consul_has_leader(request->agent));
     br_json_bool(&request->json, "Voter", true);
 }
 

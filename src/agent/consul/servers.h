@@ -26,6 +26,12 @@ void br_consul_write_server_stats(struct br_json *json, const struct br_agent *a
 /* Reads who must hold a write of keys: 1 with ?ack=1 or kv_ack, else 0. Returns false after a refusal. */
 bool br_consul_read_ack(struct br_http_request *request, uint32_t *ack);
 
+/* False before the sync, at an agent that is shut out, and in a minority of the servers (K45). */
+bool br_consul_has_leader(const struct br_agent *agent);
+
+/* A read with ?consistent needs a leader. Returns false after it has refused. */
+bool br_consul_admit_consistent(struct br_http_request *request);
+
 /* Consul's clients see no siblings, so their plain writes need a majority (K45). Returns false after it has refused. */
 bool br_consul_require_majority(struct br_http_request *request);
 

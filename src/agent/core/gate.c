@@ -1,36 +1,55 @@
-/* Decides whether a read may answer, and postpones requests until the agent is synced; see gate.h. */
+/* The sentences of the gate, and requests that wait at it; see gate.h. */
 #include "agent/core/gate.h"
 
-#include "module/kv_hidden.h"
 #include "module/search.h"
 
-#include <bruit/service.h>
 #include <bruit/status.h>
 
 #include <stdio.h>
 
-enum br_read_doubt br_doubt_of_read(const struct bruit_engine *engine, enum br_read_answer answer,
-                                    const struct bruit_bytes *key)
+#define BECAUSE_NO_ROOM                                                                                  \
+    ", because it has no room for the state of the cluster: ask another agent, or raise the limit that " \
+    "\"bruit kv stat\" names"
+
+static const char *explain_lack_of_room(enum bruit_read read, uint32_t flags)
 {
-    BR_ASSERT((key != NULL) == (answer == BR_ANSWER_VALUE || answer == BR_ANSWER_KEYS));
-    if (key != NULL)
-        return bruit_kv_can_answer(engine, *key, answer == BR_ANSWER_KEYS) ? BR_DOUBT_NONE : BR_DOUBT_UNSYNCED;
-    if ((answer == BR_ANSWER_MEMBERS || answer == BR_ANSWER_CURRENT) && !bruit_service_is_synced(engine))
-        return BR_DOUBT_UNSYNCED;
-    if (answer != BR_ANSWER_MEMBERS && br_kv_is_too_small(engine)) /* members take no room in the store */
-        return BR_DOUBT_NO_ROOM;
-    return answer != BR_ANSWER_WHOLE && bruit_tls_standing(engine) != 0 ? BR_DOUBT_SHUT_OUT : BR_DOUBT_NONE;
+    if (read != BRUIT_READ_SERVICES)
+        return read == BRUIT_READ_KEY && !(flags & BRUIT_READ_EMPTY) ? BR_GATE_OUTDATED : BR_GATE_MAY_LACK_KEYS;
+    return flags & BRUIT_READ_EMPTY ? "this agent may lack that service" BECAUSE_NO_ROOM
+                                    : "this agent lacks instances" BECAUSE_NO_ROOM;
 }
 
-const char *br_gate_why_missing(const struct br_agent *agent, const char *no_room)
+const char *br_gate_why(const struct br_agent *agent, enum bruit_read read, struct bruit_bytes name, uint32_t flags)
 {
-    enum br_read_doubt doubt = br_doubt_of_read(agent->engine, BR_ANSWER_ABSENT, NULL);
-    return doubt == BR_DOUBT_NONE ? NULL : doubt == BR_DOUBT_NO_ROOM ? no_room : br_gate_why_shut_out(agent);
+    switch (bruit_gate(agent->engine, read, name, flags)) {
+    case 0: return NULL;
+    case BRUIT_EBUSY: return BR_GATE_UNSYNCED;
+    case BRUIT_EFULL: return explain_lack_of_room(read, flags);
+    case BRUIT_EUNREACHABLE:
+        return read == BRUIT_READ_SERVICES
+                   ? "this agent is cut off from all healthy instances: -stale shows their last known state"
+                   : br_rpc_error_text(BR_RPC_MINORITY);
+    default: return br_gate_why_shut_out(agent);
+    }
+}
+
+const char *br_gate_read(struct br_request *request, enum bruit_read read, struct bruit_bytes name, uint32_t flags)
+{
+    int error = bruit_gate(request->agent->engine, read, name, flags);
+    if (error != BRUIT_EBUSY)
+        return error == 0 ? NULL : br_gate_why(request->agent, read, name, flags);
+    br_request_postpone(request, BR_GATE_PATIENCE);
+    return br_gate_why_unsynced(request->agent, request->why);
+}
+
+const char *br_gate_why_missing(const struct br_agent *agent)
+{
+    return br_gate_why(agent, BRUIT_READ_KEY, BR_GATE_NO_NAME, BRUIT_READ_EMPTY);
 }
 
 bool br_agent_is_synced(const struct br_agent *agent)
 {
-    return bruit_service_is_synced(agent->engine);
+    return bruit_gate(agent->engine, BRUIT_READ_SERVICES, BR_GATE_NO_NAME, BRUIT_READ_STALE) != BRUIT_EBUSY;
 }
 
 const char *br_gate_why_shut_out(const struct br_agent *agent)

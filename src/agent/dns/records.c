@@ -150,17 +150,23 @@ static void keep_reached(struct selection *selection, enum bruit_health worst)
     selection->count = count;
 }
 
+/* `found` is 0, BRUIT_READ_EMPTY or BRUIT_READ_OUT_OF_REACH. After an error, clients keep their last answer. */
+static enum br_dns_rcode gate_instances(const struct br_dns_request *request, uint32_t found)
+{
+    uint32_t flags = found | (request->zone->serves_stale ? BRUIT_READ_STALE : 0);
+    if (br_catalog_gate(request->catalog, BRUIT_READ_SERVICES, flags) != 0)
+        return BR_DNS_SERVFAIL;
+    return found == BRUIT_READ_EMPTY ? BR_DNS_NXDOMAIN : BR_DNS_NOERROR;
+}
+
 static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const struct br_dns_subject *subject,
                                           uint16_t type, struct selection *out)
 {
     const struct br_dns_request *request = reply->request;
     const struct br_catalog_service *service = br_catalog_find_service(request->catalog, subject->name);
     enum bruit_health worst = request->zone->only_passing ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_WARNING;
-    enum br_dns_rcode absent = request->catalog->why_missing != NULL ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
-    if (request->catalog->is_unsynced)
-        return BR_DNS_SERVFAIL;
     if (service == NULL)
-        return absent;
+        return gate_instances(request, BRUIT_READ_EMPTY);
     out->instances = malloc(service->instance_count * sizeof(void *));
     if (out->instances == NULL || !br_dns_init_written_set(&out->written, service->instance_count))
         return BR_DNS_SERVFAIL;
@@ -171,11 +177,12 @@ static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const stru
             out->instances[out->count++] = instance;
     }
     if (out->count == 0)
-        return absent;
-    if (!is_answer_hidden(out, worst, type))
+        return gate_instances(request, BRUIT_READ_EMPTY);
+    bool is_hidden = is_answer_hidden(out, worst, type);
+    if (gate_instances(request, is_hidden ? BRUIT_READ_OUT_OF_REACH : 0) != BR_DNS_NOERROR)
+        out->count = 0;
+    else if (!is_hidden)
         keep_reached(out, worst);
-    else if (!request->zone->serves_stale)
-        out->count = 0; /* after an error, clients keep their last answer */
     if (subject->wants_nearest)
         out->count = br_nearest_keep(request->catalog, out->instances, out->count);
     return out->count > 0 ? BR_DNS_NOERROR : BR_DNS_SERVFAIL;
@@ -290,8 +297,10 @@ static struct lookup add_node(struct br_dns_reply *reply, const char *name, size
     const struct br_catalog_node *node = find_node_in_any_case(reply, name);
     const struct br_catalog *catalog = reply->request->catalog;
     struct br_dns_name host;
-    if (node == NULL || catalog->is_name_lost)
-        return (struct lookup){.rcode = catalog->may_lack_nodes ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN};
+    if (node == NULL || catalog->is_name_lost) {
+        bool may_exist = br_catalog_gate(catalog, BRUIT_READ_MEMBERS, BRUIT_READ_EMPTY) != 0;
+        return (struct lookup){.rcode = may_exist ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN};
+    }
     if (node->addr.size == 0 && type != BR_DNS_TXT && type != BR_DNS_SRV && br_dns_host_parse(&host, node->address))
         return (struct lookup){.alias = node->address};
     br_dns_add_address(reply, owner, type, &node->addr);
@@ -468,18 +477,27 @@ static enum br_dns_rcode answer_apex(struct br_dns_reply *reply)
 }
 
 /* A node's name is better than a service's. */
-static bool find_name_of_address(const struct br_dns_reply *reply, const struct bruit_addr *addr,
-                                 struct br_dns_name *out)
+static bool find_name_of_holder(const struct br_dns_reply *reply, const struct bruit_addr *addr, bool has_failed,
+                                struct br_dns_name *out)
 {
     const struct br_catalog *catalog = reply->request->catalog;
     const struct br_catalog_instance *holder;
     for (size_t position = 0; (holder = br_addresses_next(catalog, addr, &position)) != NULL;) {
+        if (holder->node->is_failed != has_failed)
+            continue;
         if (br_instance_id(holder)[0] == 0)
             return make_node_name(reply, holder->node, out);
         if (make_name(reply, br_catalog_find_service(catalog, br_instance_name(holder))->name, "service", out))
             return true;
     }
     return false;
+}
+
+/* A failed member stays listed for days, while a cloud gives its address to the next host. */
+static bool find_name_of_address(const struct br_dns_reply *reply, const struct bruit_addr *addr,
+                                 struct br_dns_name *out)
+{
+    return find_name_of_holder(reply, addr, false, out) || find_name_of_holder(reply, addr, true, out);
 }
 
 static enum br_dns_rcode answer_reverse(struct br_dns_reply *reply, const struct bruit_addr *addr)

@@ -1,4 +1,5 @@
 /* Aggregates (<bruit/aggregate.h>) for RPC clients: docs/reference/rpc.md has the commands. */
+#include "agent/core/gate.h"
 #include "agent/features/list.h"
 
 #include <math.h>
@@ -9,6 +10,9 @@
 #define TOP_MAX 1000
 #define VALUES_MAX 100000 /* about 10 MB; clients can ask for further values by name */
 #define SURVEY_CALLS_MAX 1024
+
+/* No event tells the end of the first comparison, which takes one round trip. */
+#define GATE_PAUSE (10 * BRUIT_MILLISECOND)
 
 /*
  * Each change of the load costs every member about 170 bytes. So the load is published only when it differs by a
@@ -21,7 +25,7 @@
 
 struct aggregates {
     struct br_calls survey_calls;
-    uv_timer_t load_timer;
+    uv_timer_t load_timer, retry_timer;
     double published_load; /* negative: none yet */
 };
 
@@ -124,12 +128,30 @@ static const char *execute_agg_withdraw(struct br_request *request)
     return NULL;
 }
 
+static void on_gate_timer(uv_timer_t *timer)
+{
+    br_rpc_resume_postponed(((struct br_agent *)timer->data)->rpc);
+}
+
+/* Returns NULL if an answer from so many values may be given. */
+static const char *gate_aggregate(struct br_request *request, size_t value_count)
+{
+    struct aggregates *state = request->state;
+    const char *doubt =
+        br_gate_read(request, BRUIT_READ_AGGREGATE, BR_GATE_NO_NAME, value_count == 0 ? BRUIT_READ_EMPTY : 0);
+    if (request->is_postponed)
+        br_agent_ensure_timer(request->agent, &state->retry_timer, on_gate_timer, GATE_PAUSE);
+    return doubt;
+}
+
 /* Writes an aggregate with its age and error, and with a top list unless `items` is NULL. */
-static void write_aggregate(struct br_blob *out, const struct bruit_aggregate_answer *answer,
+static void write_aggregate(struct br_request *request, const struct bruit_aggregate_answer *answer,
                             const struct bruit_aggregate_item *items, size_t count)
 {
+    struct br_blob *out = request->out;
+    bool is_partial = bruit_gate(request->agent->engine, BRUIT_READ_AGGREGATE, BR_GATE_NO_NAME, BRUIT_READ_EMPTY) != 0;
     BR_ASSERT(count <= TOP_MAX);
-    br_pack_map(out, NULL, items != NULL ? 7 : 6);
+    br_pack_map(out, NULL, 6u + (items != NULL) + is_partial);
     br_pack_uint(out, "Age", answer->age);
     br_pack_float(out, "Error", answer->error);
     br_pack_bool(out, "Exact", answer->is_exact);
@@ -145,6 +167,8 @@ static void write_aggregate(struct br_blob *out, const struct bruit_aggregate_an
     }
     br_pack_uint(out, "Members", answer->members);
     br_pack_uint(out, "Nodes", answer->nodes);
+    if (is_partial)
+        br_pack_bool(out, "Partial", true);
     br_pack_float(out, "Value", answer->value);
 }
 
@@ -158,9 +182,10 @@ static const char *execute_agg_ask(struct br_request *request)
         return "This is not a question. Use count, sum, mean, min, max, variance, quantile, distinct";
     int error = bruit_aggregate_ask(request->agent->engine, args->name, (enum bruit_aggregate_what)what, args->argument,
                                     &answer, br_agent_now(request->agent));
-    if (error == 0)
-        write_aggregate(request->out, &answer, NULL, 0);
-    return aggregate_error(error);
+    const char *doubt = error == BRUIT_EINVAL ? NULL : gate_aggregate(request, error == 0 ? answer.nodes : 0);
+    if (error == 0 && doubt == NULL)
+        write_aggregate(request, &answer, NULL, 0);
+    return doubt != NULL ? doubt : aggregate_error(error);
 }
 
 /* `agg-top`: lists the largest numbers, or the most frequent texts, of a name. */
@@ -174,9 +199,10 @@ static const char *execute_agg_top(struct br_request *request)
         return "A top list has 1 to 1000 lines";
     int error =
         bruit_aggregate_top(request->agent->engine, args->name, items, &count, &answer, br_agent_now(request->agent));
-    if (error == 0)
-        write_aggregate(request->out, &answer, items, count);
-    return aggregate_error(error);
+    const char *doubt = gate_aggregate(request, count);
+    if (error == 0 && doubt == NULL)
+        write_aggregate(request, &answer, items, count);
+    return doubt != NULL ? doubt : aggregate_error(error);
 }
 
 /* Moves `cursor` to the next value of `name`, or of any name if that is empty. Returns false at the end. */
@@ -199,6 +225,9 @@ static const char *execute_agg_list(struct br_request *request)
     size_t count = 0;
     for (uint64_t cursor = 0; count <= VALUES_MAX && next_value_of(engine, args->name, &cursor, &value);)
         count++;
+    const char *doubt = gate_aggregate(request, count);
+    if (doubt != NULL)
+        return doubt;
     br_pack_map(out, NULL, 2);
     br_pack_bool(out, "More", count > VALUES_MAX);
     br_pack_array(out, "Values", count > VALUES_MAX ? VALUES_MAX : count);

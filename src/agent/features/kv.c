@@ -48,12 +48,13 @@ struct read_args {
     struct bruit_bytes key, after, prefix;
     uint64_t cursor;
     uint32_t limit;
-    bool all, values, warns, counts_returning, lists_hidden;
+    bool all, values, warns, counts_returning, lists_hidden, allows_stale;
 };
 
 static const struct br_mp_field get_fields[] = {
     BR_RPC_FIELD(read_args, all, "All", FLAG, 0),
     BR_RPC_FIELD(read_args, key, "Key", BYTES, 1),
+    BR_RPC_FIELD(read_args, allows_stale, "Stale", FLAG, BR_MP_NO_PLACE),
 };
 static const struct br_mp_field list_fields[] = {
     BR_RPC_FIELD(read_args, after, "After", BYTES, 0),
@@ -127,7 +128,7 @@ static uint32_t write_key_entries(struct br_blob *out, const struct bruit_engine
 
 const char *br_agent_explain_missing_key(const struct br_agent *agent)
 {
-    const char *doubt = br_gate_why_missing(agent, BR_GATE_MAY_LACK_KEYS);
+    const char *doubt = br_gate_why_missing(agent);
     return doubt != NULL ? doubt : br_rpc_error_text(BR_RPC_NO_SUCH_KEY);
 }
 
@@ -136,12 +137,11 @@ static const char *execute_kv_get(struct br_request *request)
 {
     const struct read_args *args = request->args;
     br_pack_map(request->out, NULL, 1);
-    if (br_doubt_of_read(request->agent->engine, BR_ANSWER_VALUE, &args->key) == BR_DOUBT_NONE &&
-        write_key_entries(request->out, request->agent->engine, request->client, args->key,
-                          args->all ? UINT32_MAX : 1) > 0)
-        return NULL;
-    const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE);
-    return unsynced != NULL ? unsynced : br_agent_explain_missing_key(request->agent);
+    uint32_t count =
+        write_key_entries(request->out, request->agent->engine, request->client, args->key, args->all ? UINT32_MAX : 1);
+    uint32_t flags = (count == 0 ? BRUIT_READ_EMPTY : 0) | (args->allows_stale ? BRUIT_READ_STALE : 0);
+    const char *doubt = br_gate_read(request, BRUIT_READ_KEY, args->key, flags);
+    return doubt != NULL || count > 0 ? doubt : br_rpc_error_text(BR_RPC_NO_SUCH_KEY);
 }
 
 /* The scope "key:*" covers the empty prefix, but must not reveal the services of external nodes. */
@@ -186,9 +186,8 @@ static const char *execute_kv_list(struct br_request *request)
     struct br_blob *out = request->out;
     size_t limit = args->limit == 0 || args->limit > PAGE_ENTRIES ? PAGE_ENTRIES : args->limit;
     bool is_last = false;
-    bool may_lack_keys = br_doubt_of_read(request->agent->engine, BR_ANSWER_WHOLE, NULL) != BR_DOUBT_NONE;
-    bool can_answer = br_doubt_of_read(request->agent->engine, BR_ANSWER_KEYS, &args->prefix) == BR_DOUBT_NONE;
-    const char *unsynced = can_answer ? NULL : br_gate_command(request, BR_GATE_PATIENCE);
+    bool may_lack_keys = bruit_gate(request->agent->engine, BRUIT_READ_KEYS, args->prefix, 0) != 0;
+    const char *unsynced = br_gate_read(request, BRUIT_READ_KEYS, args->prefix, BRUIT_READ_STALE);
     if (unsynced != NULL)
         return unsynced;
     br_pack_map(out, NULL, 2 + (size_t)args->counts_returning);
@@ -204,7 +203,7 @@ static const char *execute_kv_list(struct br_request *request)
     if (args->counts_returning)
         br_pack_uint(out, "Returning", br_kv_count_returning(request->agent->engine, args->prefix));
     bool denies_keys = count == 0 && (may_lack_keys || args->after.size == 0);
-    return denies_keys ? br_gate_why_missing(request->agent, BR_GATE_MAY_LACK_KEYS) : NULL;
+    return denies_keys ? br_gate_read(request, BRUIT_READ_KEYS, args->prefix, BRUIT_READ_EMPTY) : NULL;
 }
 
 /* ------------------------------------------------------------------ watching */
@@ -258,7 +257,7 @@ static void warn_watches(uv_timer_t *timer)
 {
     struct br_agent *agent = timer->data;
     struct kv *kv = br_feature_state(agent, &br_feature_kv);
-    bool lacks_room = br_doubt_of_read(agent->engine, BR_ANSWER_WHOLE, NULL) != BR_DOUBT_NONE;
+    bool lacks_room = br_kv_is_too_small(agent->engine);
     for (struct br_call *watch = kv->watches.first; watch != NULL; watch = watch->next) {
         if (watch->id == WARNING_UNWANTED)
             continue;

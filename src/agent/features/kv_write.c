@@ -269,7 +269,7 @@ static const char *gate_write(struct br_request *request, bool is_delete)
     }
     if ((compares || misses_key) && br_gate_command(request, patience) != NULL)
         return "nothing was written, because " BR_GATE_UNSYNCED;
-    const char *doubt = compares && misses_key ? br_gate_why_missing(request->agent, BR_GATE_MAY_LACK_KEYS) : NULL;
+    const char *doubt = compares && misses_key ? br_gate_why_missing(request->agent) : NULL;
     if (doubt != NULL)
         return br_request_error(request, "nothing was written, because %s", doubt);
     return NULL;

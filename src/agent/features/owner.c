@@ -90,7 +90,7 @@ static const char *execute_owner(struct br_request *request)
         return "A key has 1 to 32 owners, and a request 256 keys at most";
     if (args->tags.count > FILTER_TAGS_MAX)
         return "A request has 64 tags at most";
-    const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE); /* or we would own every key */
+    const char *unsynced = br_gate_read(request, BRUIT_READ_MEMBERS, BR_GATE_NO_NAME, 0);
     if (unsynced != NULL)
         return unsynced;
     struct bruit_owner_tag tags[FILTER_TAGS_MAX];
@@ -119,7 +119,7 @@ static const char *execute_owner(struct br_request *request)
 static const char *execute_owner_shares(struct br_request *request)
 {
     struct bruit_engine *engine = request->agent->engine;
-    const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE);
+    const char *unsynced = br_gate_read(request, BRUIT_READ_MEMBERS, BR_GATE_NO_NAME, 0);
     if (unsynced != NULL)
         return unsynced;
     br_pack_map(request->out, NULL, 2);

@@ -81,9 +81,16 @@ struct br_http *br_agent_http(const struct br_agent *agent)
 
 bool br_gate_http(struct br_http_request *request)
 {
-    if (br_agent_is_synced(request->agent))
+    return br_gate_http_read(request, BRUIT_READ_SERVICES, BR_GATE_NO_NAME);
+}
+
+/* The sync wakes the postponed requests. The first comparison of aggregates does not, so those poll. */
+bool br_gate_http_read(struct br_http_request *request, enum bruit_read read, struct bruit_bytes name)
+{
+    if (bruit_gate(request->agent->engine, read, name, 0) != BRUIT_EBUSY)
         return true;
-    if (br_http_postpone(request, BR_GATE_PATIENCE))
+    if (br_agent_is_synced(request->agent) ? br_http_retry_within(request, BR_GATE_PATIENCE)
+                                           : br_http_postpone(request, BR_GATE_PATIENCE))
         return false;
     char why[BR_WHY_MAX];
     /* Clients know Consul's words. */

@@ -15,11 +15,13 @@ static const struct {
     [BR_RPC_DENIED] = {403, BR_DENIED},
 
     [BR_RPC_SHUT_OUT] = {500, BR_GATE_SHUT_OUT},
+    [BR_RPC_MINORITY] = {500, "this agent is cut off from most members, which may have such values: ask another"},
     [BR_RPC_REVOKED] = {500, "this member has been revoked, "}, /* as bruit_strerror() begins */
     [BR_RPC_UNTRUSTED_SIGNER] = {0, "Neither an authority of this agent has signed this, nor an administrator of one"},
 
     [BR_RPC_NO_SUCH_KEY] = {0, "there is no such key"},
     [BR_RPC_MAY_LACK_KEYS] = {500, BR_GATE_MAY_LACK_KEYS},
+    [BR_RPC_OUTDATED] = {500, BR_GATE_OUTDATED},
     [BR_RPC_KEY_CHANGED] = {0, "the key has version "},
 
     [BR_RPC_UNKNOWN_SERVICE] = {0, "Unknown service ID "},

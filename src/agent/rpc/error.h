@@ -21,11 +21,13 @@ enum br_rpc_error {
     BR_RPC_DENIED,
 
     BR_RPC_SHUT_OUT,
+    BR_RPC_MINORITY,
     BR_RPC_REVOKED,
     BR_RPC_UNTRUSTED_SIGNER,
 
     BR_RPC_NO_SUCH_KEY,
     BR_RPC_MAY_LACK_KEYS,
+    BR_RPC_OUTDATED,
     BR_RPC_KEY_CHANGED,
 
     BR_RPC_UNKNOWN_SERVICE,
@@ -49,6 +51,9 @@ enum br_rpc_error {
 
 /* Two sentences of the table that core/gate.c and Consul's routes join with other literals. */
 #define BR_GATE_SHUT_OUT "this agent is shut out of its cluster, because "
+#define BR_GATE_OUTDATED                                                                                               \
+    "this agent has had no room for a newer value of this key: ask another agent, or raise the limit that \"bruit kv " \
+    "stat\" names"
 #define BR_GATE_MAY_LACK_KEYS                                                                                         \
     "this agent may lack keys, because it has no room for the state of the cluster: ask another agent, or raise the " \
     "limit that \"bruit kv stat\" names"

@@ -4,6 +4,7 @@
 #include "agent/catalog/feature.h"
 #include "agent/core/gate.h"
 #include "codec/service.h"
+#include "module/kv_hidden.h"
 
 struct show_args {
     struct bruit_bytes name;
@@ -29,14 +30,12 @@ static const char *execute_service_list(struct br_request *request)
     if (!br_catalog_gate_command(request))
         return BR_GATE_UNSYNCED;
     const struct br_catalog *catalog = br_agent_catalog(request->agent);
-    const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE);
+    uint32_t flags = catalog->service_count == 0 ? BRUIT_READ_EMPTY : 0;
+    const char *doubt = br_gate_read(request, BRUIT_READ_SERVICES, BR_GATE_NO_NAME, flags);
     bool is_cut_off = bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER;
-    if (unsynced != NULL)
-        return unsynced;
-    if (catalog->service_count == 0 &&
-        br_doubt_of_read(request->agent->engine, BR_ANSWER_MEMBERS, NULL) == BR_DOUBT_SHUT_OUT)
-        return br_gate_why_shut_out(request->agent);
-    bool may_be_short = br_doubt_of_read(request->agent->engine, BR_ANSWER_WHOLE, NULL) != BR_DOUBT_NONE;
+    if (doubt != NULL)
+        return doubt;
+    bool may_be_short = br_kv_is_too_small(request->agent->engine);
     br_pack_map(request->out, NULL, 1u + is_cut_off + may_be_short);
     if (is_cut_off)
         br_pack_bool(request->out, "CutOff", true);
@@ -122,13 +121,14 @@ static const char *execute_service_show(struct br_request *request)
     const struct br_catalog *catalog = br_agent_catalog(request->agent);
     const struct show_args *args = request->args;
     char name[BRUIT_SERVICE_ID_MAX + 2];
-    const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE);
-    if (unsynced != NULL)
-        return unsynced;
     (void)snprintf(name, sizeof name, "%.*s", BR_PRINT_BYTES(args->name));
     const struct br_catalog_service *service = br_catalog_find_service(catalog, name);
-    if (service == NULL && catalog->why_missing != NULL)
-        return catalog->why_missing;
+    bool is_hidden = service != NULL && is_hidden_by_cut(service, args);
+    uint32_t flags = (service == NULL ? BRUIT_READ_EMPTY : 0) | (is_hidden ? BRUIT_READ_OUT_OF_REACH : 0) |
+                     (args->allows_stale ? BRUIT_READ_STALE : 0);
+    const char *doubt = br_gate_read(request, BRUIT_READ_SERVICES, BR_GATE_NO_NAME, flags);
+    if (doubt != NULL)
+        return doubt;
     if (service == NULL) {
         const char *nearest = NULL;
         unsigned best = br_word_reach(name);
@@ -140,10 +140,7 @@ static const char *execute_service_show(struct br_request *request)
                    : br_request_error(request, "there is no service '%s': did you mean '%s'?", name,
                                       BR_ESCAPED(br_bytes_string(nearest)));
     }
-    bool is_hidden = is_hidden_by_cut(service, args);
-    if (is_hidden && !args->allows_stale)
-        return "this agent is cut off from all healthy instances: -stale shows their last known state";
-    bool may_be_short = br_doubt_of_read(request->agent->engine, BR_ANSWER_WHOLE, NULL) != BR_DOUBT_NONE;
+    bool may_be_short = br_kv_is_too_small(request->agent->engine);
     br_pack_map(request->out, NULL, 1u + may_be_short);
     br_pack_array(request->out, "Instances", service->instance_count);
     for (size_t i = 0; i < service->instance_count; i++)

@@ -82,9 +82,10 @@ static int ask_for_values(struct br_backup_source *source, struct br_session *se
     struct br_blob body = BR_BLOB_EMPTY;
     struct br_reply reply;
     *out = (struct br_replies){.count = 0};
-    br_pack_map(&body, NULL, 2);
+    br_pack_map(&body, NULL, 3);
     br_pack_bool(&body, "All", true);
     br_pack_bin(&body, "Key", key);
+    br_pack_bool(&body, "Stale", source->allows_full);
     int error = ask_agent(source, session, "kv-get", &body, &reply);
     if (error == 0)
         *out = br_reply_list(reply, "Entries");

@@ -159,7 +159,8 @@ int br_backup_put(struct br_backup_writer *writer, const struct br_backup_record
     BR_ASSERT(writer->flagged_count < BR_BACKUP_BATCH_MAX);
     add_put(writer, record, ttl, seen);
     if (record->flags != 0) {
-        begin_request(writer, "kv-get", record->key, 0);
+        begin_request(writer, "kv-get", record->key, 1);
+        br_pack_bool(&writer->requests, "Stale", true); /* we ask for our own write */
         struct br_backup_flagged *flagged = &writer->flagged[writer->flagged_count++];
         *flagged = (struct br_backup_flagged){.key_size = record->key.size,
                                               .flags = record->flags,

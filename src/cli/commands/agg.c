@@ -79,6 +79,8 @@ static void write_aggregate_json(struct br_json *json, struct br_reply reply)
     br_json_uint(json, "members", br_reply_uint(reply, "Members"));
     br_json_double(json, "age_seconds", br_clock_seconds(br_reply_uint(reply, "Age")));
     br_json_bool(json, "exact", br_reply_bool(reply, "Exact"));
+    if (br_reply_bool(reply, "Partial"))
+        br_json_bool(json, "partial", true);
 }
 
 /* Shows the aggregate that the subcommand names, such as the mean. Only a quantile has a second word. */
@@ -97,7 +99,9 @@ static int show_aggregate(struct br_cli *cli)
     br_cli_line(cli, "%.15g  error=%.6g  nodes=%" PRIu64 "  members=%" PRIu64 "  age=%.1fs  %s",
                 br_reply_double(reply, "Value"), br_reply_double(reply, "Error"), br_reply_uint(reply, "Nodes"),
                 br_reply_uint(reply, "Members"), br_clock_seconds(br_reply_uint(reply, "Age")),
-                br_reply_bool(reply, "Exact") ? "exact" : "estimate");
+                br_reply_bool(reply, "Exact")     ? "exact"
+                : br_reply_bool(reply, "Partial") ? "partial"
+                                                  : "estimate");
     write_aggregate_json(&cli->json, reply);
     return 0;
 }

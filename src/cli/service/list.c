@@ -15,7 +15,7 @@ static const struct br_flag show_flags[] = {
     {"passing", BR_FLAG_SWITCH, offsetof(struct options, only_passing), NULL, NULL,
      "Only instances whose checks all pass."},
     {"stale", BR_FLAG_SWITCH, offsetof(struct options, allows_stale), NULL, NULL,
-     "If a partition hides all healthy instances, show their last known state instead of failing."},
+     "Show what the agent last knew, instead of failing in a partition or at a full store."},
     {"tag", BR_FLAG_LIST, offsetof(struct options, tags), "text", NULL,
      "Only instances with this tag; may be repeated."},
 };

@@ -186,7 +186,7 @@ int bruit_thread_join_in_background(struct bruit_thread *thread, const char *con
 static int check_state(void *why, struct bruit_engine *engine, const struct bruit_event *event)
 {
     (void)event;
-    int doubt = br_thread_doubt_state(engine, why);
+    int doubt = br_thread_gate(engine, BRUIT_READ_KEY, bruit_text(""), BRUIT_READ_EMPTY, why);
     return doubt == BRUIT_EBUSY ? BR_THREAD_WAITS : doubt;
 }
 

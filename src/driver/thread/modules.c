@@ -136,42 +136,40 @@ static const char *advice_for_limit(enum bruit_kv_limit limit)
     }
 }
 
-int br_thread_doubt_state(const struct bruit_engine *engine, char *why)
+static void explain_wait(const struct bruit_engine *engine, char *why)
 {
-    struct bruit_kv_stat stat;
     char obstacle[BRUIT_KV_WHY_MAX] = "try again later";
-    const char *advice = bruit_kv_stat(engine, &stat) == 0 ? advice_for_limit(stat.limit) : NULL;
-    int standing = bruit_tls_standing(engine);
-    if (advice != NULL) {
-        (void)snprintf(why, BR_THREAD_WHY_MAX, "this member can hold only a part of the cluster's state: %s", advice);
-        return BRUIT_EFULL;
-    }
-    if (standing != 0) {
-        (void)snprintf(why, BR_THREAD_WHY_MAX, "%s", bruit_strerror(standing));
-        return standing;
-    }
-    if (bruit_kv_is_synced(engine) && bruit_kv_can_answer(engine, (struct bruit_bytes){0}, true))
-        return 0;
-    if (bruit_kv_is_synced(engine)) {
+    (void)bruit_kv_is_held_back(engine, obstacle, sizeof obstacle); /* else the text stays */
+    if (bruit_kv_is_synced(engine) && !bruit_kv_can_answer(engine, bruit_text(""), true))
         (void)snprintf(why, BR_THREAD_WHY_MAX,
                        "another process has got this member's name, and all news with it: "
                        "start this one again under another name");
-        return BRUIT_EBUSY;
-    }
-    (void)bruit_kv_is_held_back(engine, obstacle, sizeof obstacle); /* else the text stays */
-    (void)snprintf(why, BR_THREAD_WHY_MAX, "this member has not got the cluster's state yet: %s", obstacle);
-    return BRUIT_EBUSY;
+    else
+        (void)snprintf(why, BR_THREAD_WHY_MAX, "this member has not got the cluster's state yet: %s", obstacle);
 }
 
-int br_thread_doubt_prefix(const struct bruit_engine *engine, struct bruit_bytes prefix, char *why)
+int br_thread_gate(const struct bruit_engine *engine, enum bruit_read read, struct bruit_bytes name, uint32_t flags,
+                   char *why)
 {
-    struct bruit_kv_entry entry;
-    int doubt = br_thread_doubt_state(engine, why);
-    if (doubt == BRUIT_EEXPIRED || doubt == BRUIT_EREVOKED)
-        return bruit_kv_can_answer(engine, prefix, true) && bruit_kv_list(engine, prefix, bruit_text(""), &entry)
-                   ? 0
-                   : doubt;
-    return doubt == BRUIT_EBUSY && bruit_kv_can_answer(engine, prefix, true) ? 0 : doubt;
+    struct bruit_kv_stat stat;
+    int error = bruit_gate(engine, read, name, flags);
+    if (error == 0)
+        return 0;
+    const char *advice = bruit_kv_stat(engine, &stat) == 0 ? advice_for_limit(stat.limit) : NULL;
+    /* A program may wait without a limit, and the sync of such a member may never end. */
+    if (error == BRUIT_EBUSY && read <= BRUIT_READ_SERVICES && advice != NULL)
+        error = BRUIT_EFULL;
+    else if (error == BRUIT_EBUSY && bruit_tls_standing(engine) != 0)
+        error = bruit_tls_standing(engine);
+    if (error == BRUIT_EBUSY)
+        explain_wait(engine, why);
+    else if (error == BRUIT_EFULL)
+        (void)snprintf(why, BR_THREAD_WHY_MAX, "this member can hold only a part of the cluster's state: %s", advice);
+    else if (error == BRUIT_EUNREACHABLE)
+        (void)snprintf(why, BR_THREAD_WHY_MAX, "this member is cut off from most members");
+    else
+        (void)snprintf(why, BR_THREAD_WHY_MAX, "%s", bruit_strerror(error));
+    return error;
 }
 
 int br_thread_check_service(struct bruit_engine *engine, const char *id)

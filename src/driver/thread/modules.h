@@ -6,6 +6,7 @@
 #ifndef BR_DRIVER_THREAD_MODULES_H
 #define BR_DRIVER_THREAD_MODULES_H
 
+#include <bruit/gate.h>
 #include <bruit/thread.h>
 
 /* The size of each `why` in this folder. */
@@ -20,14 +21,9 @@ void br_thread_fit_memory(struct bruit_config *config, const struct bruit_thread
 /* Configures those modules that a new engine has. The limits must have passed the check. */
 void br_thread_configure_modules(struct bruit_engine *engine, const struct bruit_thread_options *options);
 
-/*
- * Returns 0 if a key or service that this member lacks does not exist. Otherwise it writes the reason to `why`, and
- * returns BRUIT_EBUSY before the first sync and after the loss of its name, or BRUIT_EFULL while the cluster's state
- * does not fit into the store.
- */
-int br_thread_doubt_state(const struct bruit_engine *engine, char *why);
-/* The same for a listing. A store that was loaded may list before a sync, and one that is shut out what it holds. */
-int br_thread_doubt_prefix(const struct bruit_engine *engine, struct bruit_bytes prefix, char *why);
+/* bruit_gate(), with a sentence in `why` after an error. It asks nobody to wait for a sync that may never end. */
+int br_thread_gate(const struct bruit_engine *engine, enum bruit_read read, struct bruit_bytes name, uint32_t flags,
+                   char *why);
 /* Returns BRUIT_EREVOKED for a new service of a revoked member, which nobody would find; otherwise 0. */
 int br_thread_check_service(struct bruit_engine *engine, const char *id);
 

@@ -235,8 +235,8 @@ static int copy_value(void *context, struct bruit_engine *engine, bruit_time now
     struct bruit_kv_entry entry;
     (void)now;
     int error = bruit_kv_get(engine, read->key, 0, &entry);
-    bool is_certain = error == 0 ? bruit_kv_can_answer(engine, read->key, false) : error != BRUIT_ENOENT;
-    int doubt = is_certain ? 0 : br_thread_doubt_state(engine, read->why);
+    uint32_t found = error == BRUIT_ENOENT ? BRUIT_READ_EMPTY : 0;
+    int doubt = br_thread_gate(engine, BRUIT_READ_KEY, read->key, found, read->why);
     if (doubt != 0)
         return doubt;
     if (error == BRUIT_ETOOBIG)

@@ -7,6 +7,7 @@
 #include "codec/serf.h"
 
 #include <bruit/error.h>
+#include <bruit/gate.h>
 
 static struct br_aggregate *aggregate_to_ask(const struct bruit_engine *engine)
 {
@@ -103,7 +104,9 @@ static void fill_exact(const struct br_aggregate *a, struct bruit_bytes name, ui
                        struct bruit_aggregate_answer *answer, bruit_time now)
 {
     struct bruit_bytes tag;
-    *answer = (struct bruit_aggregate_answer){.nodes = nodes, .members = members_of(a), .is_exact = true};
+    /* A member that could not say "nobody" cannot say "nobody else" either. */
+    bool is_whole = bruit_gate(bruit_host_engine(a->host), BRUIT_READ_AGGREGATE, name, BRUIT_READ_EMPTY) == 0;
+    *answer = (struct bruit_aggregate_answer){.nodes = nodes, .members = members_of(a), .is_exact = is_whole};
     if (br_aggregate_is_tag(name, &tag))
         answer->members = (uint32_t)bruit_member_alive_count(bruit_host_engine(a->host));
     else if (a->telling.compare_at != BRUIT_NEVER)

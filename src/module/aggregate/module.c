@@ -96,7 +96,7 @@ static void aggregate_on_member(void *self, bruit_node node, uint32_t changes)
         bruit_host_drop(a->host, BRUIT_DROP_AGGREGATE_FULL); /* does not count until its next change */
     }
     choose_size(a);
-    br_aggregate_peers_changed(a);
+    br_aggregate_peers_changed(a, node);
 }
 
 /* ------------------------------------------------------------------ which way a name goes */

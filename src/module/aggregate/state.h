@@ -54,6 +54,7 @@ struct br_aggregate_telling {
     bruit_time told_at;    /* the last round */
     bruit_time compare_at; /* BRUIT_NEVER: nobody to compare with */
     bruit_time confirmed;  /* everything that some peer knew then we know, too */
+    bool has_compared;     /* since we were last alone */
     uint64_t compared_hash; /* of the store in the last round of comparing */
     uint32_t quiet_rounds;  /* rounds in a row with that hash, up to a limit */
     struct br_aggregate_comparison comparison;
@@ -181,8 +182,8 @@ void br_aggregate_tell_on_time(struct br_aggregate *a);
 /* There is news, or somebody new to tell it to. */
 void br_aggregate_tell_soon(struct br_aggregate *a);
 void br_aggregate_compare_soon(struct br_aggregate *a);
-/* Nobody is left, or somebody is there again. */
-void br_aggregate_peers_changed(struct br_aggregate *a);
+/* `node` has come or gone. */
+void br_aggregate_peers_changed(struct br_aggregate *a, bruit_node node);
 void br_aggregate_on_tell(struct br_aggregate *a, const struct br_aggregate_message *message,
                           bruit_node sender, const struct bruit_addr *from);
 void br_aggregate_on_summary(struct br_aggregate *a, const struct br_aggregate_message *message,

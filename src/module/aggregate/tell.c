@@ -28,6 +28,7 @@
 #include "module/aggregate/state.h"
 
 #include "base/time.h"
+#include "module/aggregate_hidden.h"
 #include "module/host.h"
 
 #include <bruit/error.h>
@@ -49,7 +50,11 @@
 #define ANSWERS_MAX 32
 #define ANSWERED_MAX 262144
 
-/* The delay of a new member's first comparison, and between comparisons while much is missing. */
+/* A seed may get our first question before it lists us. We repeat it after this time, and ask others after a second. */
+#define FIRST_PAUSE (20 * BRUIT_MILLISECOND)
+#define FIRST_PEER_TIME BRUIT_SECOND
+
+/* The delay between comparisons while much is missing. */
 #define COMPARE_SOON (200 * BRUIT_MILLISECOND)
 
 /* After so many rounds without a change, a store that holds only loads compares as rarely as agents publish them. */
@@ -138,20 +143,28 @@ void br_aggregate_compare_soon(struct br_aggregate *a)
     a->telling.compare_at = br_time_min(a->telling.compare_at, soon);
 }
 
-void br_aggregate_peers_changed(struct br_aggregate *a)
+void br_aggregate_peers_changed(struct br_aggregate *a, bruit_node node)
 {
     struct br_aggregate_telling *t = &a->telling;
     bool is_alone = a->store.count < 2;
     end_quiet_interval(a);
     if (is_alone) {
         t->compare_at = t->tell_at = BRUIT_NEVER;
+        t->has_compared = false;
         return;
     }
+    if (!t->has_compared && bruit_host_is_peer(a->host, node) && br_host_is_join_target(a->host, node))
+        t->comparison = (struct br_aggregate_comparison){.with = node};
     if (t->compare_at != BRUIT_NEVER)
         return;
-    t->confirmed = bruit_host_now(a->host);
-    br_aggregate_compare_soon(a);
+    t->confirmed = t->compare_at = bruit_host_now(a->host);
     br_aggregate_tell_soon(a);
+}
+
+bool br_aggregate_awaits_comparison(const struct bruit_engine *engine)
+{
+    const struct br_aggregate *a = bruit_engine_module(engine, &bruit_aggregate_module);
+    return a != NULL && a->store.count >= 2 && !a->telling.has_compared;
 }
 
 static void begin_comparison(struct br_aggregate *a, bruit_node with)
@@ -192,6 +205,27 @@ static bruit_time next_compare_interval(struct br_aggregate *a)
     return a->options.compare_interval * (is_unused ? QUIET_FACTOR : 1);
 }
 
+static bool send_have(struct br_aggregate *a, bruit_node to, const uint8_t *mask);
+
+/*
+ * Readers wait for this one, so it skips the summary, to which an equal peer would not answer. It goes to our seed,
+ * because any other peer may be as new as we are. The pause doubles, so that the answer fits into it on any line.
+ */
+static void first_round(struct br_aggregate *a)
+{
+    struct br_aggregate_telling *t = &a->telling;
+    uint8_t all[BR_AGGREGATE_MASK_SIZE];
+    bruit_time waited = br_time_since(t->confirmed, bruit_host_now(a->host));
+    bool keeps_peer = waited < FIRST_PEER_TIME && bruit_host_is_peer(a->host, t->comparison.with);
+    bruit_node to = keeps_peer ? t->comparison.with : br_aggregate_draw(a, 0);
+    bruit_time longest = br_time_mul(a->options.compare_interval, br_host_slowness(a->host));
+    t->compare_at = br_time_add(bruit_host_now(a->host), br_time_min(br_time_max(waited, FIRST_PAUSE), longest));
+    memset(all, 0xff, sizeof all);
+    begin_comparison(a, to);
+    if (to != 0 && !send_have(a, to, all))
+        send_summary(a, to); /* the buckets that differ may fit into one message */
+}
+
 static void compare_round(struct br_aggregate *a)
 {
     bruit_node to = br_aggregate_draw(a, 0);
@@ -209,7 +243,7 @@ void br_aggregate_tell_on_time(struct br_aggregate *a)
     if (a->telling.tell_at <= now)
         tell_round(a);
     if (a->telling.compare_at <= now)
-        compare_round(a);
+        (a->telling.has_compared ? compare_round : first_round)(a);
 }
 
 /* May another large answer be given? */
@@ -706,6 +740,7 @@ static uint32_t hear_group(struct br_aggregate *a, const struct br_aggregate_gro
 static void end_comparison(struct br_aggregate *a)
 {
     struct br_aggregate_comparison *c = &a->telling.comparison;
+    a->telling.has_compared = true;
     if (a->store.incomplete == 0)
         a->telling.confirmed = br_time_max(a->telling.confirmed, c->began);
     /* Much was missing: a newcomer, or a partition that has healed. Others have more of it. */

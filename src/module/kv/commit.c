@@ -184,6 +184,8 @@ static int commit_remote(struct br_kv *kv, struct change *change, struct br_kv_m
     int status = commit_change(kv, change, merged);
     if (status == 0) {
         kv->merged += merged->added > 0 || merged->removed > 0;
+        if (merged->added > 0 && kv->health.limit != BRUIT_KV_LIMIT_NONE)
+            br_kv_store_set_outdated(&kv->store, br_kv_store_find(&kv->store, change->key), false);
         return 0;
     }
     if (status == BRUIT_EINVAL)
@@ -193,6 +195,8 @@ static int commit_remote(struct br_kv *kv, struct change *change, struct br_kv_m
                              merged->refusal == BR_KV_ACCEPTED ? BRUIT_KV_LIMIT_DISK : br_kv_limit_of(merged->refusal),
                              change->write != NULL ? change->write : change->state->writes,
                              change->write != NULL ? 1 : change->state->write_count);
+    if (status != BRUIT_EINVAL && br_kv_lacks_room(kv))
+        br_kv_health_on_refused_key(kv, change->key);
     br_kv_actor_renew_if_impersonated(kv);
     return status;
 }

@@ -148,12 +148,63 @@ void br_kv_health_warn_of_filling(struct br_kv *kv)
     bruit_host_trace(kv->host, BRUIT_TRACE_WARN, tenths == FILLING_TENTHS ? FILLING("80") : FILLING("90"));
 }
 
+static void wake_readers_of_services(struct br_kv *kv)
+{
+    if (kv->store.reserved.on_change != NULL)
+        kv->store.reserved.on_change(kv->store.reserved.context, br_bytes(NULL, 0));
+}
+
 void br_kv_health_review_room(struct br_kv *kv)
 {
     bool lacked_room = kv->health.lacks_room;
     kv->health.lacks_room = br_kv_lacks_room(kv);
-    if (kv->health.lacks_room != lacked_room && kv->store.reserved.on_change != NULL)
-        kv->store.reserved.on_change(kv->store.reserved.context, br_bytes(NULL, 0));
+    if (kv->health.lacks_room != lacked_room)
+        wake_readers_of_services(kv);
+}
+
+void br_kv_health_on_refused_key(struct br_kv *kv, struct bruit_bytes key)
+{
+    br_kv_store_set_outdated(&kv->store, br_kv_store_find(&kv->store, key), true);
+    if (!br_kv_is_service(key))
+        return;
+    if (kv->health.service_refused_at == 0)
+        wake_readers_of_services(kv);
+    kv->health.service_refused_at = br_time_max(br_kv_now(kv), 1);
+}
+
+/* A comparison with a complete peer offers us each record that we lack. If we have refused none, we have them all. */
+void br_kv_health_on_walked(struct br_kv *kv)
+{
+    struct br_kv_health *health = &kv->health;
+    if (kv->sync.peer_flags & BR_KV_UNSYNCED) {
+        health->complete_peer = health->complete_peer == kv->sync.node ? 0 : health->complete_peer;
+        return;
+    }
+    health->complete_peer = kv->sync.node;
+    if (health->service_refused_at != 0 && health->service_refused_at < kv->sync.began_at) {
+        health->service_refused_at = 0;
+        wake_readers_of_services(kv);
+    }
+}
+
+bool br_kv_is_outdated(const struct bruit_engine *engine, struct bruit_bytes key)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    if (!br_kv_is_too_small(engine))
+        return false;
+    uint32_t slot = br_kv_store_find(&kv->store, key);
+    return br_kv_store_has(&kv->store, slot) &&
+           br_kv_store_sibling(&kv->store, br_kv_store_first(&kv->store, slot))->is_outdated;
+}
+
+/* If all stores are full, an error would leave the clients with nobody to ask. A short list serves them better. */
+bool br_kv_lacks_services(const struct bruit_engine *engine)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    if (!br_kv_is_too_small(engine) || kv->health.service_refused_at == 0)
+        return false;
+    return bruit_host_is_peer(kv->host, kv->health.complete_peer) ||
+           (br_kv_next_peer(kv, 0) != 0 && br_kv_health_full_peer(kv) == 0);
 }
 
 static void set_reached_limit(struct br_kv *kv, enum bruit_kv_limit limit)
@@ -229,6 +280,7 @@ void br_kv_health_synced(struct br_kv *kv, bruit_node node, bool is_peer_complet
         return;
     set_reached_limit(kv, BRUIT_KV_LIMIT_NONE);
     health->has_refused_more = false;
+    health->service_refused_at = 0;
     memset(health->refused, 0, sizeof health->refused);
 }
 
@@ -283,6 +335,8 @@ void br_kv_health_on_full(struct br_kv *kv, bruit_node from, struct br_reader *r
     uint8_t limit = br_read_u8(r), hops = br_read_u8(r);
     if (limit == BRUIT_KV_LIMIT_NONE || limit > BRUIT_KV_LIMIT_DISK || hops > NOTICE_HOPS)
         br_reader_fail(r);
+    if (!r->failed && limit != BRUIT_KV_LIMIT_DISK && from == health->complete_peer)
+        health->complete_peer = 0;
     bool is_known = br_kv_health_full_peer(kv) != 0;
     if (r->failed || (is_known && br_time_since(health->full_at, br_kv_now(kv)) < NOTICE_INTERVAL / 2))
         return;

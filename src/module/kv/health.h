@@ -18,6 +18,8 @@ struct br_kv_health {
     bruit_time refused_since;                    /* with a limit: the first refusal */
     struct br_kv_dot refused[BR_KV_REFUSED_MAX]; /* the newest refused write of some actors; {0, 0}: free */
     bool has_refused_more;                       /* we have also refused data that `refused` does not list */
+    bruit_time service_refused_at;               /* a record of a service had no room, and may still have none; or 0 */
+    bruit_node complete_peer;  /* it had all keys at our last comparison with it, and has reported no limit since */
     bruit_node compared_up_to; /* since the last refusal, we have compared with all peers up to this node */
     bruit_time notice_at;      /* with a limit: when we tell the others again */
     bruit_time log_at;         /* no log line about our limit before this */
@@ -43,6 +45,10 @@ enum bruit_kv_limit br_kv_limit_of(enum br_kv_refusal refusal);
 /* We have refused `count` writes of a peer, or other data if that is 0. Counts and logs that, and tells the others. */
 void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit, const struct br_kv_write *writes,
                           uint32_t count);
+/* The store has had no room for a write of this key. */
+void br_kv_health_on_refused_key(struct br_kv *kv, struct bruit_bytes key);
+/* The current comparison has asked for all that differs. */
+void br_kv_health_on_walked(struct br_kv *kv);
 /* Logs that the store is filling up, if that is news. */
 void br_kv_health_warn_of_filling(struct br_kv *kv);
 /* Tells module/service if br_kv_lacks_room() has changed. */

@@ -8,11 +8,11 @@
  */
 #include "base/siphash.h"
 #include "module/host.h"
-#include "module/kv_hidden.h"
 #include "module/owner/map.h"
 #include "module/owner_filter.h"
 #include "module/partition/lookup.h"
 
+#include <bruit/gate.h>
 #include <bruit/error.h>
 
 #define CHANGES_THAT_COUNT \
@@ -156,10 +156,8 @@ int bruit_owner_find_among(struct bruit_engine *engine, struct bruit_bytes key, 
         return br_module_missing(engine, &bruit_owner_module);
     if (count == 0 || count > BRUIT_OWNERS_MAX || (tags == NULL && tag_count > 0))
         return BRUIT_EINVAL;
-    if (br_kv_awaits_join(engine)) /* or we would own every key */
-        return BRUIT_EBUSY;
-    int error = refresh(o);
-    if (error != 0)
+    int error = bruit_gate(engine, BRUIT_READ_MEMBERS, key, 0); /* or a newcomer would own every key */
+    if (error != 0 || (error = refresh(o)) != 0)
         return error;
     bool has_leaving = br_status_next_leaving(engine, &(uint32_t){0}) != 0;
     size_t found = has_leaving ? br_owner_map_find(&o->map, key, &staying, owners, count) : 0;

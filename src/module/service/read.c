@@ -1,6 +1,7 @@
 /* Reads the records of all members, and tells the program whose have changed. core.h has the format. */
 #include "module/service/core.h"
 
+#include <bruit/gate.h>
 #include <bruit/tls.h>
 
 _Static_assert(BR_KV_RESERVED_SIZE + 1 + BRUIT_NAME_MAX + BRUIT_SERVICE_ID_MAX <= BR_KV_KEY_MAX, "a key fits");
@@ -185,10 +186,6 @@ int bruit_service_count(struct bruit_engine *engine, const char *name, enum brui
     int count = 0;
     if (services == NULL)
         return br_module_missing(engine, &bruit_service_module);
-    if (br_kv_lacks_room(services->kv))
-        return BRUIT_EFULL;
-    if (!bruit_service_is_synced(engine))
-        return BRUIT_EBUSY;
     if (open_service_reader(services) == NULL)
         return BRUIT_ENOMEM;
     services->reader->has_skipped = false;
@@ -200,7 +197,9 @@ int bruit_service_count(struct bruit_engine *engine, const char *name, enum brui
     }
     if (services->reader->has_skipped)
         return BRUIT_ENOMEM;
-    return count > 0 ? count : was_healthy ? BRUIT_EUNREACHABLE : bruit_tls_standing(engine);
+    uint32_t found = count > 0 ? 0 : was_healthy ? BRUIT_READ_OUT_OF_REACH : BRUIT_READ_EMPTY;
+    int error = bruit_gate(engine, BRUIT_READ_SERVICES, br_bytes(NULL, 0), found);
+    return error != 0 ? error : count;
 }
 
 const struct bruit_instance *bruit_service_find(struct bruit_engine *engine, struct bruit_bytes member, const char *id)

@@ -77,6 +77,36 @@ static uint64_t drops(const struct world *w, uint32_t node, enum bruit_drop reas
     return world_stats(w, node).drops[reason];
 }
 
+/* Returns how long the newcomer needed for its first exact answer, which must be the cluster's. */
+static bruit_time join_and_ask(struct world *w, double count)
+{
+    uint32_t job = world_add(w);
+    bruit_time began_at = w->now;
+    assert_int_equal(world_start(w, job), 0);
+    assert_int_equal(world_join(w, job, 0), 0);
+    while (bruit_member_alive_count(w->nodes[job].engine) == 1 ||
+           !ask(w, job, "queue", BRUIT_AGGREGATE_COUNT, 0).is_exact) {
+        assert_true(w->now < began_at + 60 * S);
+        world_run(w, MS / 4);
+    }
+    assert_true(value(w, job, "queue", BRUIT_AGGREGATE_COUNT) == count);
+    return w->now - began_at;
+}
+
+/* An equal peer answers no summary, so the cluster without values is a case of its own. */
+static void test_a_newcomer_is_exact_only_after_its_first_comparison(void **state)
+{
+    (void)state;
+    struct world *w = world_of(1, 3);
+    assert_true(join_and_ask(w, 0) < 50 * w->latency + 40 * MS);
+    for (uint32_t i = 0; i < 3; i++)
+        publish(w, i, "queue", 10);
+    world_run(w, 20 * S);
+    for (w->loss = 0; w->loss <= 400; w->loss += 50)
+        (void)join_and_ask(w, 3);
+    world_free(w);
+}
+
 /* Five members publish; after a few rounds each answers for all, to the bit. */
 static void test_everybody_answers_for_all(void **state)
 {
@@ -1038,6 +1068,7 @@ int main(void)
         cmocka_unit_test(test_nobody_publishes_for_somebody_else),
         cmocka_unit_test(test_a_lie_below_what_is_known_is_not_taken),
         cmocka_unit_test(test_forged_epochs_and_replays_change_nothing),
+        cmocka_unit_test(test_a_newcomer_is_exact_only_after_its_first_comparison),
         cmocka_unit_test(test_what_a_newcomer_was_told_is_taken_back),
         cmocka_unit_test(test_an_owner_that_is_silent_is_put_right_too),
         cmocka_unit_test(test_nobody_is_silenced_by_forged_epochs),

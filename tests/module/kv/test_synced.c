@@ -140,7 +140,7 @@ static bool is_complete(const struct world *w, uint32_t node)
     return is_synced(w, node) && !kv_stat(w, node).has_given_up && !kv_stat(w, node).is_incomplete;
 }
 
-/* A program with only this module has tried its seed once, and goes on alone. */
+/* A seed with only this module has tried the other seed once, and goes on alone. */
 static void test_a_first_member_starts_without_the_status_module(void **state)
 {
     (void)state;
@@ -153,6 +153,8 @@ static void test_a_first_member_starts_without_the_status_module(void **state)
     uint32_t refused = start_expecting(w), unanswered = start_expecting(w);
     assert_int_equal(world_join(w, refused, 0), 0);
     assert_int_equal(world_join(w, unanswered, 1), 0);
+    assert_int_equal(world_join(w, refused, refused), 0);
+    assert_int_equal(world_join(w, unanswered, unanswered), 0);
     world_run(w, 15 * S);
     for (uint32_t i = refused; i <= unanswered; i++) {
         assert_int_equal(bruit_kv_expect_join(w->nodes[i].engine, false, w->now), 0);
@@ -551,6 +553,8 @@ static void test_owners_are_unknown_until_the_expected_join_has_succeeded(void *
     assert_int_equal(world_start(w, restarted), 0);
     assert_int_equal(br_remembered_add(w->nodes[restarted].engine, &former), 0);
     assert_false(is_synced(w, restarted));
+    assert_int_equal(find_owner(w, restarted), BRUIT_EBUSY);
+    world_run(w, 31 * S);
     assert_int_equal(find_owner(w, restarted), 1);
     world_free(w);
 }
@@ -603,11 +607,11 @@ static void test_force_leave_makes_a_lone_member_complete(void **state)
             world_kill(w, i);
         kv_restart(w, 0, 1);
         struct bruit_engine *engine = w->nodes[0].engine;
-        struct bruit_seed seeds[] = {{w->nodes[1].addr, true}, {w->nodes[2].addr, true}};
+        struct bruit_seed seeds[] = {{w->nodes[0].addr, true}, {w->nodes[1].addr, true}, {w->nodes[2].addr, true}};
         remember(w, 0, "n1", 1);
         remember(w, 0, "n2", 2);
         assert_int_equal(bruit_kv_expect_join(engine, true, w->now), 0);
-        assert_int_equal(bruit_seeds_set(engine, seeds, 2, 0, w->now), 0);
+        assert_int_equal(bruit_seeds_set(engine, seeds, 3, 0, w->now), 0);
         world_settle(w, 0);
         world_run(w, 40 * S);
         force_leave(w, 0, "n1");
@@ -1286,7 +1290,7 @@ static void note_lookup(struct world *w, uint32_t node, enum bruit_lookup outcom
     world_settle(w, node);
 }
 
-/* Its seeds do not exist or are silent. That its store has never been complete costs it no time at a restart. */
+/* Its seeds do not exist, or the other is silent. That it has never been complete costs it no time at a restart. */
 static void test_a_first_member_restarts_within_the_usual_wait(void **state)
 {
     (void)state;
@@ -1301,8 +1305,10 @@ static void test_a_first_member_restarts_within_the_usual_wait(void **state)
         note_lookup(w, node, BRUIT_LOOKUP_BEGUN);
         world_run(w, S);
         note_lookup(w, node, BRUIT_LOOKUP_ANSWERED);
-        if (exists)
+        if (exists) {
             assert_int_equal(world_join(w, node, 0), 0);
+            assert_int_equal(world_join(w, node, node), 0);
+        }
         world_run(w, 29 * S + 10 * MS);
         assert_true(is_synced(w, node));
     }

@@ -107,7 +107,7 @@ static void test_a_service_does_not_pass_if_the_checks_of_its_member_cannot_be_r
     assert_true(instance->health == BRUIT_HEALTH_CRITICAL && instance->last_health == BRUIT_HEALTH_CRITICAL);
 }
 
-static void test_a_store_that_lacks_room_says_so_instead_of_a_count_and_tells_when_that_changes(void **state)
+static void test_a_store_that_lacks_room_denies_no_service_and_tells_when_that_changes(void **state)
 {
     struct bruit_bytes member;
     (void)state;
@@ -124,7 +124,8 @@ static void test_a_store_that_lacks_room_says_so_instead_of_a_count_and_tells_wh
         else
             kv_put(w, 1, "key", "value");
         world_run(w, 30 * S);
-        assert_int_equal(count_passing(), has_room ? 2 : BRUIT_EFULL);
+        assert_int_equal(count_passing(), 2);
+        assert_int_equal(bruit_service_count(engine, "other", BRUIT_HEALTH_PASSING), has_room ? 0 : BRUIT_EFULL);
         assert_int_equal(world_events(w, 0, BRUIT_EVENT_SERVICE_CHANGED, NULL, 0), events + 1);
         assert_true(bruit_service_next_change(engine, &member) && member.size == 0);
     }
@@ -544,7 +545,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_a_count_without_memory_is_an_error_and_never_too_low),
         TEST(test_a_service_does_not_pass_if_the_checks_of_its_member_cannot_be_read),
-        TEST(test_a_store_that_lacks_room_says_so_instead_of_a_count_and_tells_when_that_changes),
+        TEST(test_a_store_that_lacks_room_denies_no_service_and_tells_when_that_changes),
         TEST(test_a_full_successor_removes_the_services_of_its_predecessor),
         TEST(test_a_removal_or_a_leave_does_not_wait_for_the_end_of_a_hold),
         TEST(test_a_full_store_takes_a_service_again_after_a_restart),

@@ -168,7 +168,7 @@ static void test_a_new_host_is_a_host_like_the_others(void **state)
          "at 7s expect values a 0 at n1",
          PASSES},
         {"nodes 3;like agent;tls require;at 5s clone n1;at 6s kill n1;at 7s restart n3;at 60s revoke n3 by n0 key;"
-         "at 70s unrevoke n3 by n0;at 71s join n3 to n0;at 71s expect listed n3 alive at n0 within 5m;until decided",
+         "at 70s unrevoke n3 by n0;at 70s join n3 to n0;at 70s expect listed n3 alive at n0 within 5m;until decided",
          PASSES},
         {"nodes 3;like agent;at 1s replace n0;at 40s kill all over 20s;at 40s expect n1 gone at n3 within 6s", PASSES},
         {"nodes 4;like agent;tls require;at 5s clone n1;at 6s kill n1,n3;at 7s trust n3 ca2;at 10s restart n4;"

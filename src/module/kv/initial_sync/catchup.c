@@ -549,10 +549,10 @@ bool bruit_kv_is_synced(const struct bruit_engine *engine)
     return kv == NULL || !br_kv_catchup_is_awaited(kv);
 }
 
-bool br_kv_awaits_join(const struct bruit_engine *engine)
+bool bruit_kv_is_complete(const struct bruit_engine *engine)
 {
     const struct br_kv *kv = br_kv_of(engine);
-    return kv != NULL && br_kv_catchup_is_awaited(kv) && kv->catchup->is_expected;
+    return kv == NULL || (!br_kv_catchup_is_awaited(kv) && !br_kv_catchup_has_given_up(kv) && !br_kv_lacks_room(kv));
 }
 
 bool bruit_kv_can_answer(const struct bruit_engine *engine, struct bruit_bytes name, bool is_prefix)
@@ -563,6 +563,8 @@ bool bruit_kv_can_answer(const struct bruit_engine *engine, struct bruit_bytes n
         return false;
     if (bruit_kv_is_synced(engine))
         return true;
+    if (kv->disk.marked_limit != 0) /* the disk does not say which of its values we knew to be outdated */
+        return false;
     if (!is_prefix)
         return bruit_kv_get(engine, name, 0, &entry) == 0;
     bool has_only_disk =

@@ -501,8 +501,10 @@ static void finish_sync(struct br_kv *kv, enum sync_ending ending, const char *o
     if (has_context(sync) && sync->cause != BR_KV_SYNC_TURN)
         give_turn(kv);
     br_kv_catchup_on_compared(kv, is_complete, is_walked);
-    if (is_complete || is_walked)
+    if (is_complete || is_walked) {
         br_kv_ephemeral_on_compared(kv);
+        br_kv_health_on_walked(kv);
+    }
     sync->count += is_complete;
     sync->is_in_use |= kv->store.context.actor_count > 0 || kv->store.context.archive.count > 0;
     sync->result = is_complete ? BRUIT_KV_EQUAL : BRUIT_KV_BEHIND;

@@ -34,10 +34,11 @@ struct br_kv_pending {
 
 /* One sibling as the store holds it. Read only. */
 struct br_kv_sibling {
-    uint32_t actor : 30;     /* number in the context */
-    uint32_t is_expired : 1; /* it is hidden, and that is among the changes: br_kv_store_expire() */
-    uint32_t key;            /* BR_KV_NONE: a free slot */
-    uint32_t next;           /* the next sibling: a weaker one */
+    uint32_t actor : 30;      /* number in the context */
+    uint32_t is_expired : 1;  /* it is hidden, and that is among the changes: br_kv_store_expire() */
+    uint32_t is_outdated : 1; /* the store has had no room for a later write of its key */
+    uint32_t key;             /* BR_KV_NONE: a free slot */
+    uint32_t next;            /* the next sibling: a weaker one */
     uint32_t value_size : 20;
     uint32_t is_delete : 1;
     uint32_t life : 2; /* enum br_kv_life */

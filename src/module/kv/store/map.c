@@ -174,6 +174,13 @@ const struct br_kv_sibling *br_kv_store_sibling(const struct br_kv_store *s, uin
     return br_kv_sibling_at(&s->siblings, sibling);
 }
 
+void br_kv_store_set_outdated(struct br_kv_store *s, uint32_t key, bool is_outdated)
+{
+    for (uint32_t at = key == BR_KV_NONE ? key : br_kv_store_first(s, key); at != BR_KV_NONE;
+         at = br_kv_store_next(s, at))
+        br_kv_sibling_at(&s->siblings, at)->is_outdated = is_outdated;
+}
+
 struct br_kv_dot br_kv_store_dot(const struct br_kv_store *s, uint32_t sibling)
 {
     const struct br_kv_sibling *at = br_kv_sibling_at(&s->siblings, sibling);

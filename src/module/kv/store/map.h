@@ -163,6 +163,8 @@ uint32_t br_kv_store_next(const struct br_kv_store *s, uint32_t sibling);
 uint32_t br_kv_store_sibling_count(const struct br_kv_store *s, uint32_t key);
 uint32_t br_kv_store_live_count(const struct br_kv_store *s, uint32_t key);
 const struct br_kv_sibling *br_kv_store_sibling(const struct br_kv_store *s, uint32_t sibling);
+/* Sets `is_outdated` of all siblings of a key, which may be BR_KV_NONE. */
+void br_kv_store_set_outdated(struct br_kv_store *s, uint32_t key, bool is_outdated);
 struct br_kv_dot br_kv_store_dot(const struct br_kv_store *s, uint32_t sibling);
 struct bruit_bytes br_kv_store_value(const struct br_kv_store *s, uint32_t sibling);
 struct bruit_bytes br_kv_store_owner(const struct br_kv_store *s, uint32_t sibling);
