@@ -257,6 +257,8 @@ int br_command_run(const struct br_command *command, int argc, char **argv)
     int code = parse_and_run(cli, &syntax);
     if (!br_cli_print_result(cli) && code == 0)
         code = 1;
+    if (command->traits & BR_COMMAND_MAY_MISS)
+        code = code == BR_EXIT_MISSING ? 1 : code == 1 ? 2 : code;
     /* Only for a person: scripts get exactly the output and the requests of Serf. */
     if (code == 0 && command->traits & BR_COMMAND_CLUSTER && isatty(STDERR_FILENO))
         warn_of_absent_members(cli);

@@ -58,7 +58,11 @@ enum br_command_trait {
     BR_COMMAND_NO_FORMAT = 64,    /* with BR_COMMAND_RPC: has no -format, since it prints no result of its own */
     BR_COMMAND_RUNS_WORDS = 128,  /* its words are the command line of another program, with that one's flags */
     BR_COMMAND_ADVISES = 256,     /* its result names commands and has no data of the user, so br_spell() sees it */
+    BR_COMMAND_MAY_MISS = 512,    /* exits with 1 only if `run` returns BR_EXIT_MISSING; any other failure gives 2 */
 };
+
+/* What the user has asked for does not exist. A script may act on that, but not on "cannot say". */
+#define BR_EXIT_MISSING (-2)
 
 /*
  * The allowed number of words, with the message for each limit. A command that sets nothing takes no word. One that

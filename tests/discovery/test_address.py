@@ -100,6 +100,6 @@ def test_an_agent_that_has_lost_its_name_answers_for_no_key_and_no_node(lab: Any
     lab.command("ours", "join", "-rpc-addr=" + twin.rpc_text, beta.address)
     becomes(lambda: "has got this agent's name" in twin.get("bruit/ready").text, True, 3 * SECONDS)
     code, _, complaint = lab.command("ours", "kv", "get", "-rpc-addr=" + twin.rpc_text, "order")
-    same((code, "has got this agent's name" in complaint), (1, True))
+    same((code, "has got this agent's name" in complaint), (2, True))
     same(resolve(twin, "alpha.node.consul").rcode, "SERVFAIL")
     twin.kill()

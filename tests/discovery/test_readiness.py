@@ -15,9 +15,9 @@ def run(node: Node, command: str, *words: str) -> tuple[int, str]:
     return code, out + error
 
 
-def fails(outcome: tuple[int, str], words: str) -> None:
-    if outcome[0] != 1 or words not in outcome[1]:
-        raise Failure(f"got {outcome!r}, wanted exit code 1 and {words!r}")
+def fails(outcome: tuple[int, str], words: str, code: int = 1) -> None:
+    if outcome[0] != code or words not in outcome[1]:
+        raise Failure(f"got {outcome!r}, wanted exit code {code} and {words!r}")
 
 
 def newcomer_of_a_frozen_seed(lab: Any) -> tuple[Node, Node]:
@@ -254,14 +254,16 @@ def test_an_agent_that_is_too_small_denies_no_service(lab: Any) -> None:
                  "catalog/services?filter=ServiceName==db", "catalog/node/alpha?filter=Service==db",
                  "catalog/node-services/alpha?filter=Service==db", "health/state/critical"):
         small.get(path).expect(500, "no room")
-    for path in ("catalog/services", "catalog/node/alpha", "catalog/node/small", "catalog/nodes?node-meta=a:b"):
-        small.get(path).expect(200)
-    fails(run(small, "service show", "db"), "no room")
-    for words in (["service list"], ["service show", "web"]):
-        code, text = run(small, *words)
-        same((code, "web" in text, "may be short" in text), (0, True, True))
-        same("may be short" in run(large, *words)[1], False)
-    same((small.instances("web"), resolve(small, "web.service.consul").rcode), (["web"], "NOERROR"))
+    for path in ("catalog/services", "catalog/node/alpha", "health/service/web"):
+        small.get(path).expect(500, "no room")
+        small.get(path + "?stale").expect(200)
+    small.get("catalog/nodes?node-meta=a:b").expect(200)
+    for words in (["service list"], ["service show", "web"], ["service show", "db"]):
+        fails(run(small, *words), "no room")
+    code, text = run(small, "service show", "-stale", "web")
+    same((code, "web" in text, "may be short" in text), (0, True, True))
+    same("may be short" in run(large, "service show", "-stale", "web")[1], False)
+    same(resolve(small, "web.service.consul").rcode, "SERVFAIL")
     large.put("agent/service/deregister/db")
     becomes(lambda: small.get("health/service/db").status, 200)
 
@@ -282,8 +284,8 @@ def test_an_agent_that_is_too_small_denies_no_key(lab: Any) -> None:
     becomes(lambda: errors.read_text().count("may miss writes"), 1)
     for route in ("kv/app/?recurse", "kv/?keys", "kv/app/l?keys&stale", "bruit/key/app/large", "bruit/keys?prefix=b"):
         small.get(route).expect(500, "no room")
-    for words in (["kv get", "app/large"], ["kv delete", "app/large"], ["kv list"],
-                  ["kv cas", "-version=0", "app/large", "y"]):
+    fails(run(small, "kv get", "app/large"), "no room", 2)
+    for words in (["kv delete", "app/large"], ["kv list"], ["kv cas", "-version=0", "app/large", "y"]):
         fails(run(small, *words), "no room")
     small.request("DELETE", "kv/app/large").expect(500, "no room")
     # What it holds is still there to be read, restored and deleted.

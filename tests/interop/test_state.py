@@ -225,7 +225,7 @@ def test_the_command_line_reads_and_writes(lab):
     with open("/dev/full", "wb") as full:
         argv = [lab.binaries["ours"], "kv", "get", "-rpc-addr=" + agent.rpc_text, "color"]
         lost = subprocess.run(argv, stdout=full, stderr=subprocess.PIPE, timeout=30)
-    if lost.returncode != 1 or b"not all of the output could be written" not in lost.stderr:
+    if lost.returncode != 2 or b"not all of the output could be written" not in lost.stderr:
         raise Failure("a value that went nowhere: %r" % lost)
     kv("cas", "-version=" + version, "color", "blue")
     kv("cas", "-version=" + version, "color", "black", code=1, says=r"^Error writing key: the key has version .* by")

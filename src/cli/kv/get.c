@@ -4,12 +4,14 @@
 #include <unistd.h>
 
 struct options {
-    bool all;
+    bool all, allows_stale;
 };
 
 static const struct br_flag flags[] = {
     {"all", BR_FLAG_SWITCH, offsetof(struct options, all), NULL, NULL,
      "Show all values of the key, the latest first, with their version, times and writers."},
+    {"stale", BR_FLAG_SWITCH, offsetof(struct options, allows_stale), NULL, NULL,
+     "Print the value even if the agent has had no room for a newer one."},
 };
 
 /* Writes the value byte for byte, so that it can go into a file. Only a terminal gets a line break, and escapes. */
@@ -50,11 +52,12 @@ static int get_key(struct br_cli *cli)
 {
     const struct options *options = cli->options;
     struct br_reply reply;
-    br_pack_map(&cli->request, NULL, 2);
+    br_pack_map(&cli->request, NULL, 3);
     br_pack_bool(&cli->request, "All", options->all);
     br_pack_bin(&cli->request, "Key", br_bytes_string(cli->words[0]));
+    br_pack_bool(&cli->request, "Stale", options->allows_stale);
     if (!br_cli_call(cli, "kv-get", &reply))
-        return 1;
+        return cli->session.refusal == BR_RPC_NO_SUCH_KEY ? BR_EXIT_MISSING : 1;
     struct br_replies entries = br_reply_list(reply, "Entries");
     if (entries.count == 0) { /* a missing key is an error of the call */
         reply.decoder->is_invalid = true;
@@ -75,9 +78,10 @@ const struct br_command br_command_kv_get = {
     .synopsis = "Prints the value of a key",
     .usage = "Usage: bruit kv get [options] key\n\n"
              "  Prints the value of a key, byte for byte. If several values were written at\n"
-             "  the same time, it prints the latest one, and a note on standard error.\n",
+             "  the same time, it prints the latest one, and a note on standard error.\n\n"
+             "  It exits with 1 if there is no such key, and with 2 if it cannot tell.\n",
     .example = "bruit kv get app/color",
-    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
+    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_MAY_MISS,
     BR_COMMAND_FLAGS(flags),
     .arity = {1, 1, "One key must be specified.", "One key must be specified."},
     .completes = "kv-key",
