@@ -163,4 +163,7 @@ def test_consuls_routes_write_on_the_side_that_has_most_servers(lab: Any) -> Non
     many, few = split(lab, "cSc", "SS")
     many[0].request("PUT", "kv/new", "1").expect(500, "reaches no majority")
     few[0].put("kv/new", "1")
+    many[0].get("kv/old?consistent").expect(500, "No cluster leader")
+    same([side[0].read("status/leader") != "" for side in (many, few)], [False, True])
+    same([few[0].get("kv/old?consistent").status, many[0].get("kv/old").status], [200, 200])
     same([refusal_of(side[0], "own") for side in (many, few)], ["", ""])

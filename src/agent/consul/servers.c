@@ -88,19 +88,35 @@ static size_t count_reached_servers(const struct bruit_engine *engine, size_t mo
     return count;
 }
 
-/* The disk does not keep the tags of members, so after our restart any member without tags may be a server. */
+/* How many servers of bootstrap_expect are missing from the list of members, or listed without their tags. */
+static size_t count_unlisted_servers(const struct bruit_engine *engine)
+{
+    struct bruit_status_member member;
+    uint64_t listed = 0, expected = 0;
+    for (size_t at = 0; bruit_status_next(engine, &at, &member);) {
+        uint64_t own = number_of_tag(&member, BR_SERVER_EXPECT_TAG);
+        bool is_server = br_consul_server_port(&member) != 0;
+        listed += is_server;
+        expected = is_server && own > expected ? own : expected;
+    }
+    return expected > listed ? (size_t)(expected - listed) : 0;
+}
+
+/* The disk does not keep the roles of members, so after our restart any member without a role may be a server. */
 static bool is_in_minority_of_servers(const struct bruit_engine *engine)
 {
     struct bruit_status_member member;
-    size_t unreached = 0;
-    bool has_untagged = false;
+    struct bruit_bytes role;
+    size_t unreached = 0, without_role = 0;
     for (uint32_t at = 0; br_status_next_unreached(engine, &at, &member);) {
         unreached += br_consul_server_port(&member) != 0;
-        has_untagged |= member.meta.size == 0;
+        without_role += !br_serf_tags_find(member.meta, br_bytes_text("role"), &role);
     }
-    if (bruit_is_cut_off(engine) && (has_untagged || (unreached == 0 && count_reached_servers(engine, 1) == 0)))
-        return true;
-    return unreached > 0 && count_reached_servers(engine, unreached + 1) <= unreached;
+    size_t unlisted = without_role == 0 ? 0 : count_unlisted_servers(engine);
+    unreached += unlisted < without_role ? unlisted : without_role;
+    if (unreached == 0)
+        return bruit_is_cut_off(engine) && count_reached_servers(engine, 1) == 0;
+    return count_reached_servers(engine, unreached + 1) <= unreached;
 }
 
 /* Scripts wait until there is a leader or a peer, and then expect reads to work. */
@@ -118,7 +134,8 @@ bool br_consul_has_leader(const struct br_agent *agent)
 void br_consul_write_server_stats(struct br_json *json, const struct br_agent *agent)
 {
     struct server_list servers = list_servers(agent, BRUIT_STATUS_ALIVE);
-    bool has_leader = servers.count > 0 && br_consul_has_leader(agent), is_leader = has_leader && servers.items[0].is_self;
+    bool has_leader = servers.count > 0 && br_consul_has_leader(agent),
+         is_leader = has_leader && servers.items[0].is_self;
     br_json_object(json, "consul");
     if (agent->options.is_server) {
         br_json_string(json, "leader", is_leader ? "true" : "false");

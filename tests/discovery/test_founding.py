@@ -1,0 +1,69 @@
+"""Only a seed founds a cluster, and a server in a minority names no leader."""
+from typing import Any
+
+from harness import discovery
+from stories import Site
+
+
+@discovery()
+def test_a_single_server_that_lists_only_itself_is_well(lab: Any) -> None:
+    Site(lab, lab.binaries["ours"]).play("""
+one& sh -c 'exec consul agent -server -bootstrap-expect=1 -data-dir=d -retry-join=10.82.0.1 -retry-interval=1s > log'
+one$ grep -c 'Join completed' log && bruit doctor > /dev/null && curl -s localhost:8500/v1/status/leader && echo
+1
+"10.82.0.1:8300"
+one$ ! grep 'retrying in' log
+""")
+
+
+@discovery()
+def test_a_server_that_restarts_in_a_minority_names_no_leader(lab: Any) -> None:
+    """Its disk does not say that the other two are servers."""
+    server = ("sh -c 'echo $$ > pid; exec consul agent -server -bootstrap-expect=3 -data-dir=d -retry-interval=1s "
+              "-retry-join=10.82.0.1 -retry-join=10.82.0.2 -retry-join=10.82.0.3'")
+    ask = "curl -s -o /dev/null -w '%{http_code}\\n' localhost:8500/v1/kv/db"
+    Site(lab, lab.binaries["ours"]).play(f"""
+a& {server}
+b& {server}
+c& {server}
+a$ consul members | grep -c alive && consul kv put db up > /dev/null
+3
+a$ ip route add blackhole 10.82.0.2 && ip route add blackhole 10.82.0.3
+a$ curl -s localhost:8500/v1/status/leader && echo && {ask}?consistent && {ask}
+""
+500
+200
+a$ kill -9 $(cat pid) && rm pid
+a& {server}
+a$ consul members | grep -c failed && curl -s localhost:8500/v1/bruit/ready && echo
+2
+{{"CutOff":true,"Synced":true}}
+a$ curl -s localhost:8500/v1/status/leader && echo && {ask}?consistent && {ask}?stale
+""
+500
+200
+a$ ip route del blackhole 10.82.0.2
+a$ {ask}?consistent
+200
+""")
+
+
+@discovery(long=True)
+def test_an_agent_that_is_no_seed_waits_until_its_name_leads_to_it_or_to_nobody(lab: Any) -> None:
+    """The files stand for a name whose cached answer is the address of a host that is gone."""
+    agent = "sh -c 'exec bruit agent -retry-join=file://$PWD/seeds -retry-interval=1s > log'"
+    held = "grep -q 'is no seed itself' log || { sleep 10; false; }"
+    Site(lab, lab.binaries["ours"]).play(f"""
+a$ echo 10.82.0.77 > seeds
+b$ echo 10.82.0.77 > seeds
+a& {agent}
+b& {agent}
+a$ sleep 25
+a$ {held}
+b$ {held}
+a$ bruit kv get color 2>&1 | grep -o 'is no seed itself'
+is no seed itself
+a$ echo 10.82.0.1 >> seeds && bruit wait -synced > /dev/null
+b$ ! bruit wait -synced -timeout=1s > /dev/null 2>&1 && : > seeds
+b$ bruit wait -synced -timeout=55s > /dev/null
+""")
