@@ -9,6 +9,10 @@ bool br_kv_is_deletable(const struct bruit_engine *engine, struct bruit_bytes ke
 /* The first such key that begins with `prefix` and is greater than `after`, until the next input. Empty: none. */
 struct bruit_bytes br_kv_next_deletable(const struct bruit_engine *engine, struct bruit_bytes prefix,
                                         struct bruit_bytes after);
+/* A small number that stays the same for as long as the key has a value. UINT32_MAX for a key that the store lacks. */
+uint32_t br_kv_slot_of(const struct bruit_engine *engine, struct bruit_bytes key);
+/* How many writes of its cluster the store has seen, since the cluster began. Cost: a pass over all their writers. */
+uint64_t br_kv_count_writes(const struct bruit_engine *engine);
 /* The number of hidden values of other owners. Cost: a walk over all values, if any is owned. */
 uint64_t br_kv_count_hidden(const struct bruit_engine *engine);
 /* The same below `prefix`, of owners that are alive again. Each of these values will soon show or end. */

@@ -3,7 +3,7 @@ import json
 import time
 from urllib.parse import quote
 
-from harness import Answer, Node, becomes, cluster, discovery, same, write_file
+from harness import Answer, Node, becomes, cluster, discovery, folder, same, write_file
 from support import now, until
 
 TTL = {"TTL": "1h", "Status": "passing"}
@@ -136,7 +136,7 @@ def test_every_write_ends_the_wait_on_an_empty_prefix(lab):
 
 @discovery()
 def test_http_21_an_index_names_one_result(lab):
-    node = Node(lab)
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
     bodies = {}
     for life in range(2):
         for port in range(1, 21):

@@ -42,7 +42,7 @@ def test_http_66_flags_and_sizes(lab):
     for flags in (2 ** 64 - 1, 0, 42):
         same(alpha.put("kv/a?flags=%d" % flags, "x").json, True)
         becomes(lambda: flags_of(beta, "a"), flags)
-    same((beta.read("kv/?keys"), beta.read("kv/a")), (["a"], alpha.read("kv/a")))
+    same((beta.read("kv/?keys"), beta.get("kv/a?raw").text), (["a"], "x"))
     kv_command(lab, beta, "put", "a", "another writer")
     same(flags_of(beta, "a"), 0)
     same(beta.request("DELETE", "kv/a").json, True)

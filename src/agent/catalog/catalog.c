@@ -122,6 +122,11 @@ static void report_touch(struct br_catalog *catalog, const struct br_catalog_nod
         catalog->touched(catalog, service);
 }
 
+static uint64_t advance_index(struct br_catalog *catalog)
+{
+    return catalog->index = ++*catalog->counter;
+}
+
 /* Gives the newest index to the results that show an instance of this service on this node. */
 static void touch_results(struct br_catalog *catalog, struct br_catalog_node *node, struct br_catalog_service *service,
                           unsigned changes)
@@ -144,7 +149,7 @@ void br_catalog_remove_instance(struct br_catalog *catalog, struct br_catalog_no
     BR_ASSERT(found == instance);
     br_sorted_remove(service->instances, &service->instance_count, place);
     br_sorted_remove(node->instances, &node->instance_count, index);
-    catalog->index++;
+    advance_index(catalog);
     touch_results(catalog, node, service, BR_CHANGED_ALL);
     if (service->instance_count == 0 && catalog->vanished != NULL)
         br_vanished_add(catalog->vanished, br_instance_name(instance));
@@ -224,7 +229,7 @@ bool br_catalog_set_instance(struct br_catalog *catalog, const struct bruit_engi
     service->name = br_instance_name(service->instances[0]);
     derive_instance_health(fresh);
     unsigned changes = br_instance_compare(old, fresh);
-    fresh->checks_index = old == NULL || changes != 0 ? ++catalog->index : old->checks_index;
+    fresh->checks_index = old == NULL || changes != 0 ? advance_index(catalog) : old->checks_index;
     fresh->create_index = old == NULL ? catalog->index : old->create_index;
     fresh->modify_index = old == NULL || changes & BR_CHANGED_DEFINITION ? catalog->index : old->modify_index;
     if (changes != 0)
@@ -254,7 +259,7 @@ struct br_catalog_node *br_catalog_add_node(struct br_catalog *catalog, size_t i
     }
     node->name = memcpy(node + 1, name.data, name.size);
     derive_node_id(node);
-    node->create_index = catalog->index + 1;
+    node->create_index = *catalog->counter + 1;
     return node;
 }
 
@@ -265,7 +270,7 @@ void br_catalog_remove_node(struct br_catalog *catalog, size_t index)
         br_catalog_remove_instance(catalog, node, node->instance_count - 1);
     br_sorted_remove(catalog->nodes, &catalog->node_count, index);
     report_touch(catalog, node, NULL);
-    catalog->nodes_index = catalog->checks_index = catalog->absent_index = ++catalog->index;
+    catalog->nodes_index = catalog->checks_index = catalog->absent_index = advance_index(catalog);
     if (node->is_external)
         catalog->external_index = catalog->index;
     if (catalog->self == node)
@@ -300,7 +305,7 @@ static struct br_catalog_instance *copy_node_record(struct br_alloc *alloc, cons
 static void touch_node(struct br_catalog *catalog, struct br_catalog_node *node, unsigned changes)
 {
     report_touch(catalog, node, NULL);
-    node->health_index = catalog->checks_index = ++catalog->index;
+    node->health_index = catalog->checks_index = advance_index(catalog);
     if (changes & BR_CHANGED_CHECKS)
         node->checks_index = catalog->index;
     if (changes & BR_CHANGED_DEFINITION)
@@ -391,10 +396,49 @@ bool br_catalog_set_external(struct br_catalog *catalog, struct br_catalog_node 
 void br_catalog_init(struct br_catalog *catalog, const char *datacenter, uint64_t first_index)
 {
     BR_ASSERT(first_index > 0);
-    *catalog = (struct br_catalog){.datacenter = datacenter, .index = first_index};
+    *catalog = (struct br_catalog){.datacenter = datacenter, .index = first_index, .counter = &catalog->index};
     catalog->nodes_index = catalog->services_index = catalog->checks_index = catalog->absent_index = first_index;
     br_list_init(&catalog->snapshots);
     br_list_init(&catalog->retired);
+}
+
+static void raise_index(uint64_t *index, uint64_t floor)
+{
+    *index = *index > floor ? *index : floor;
+}
+
+static void raise_instance(struct br_catalog_instance *instance, uint64_t floor)
+{
+    raise_index(&instance->create_index, floor);
+    raise_index(&instance->modify_index, floor);
+    raise_index(&instance->checks_index, floor);
+}
+
+static void raise_node(struct br_catalog_node *node, uint64_t floor)
+{
+    uint64_t *indexes[] = {&node->create_index, &node->modify_index, &node->checks_index, &node->catalog_index,
+                           &node->health_index};
+    for (size_t i = 0; i < sizeof indexes / sizeof *indexes; i++)
+        raise_index(indexes[i], floor);
+    for (size_t i = 0; i < node->instance_count; i++)
+        raise_instance(node->instances[i], floor);
+}
+
+void br_catalog_raise(struct br_catalog *catalog, uint64_t floor)
+{
+    uint64_t *indexes[] = {&catalog->index, &catalog->nodes_index, &catalog->services_index, &catalog->checks_index,
+                           &catalog->absent_index};
+    BR_ASSERT(floor <= *catalog->counter);
+    if (!br_list_is_empty(&catalog->snapshots)) /* a snapshot would take each node for changed since it began */
+        return;
+    for (size_t i = 0; i < sizeof indexes / sizeof *indexes; i++)
+        raise_index(indexes[i], floor);
+    for (size_t i = 0; i < catalog->node_count; i++)
+        raise_node(catalog->nodes[i], floor);
+    for (size_t i = 0; i < catalog->service_count; i++) {
+        raise_index(&catalog->services[i]->catalog_index, floor);
+        raise_index(&catalog->services[i]->health_index, floor);
+    }
 }
 
 void br_catalog_clear(struct br_catalog *catalog)

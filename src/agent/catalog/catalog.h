@@ -5,8 +5,7 @@
  * Pointers are valid until the next update, so keep none across a return to the loop or a write, except with
  * snapshot.h. Texts are never NULL, and come from other members: escape them.
  *
- * An *index* identifies the state of one result, for blocking queries. All come from one counter that starts at the
- * wall clock, so they are never 0, and do not repeat after a restart.
+ * An *index* identifies the state of one result, for blocking queries. All come from `counter`, and none is 0.
  */
 #ifndef BR_AGENT_CATALOG_CATALOG_H
 #define BR_AGENT_CATALOG_CATALOG_H
@@ -76,6 +75,7 @@ struct br_catalog {
     struct br_catalog_node **nodes;       /* sorted by name, without regard to case */
     struct br_catalog_service **services; /* likewise */
     size_t node_count, service_count, check_key_count;
+    uint64_t *counter;            /* borrowed; at first `index`. Others may take numbers from it too */
     uint64_t index;               /* the newest of all */
     uint64_t nodes_index;         /* catalog/nodes */
     uint64_t services_index;      /* catalog/services; checks do not move it */
@@ -119,6 +119,9 @@ const struct br_catalog_node *br_catalog_find_node_by_id(const struct br_catalog
 
 /* Begins empty. `datacenter` is borrowed. */
 void br_catalog_init(struct br_catalog *catalog, const char *datacenter, uint64_t first_index);
+
+/* Gives `floor` to all that has a lower index. The counter must have reached it. */
+void br_catalog_raise(struct br_catalog *catalog, uint64_t floor);
 
 /* The catalogue holds memory of the engine that it has read, so one of these must precede the end of that engine. */
 void br_catalog_clear(struct br_catalog *catalog);

@@ -72,7 +72,8 @@ static void begin_build(struct br_agent *agent, struct catalog *catalog)
 {
     struct bruit_status_member member;
     _Static_assert(BRUIT_NAME_MAX <= UINT8_MAX, "one byte holds the size of a name");
-    br_catalog_init(&catalog->model, agent->options.datacenter, br_index_of_time(br_wall_time()));
+    br_catalog_init(&catalog->model, agent->options.datacenter, ++agent->consul_index);
+    catalog->model.counter = &agent->consul_index;
     catalog->model.vanished = &catalog->vanished;
     catalog->model.touched = report_touched_name;
     catalog->model.distances = &catalog->distances;
@@ -167,6 +168,13 @@ void br_agent_refresh_catalog(struct br_agent *agent)
     struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
     if (catalog->model.index != 0)
         update_state(agent, catalog, br_bytes(NULL, 0));
+}
+
+void br_agent_raise_catalog(struct br_agent *agent, uint64_t floor)
+{
+    struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
+    if (catalog->model.index != 0)
+        br_catalog_raise(&catalog->model, floor);
 }
 
 void br_agent_watch_catalog(struct br_agent *agent, struct br_catalog_watch *watch)

@@ -41,4 +41,7 @@ struct br_catalog_watch {
  */
 void br_agent_watch_catalog(struct br_agent *agent, struct br_catalog_watch *watch);
 
+/* br_catalog_raise(), if the catalogue has been begun. */
+void br_agent_raise_catalog(struct br_agent *agent, uint64_t floor);
+
 #endif

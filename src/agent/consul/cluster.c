@@ -3,6 +3,7 @@
 
 #include "agent/catalog/feature.h"
 #include "agent/config/tags.h"
+#include "agent/consul/feature.h"
 #include "agent/consul/servers.h"
 #include "agent/http/feature.h"
 
@@ -171,7 +172,7 @@ static void update_coordinates_mark(const struct br_http_request *request, struc
 {
     bruit_time now = br_agent_now(request->agent);
     if (now >= mark->expires_at)
-        *mark = (struct br_source_mark){.index = br_consul_next_index(mark->index),
+        *mark = (struct br_source_mark){.index = br_consul_next_index(request->agent),
                                         .expires_at = now + COORDINATES_LIFETIME};
 }
 

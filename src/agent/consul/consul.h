@@ -4,6 +4,7 @@
 #define BR_AGENT_CONSUL_CONSUL_H
 
 #include "agent/consul/filter.h"
+#include "agent/consul/indexes.h"
 #include "agent/core/agent.h"
 #include "agent/core/interest.h"
 #include "agent/http/request.h"
@@ -42,7 +43,9 @@ struct br_consul {
     struct br_consul_events *events;                  /* events.c: the latest ones; NULL before the first */
     struct br_list event_queries, event_fires;        /* events.c */
     struct br_list snapshots, snapshot_requests;      /* snapshot.c */
-    uint64_t kv_cursor, kv_index;                     /* kv.c: the newest change that a query has seen, and its index */
+    struct br_indexes indexes;
+    bool has_leader; /* query.c: for headers, until `leader_until_ms` */
+    uint64_t leader_until_ms;
     struct br_consul_refusals *refusals; /* refusal.c: one for each lack; NULL before the first; free() it */
 };
 
@@ -103,9 +106,6 @@ struct br_source {
     bool (*step)(struct br_http_request *request, struct br_source_mark *mark, void **work);
     void (*free_work)(void *work);
 };
-
-/* An index above `previous` that no earlier life of the agent has given. */
-uint64_t br_consul_next_index(uint64_t previous);
 
 /* Adds the headers without which Consul's clients refuse the answer to a read. */
 void br_consul_add_read_headers(struct br_http_request *request, uint64_t index);

@@ -5,6 +5,7 @@
 #include "agent/consul/consul.h"
 #include "agent/consul/servers.h"
 #include "agent/core/gate.h"
+#include "agent/http/feature.h"
 #include "agent/service/feature.h"
 #include "agent/syntax/json.h"
 #include "base/time.h"
@@ -108,10 +109,15 @@ static void on_consul_event(struct br_agent *agent, const struct bruit_event *ev
     struct bruit_user_event user;
     if (feature->watch.changed == NULL)
         return; /* not open yet */
-    if (event->type == BRUIT_EVENT_KV_CHANGED)
+    if (event->type == BRUIT_EVENT_KV_CHANGED) {
+        if (br_agent_http(agent) != NULL)
+            br_indexes_follow(&feature->consul.indexes, agent);
         schedule_sweep(agent, feature);
-    else if (bruit_event_read(event, &user) == 0)
+    } else if (event->type == BRUIT_EVENT_KV_SYNCED) {
+        br_indexes_settle(&feature->consul.indexes, agent);
+    } else if (bruit_event_read(event, &user) == 0) {
         br_consul_on_user_event(&feature->consul, agent, &user);
+    }
 }
 
 static void on_consul_write_done(struct br_agent *agent, const struct bruit_kv_done *done)
@@ -140,7 +146,22 @@ static int open_consul(struct br_agent *agent)
     feature->watch.touched = on_catalog_touched;
     feature->watch.changed = on_catalog_changed;
     br_agent_watch_catalog(agent, &feature->watch);
+    br_indexes_open(&feature->consul.indexes, agent);
     return 0;
+}
+
+static void start_consul(struct br_agent *agent)
+{
+    struct br_consul *consul = br_feature_state(agent, &br_feature_consul);
+    br_indexes_settle(&consul->indexes, agent);
+}
+
+uint64_t br_consul_next_index(struct br_agent *agent)
+{
+    struct br_consul *consul = br_feature_state(agent, &br_feature_consul);
+    agent->consul_index++;
+    br_indexes_reserve(&consul->indexes, agent);
+    return agent->consul_index;
 }
 
 static void stop_consul(struct br_agent *agent)
@@ -155,6 +176,7 @@ static void fini_consul(struct br_agent *agent)
 {
     struct br_consul *consul = br_feature_state(agent, &br_feature_consul);
     br_consul_free_events(consul);
+    br_indexes_fini(&consul->indexes);
     free(consul->refusals);
 }
 
@@ -275,6 +297,7 @@ static const struct br_http_route routes[] = {
 const struct br_feature br_feature_consul = {.state_size = sizeof(struct consul_feature),
                                              .routes = routes,
                                              .open = open_consul,
+                                             .start = start_consul,
                                              .engine_event = on_consul_event,
                                              .write_done = on_consul_write_done,
                                              .stop = stop_consul,

@@ -64,33 +64,29 @@ static bool has_listing_changed(const struct br_http_request *request, struct br
            bruit_kv_next_change(engine, mark->cursor, BR_KV_FLAGS_KEY(prefix), &change);
 }
 
+/* A list that has changed gets the newest index only until its copy is complete: see begin_listing(). */
 static void update_kv_mark(const struct br_http_request *request, struct br_source_mark *mark)
 {
-    struct br_consul *consul = request->state;
+    struct br_indexes *indexes = &((struct br_consul *)request->state)->indexes;
     struct bruit_engine *engine = request->agent->engine;
     struct bruit_bytes key = br_bytes_string(request->rest);
-    struct bruit_kv_change change;
     struct bruit_kv_entry entry;
-    (void)bruit_kv_next_change(engine, 0, key, &change); /* a gap, with the newest cursor */
-    if (change.cursor != consul->kv_cursor || consul->kv_index == 0)
-        consul->kv_index = br_consul_next_index(consul->kv_index);
-    consul->kv_cursor = change.cursor;
+    br_indexes_follow(indexes, request->agent);
     if (!br_http_lists_keys(request)) { /* some clients block on the ModifyIndex of a key */
         bool exists = bruit_kv_get(engine, key, 0, &entry) == 0;
-        mark->index = exists ? br_kv_row_of(engine, &entry).modify_index : consul->kv_index;
-        if (mark->index > consul->kv_index) /* its writer's clock is ahead, and a delete must still raise it */
-            consul->kv_index = mark->index;
-    } else if (has_listing_changed(request, key, mark)) {
-        mark->index = consul->kv_index;
+        mark->index = exists ? br_kv_row_of(indexes, engine, &entry).modify_index : indexes->newest_key;
+    } else if (has_listing_changed(request, key, mark) || mark->index < indexes->key_floor) {
+        mark->index = indexes->newest_key;
     }
-    mark->cursor = consul->kv_cursor;
+    mark->cursor = indexes->cursor;
     mark->subject = (struct br_source_subject){
         .size = mark->is_signal ? 0 : key.size, .is_exact = !br_http_lists_keys(request), .is_key = true};
 }
 
 static void write_kv_entry(struct br_http_request *request, const struct bruit_kv_entry *entry)
 {
-    struct br_kv_row row = br_kv_row_of(request->agent->engine, entry);
+    const struct br_consul *consul = request->state;
+    struct br_kv_row row = br_kv_row_of(&consul->indexes, request->agent->engine, entry);
     br_kv_row_write(&request->json, &row);
 }
 
@@ -101,14 +97,17 @@ static void write_kv_entry(struct br_http_request *request, const struct bruit_k
 static void render_export_page(struct br_http_request *request, struct bruit_bytes after)
 {
     struct bruit_engine *engine = request->agent->engine;
+    struct br_indexes *indexes = &((struct br_consul *)request->state)->indexes;
     struct bruit_kv_entry entry = {.key = after};
     enum br_caveat caveat = br_caveat_of(engine, br_agent_now(request->agent));
-    const char *remedy = br_caveat_refuse_copy(caveat, br_http_param(request, "stale") != NULL);
+    const char *remedy = br_caveat_refuse_copy(caveat, br_consul_allows_stale(request));
     bool has_more = true;
     if (remedy != NULL) {
         br_http_fail(request, 500, "This agent %s: %s", br_caveat_clause(caveat), remedy);
         return;
     }
+    br_indexes_follow(indexes, request->agent);
+    br_indexes_reserve(indexes, request->agent);
     add_filter_header(request);
     br_json_array(&request->json, NULL);
     while (request->json.out.size < EXPORT_PAGE_SIZE && (has_more = br_listing_next(request, entry.key, &entry))) {
@@ -157,10 +156,16 @@ static void render_kv(struct br_http_request *request, struct br_source_mark *ma
 }
 
 /* A list shows the moment at which its copy became complete, so it takes its index and its status at that moment. */
-static void begin_listing(struct br_http_request *request, struct br_source_mark *mark, size_t count)
+static void begin_listing(struct br_http_request *request, struct br_source_mark *mark,
+                          const struct br_listing *listing)
 {
+    const struct br_indexes *indexes = &((struct br_consul *)request->state)->indexes;
+    struct bruit_bytes prefix = br_bytes_string(request->rest);
     update_kv_mark(request, mark);
-    if (count > 0 || (br_http_param(request, "keys") != NULL && request->rest[0] == 0))
+    if (listing->count > 0)
+        mark->index = br_index_with_deletes(indexes, BR_KV_FLAGS_KEY(prefix),
+                                            br_index_with_deletes(indexes, prefix, listing->index_max));
+    if (listing->count > 0 || (br_http_param(request, "keys") != NULL && request->rest[0] == 0))
         br_json_array(&request->json, NULL);
     else
         request->status = 404;
@@ -175,11 +180,12 @@ static bool step_listing(struct br_http_request *request, struct br_source_mark 
         return true;
     }
     if (!listing->is_copied) {
+        br_indexes_follow(&((struct br_consul *)request->state)->indexes, request->agent);
         if (!br_listing_copy(listing, request))
             return true;
         if (!listing->is_copied)
             return false;
-        begin_listing(request, mark, listing->count);
+        begin_listing(request, mark, listing);
     }
     if (request->status == 200 && !br_listing_write(listing, request))
         return false;
@@ -227,7 +233,8 @@ void br_consul_get_kv(struct br_http_request *request)
     if (!check_key(request, br_http_lists_keys(request), BRUIT_KV_KEY_MAX) || !gate_key(request))
         return;
     /* The refusal of a write is no change, so the cache may still have the value that it replaces. */
-    if (!br_http_lists_keys(request) && !br_consul_pass_gate(request, BRUIT_READ_KEY, br_bytes_string(request->rest), 0))
+    if (!br_http_lists_keys(request) &&
+        !br_consul_pass_gate(request, BRUIT_READ_KEY, br_bytes_string(request->rest), 0))
         return;
     if (br_consul_note_unclean_key(request) && request->agent->options.dialect != NULL && is_known_absent(request))
         br_http_redirect_to_clean_path(request);

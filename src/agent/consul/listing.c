@@ -7,8 +7,8 @@
 #include "agent/consul/listing.h"
 
 #include "agent/catalog/sorted.h"
+#include "agent/consul/consul.h"
 #include "agent/consul/flags.h"
-#include "agent/core/agent.h"
 
 /* The agent holds each answer in memory until its client has read it. */
 #define LISTING_SIZE_MAX ((size_t)16 << 20)
@@ -21,17 +21,21 @@
 /* After a gap in the changes, the walk begins again with steps so much longer. At the latest one step does it all. */
 #define RESTART_FACTOR 16
 
-/* The flags may arrive after their value, so they raise its index. The store leaves that number free. */
-struct br_kv_row br_kv_row_of(const struct bruit_engine *engine, const struct bruit_kv_entry *entry)
+/* The flags may arrive after their value, so they raise its index. */
+struct br_kv_row br_kv_row_of(const struct br_indexes *indexes, const struct bruit_engine *engine,
+                              const struct bruit_kv_entry *entry)
 {
+    struct br_kv_row row = {entry->key, entry->value, 0, br_index_of_key(indexes, engine, entry->key)};
     struct bruit_bytes key = BR_KV_FLAGS_KEY(entry->key);
     struct bruit_kv_entry record;
     for (uint32_t sibling = 0; bruit_kv_get(engine, key, sibling, &record) == 0; sibling++) {
         uint64_t flags;
-        if (br_kv_flags_parse(record.value, entry->actor, entry->counter, &flags))
-            return (struct br_kv_row){entry->key, entry->value, flags, entry->index + 1};
+        if (!br_kv_flags_parse(record.value, entry->actor, entry->counter, &flags))
+            continue;
+        uint64_t index = br_index_of_key(indexes, engine, key);
+        return (struct br_kv_row){row.key, row.value, flags, index > row.modify_index ? index : row.modify_index};
     }
-    return (struct br_kv_row){entry->key, entry->value, 0, entry->index};
+    return row;
 }
 
 void br_kv_row_write(struct br_json *json, const struct br_kv_row *row)
@@ -102,7 +106,10 @@ static bool wants_only_keys(const struct br_http_request *request)
 /* With ?keys: the key up to the end of the first ?separator that follows the prefix. Empty if there is none. */
 static struct bruit_bytes listed_folder(const struct br_http_request *request, struct bruit_bytes key)
 {
-    const char *separator = wants_only_keys(request) ? br_http_param(request, "separator") : NULL;
+    if (!wants_only_keys(request))
+        return br_bytes(key.data, 0);
+    const char *separator = br_http_param(request, "separator");
+    separator = separator != NULL ? separator : br_http_param(request, "seperator"); /* Consul reads both */
     size_t start = strlen(request->rest), size = separator == NULL ? 0 : strlen(separator);
     BR_ASSERT(start <= key.size);
     const uint8_t *found = size == 0 ? NULL : memmem(key.data + start, key.size - start, separator, size);
@@ -141,8 +148,12 @@ static bool admit_listing_size(struct br_http_request *request, size_t size)
 /* Returns one block with the row and its bytes, or NULL. */
 static struct br_kv_row *copy_kv_row(const struct br_http_request *request, const struct bruit_kv_entry *entry)
 {
-    struct br_kv_row row = wants_only_keys(request) ? (struct br_kv_row){.key = listed_name(request, entry->key)}
-                                                    : br_kv_row_of(request->agent->engine, entry);
+    const struct br_indexes *indexes = &((const struct br_consul *)request->state)->indexes;
+    const struct bruit_engine *engine = request->agent->engine;
+    struct br_kv_row row = wants_only_keys(request)
+                               ? (struct br_kv_row){.key = listed_name(request, entry->key),
+                                                    .modify_index = br_index_of_key(indexes, engine, entry->key)}
+                               : br_kv_row_of(indexes, engine, entry);
     struct br_kv_row *copy = malloc(sizeof row + row.key.size + row.value.size);
     if (copy == NULL)
         return NULL;
@@ -169,6 +180,8 @@ static void set_kv_row(struct br_listing *listing, struct br_http_request *reque
         free(row);
         row = NULL;
     }
+    if (row != NULL && row->modify_index > listing->index_max)
+        listing->index_max = row->modify_index;
     request->json.out.failed |= entry != NULL && row == NULL;
     listing->size_min += row == NULL ? 0 : json_size_min(request, row);
     listing->size_min -= old == NULL ? 0 : json_size_min(request, old);

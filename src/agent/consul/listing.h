@@ -2,6 +2,7 @@
 #ifndef BR_AGENT_CONSUL_LISTING_H
 #define BR_AGENT_CONSUL_LISTING_H
 
+#include "agent/consul/indexes.h"
 #include "agent/http/request.h"
 
 #include <bruit/kv.h>
@@ -14,7 +15,8 @@ struct br_kv_row {
 };
 
 /* The row borrows the bytes of `entry`. */
-struct br_kv_row br_kv_row_of(const struct bruit_engine *engine, const struct bruit_kv_entry *entry);
+struct br_kv_row br_kv_row_of(const struct br_indexes *indexes, const struct bruit_engine *engine,
+                              const struct bruit_kv_entry *entry);
 void br_kv_row_write(struct br_json *json, const struct br_kv_row *row);
 
 /* Reads the first key behind `after` that the request asks for and its token may read. Reserved keys are left out. */
@@ -26,6 +28,7 @@ struct br_listing {
     size_t count, written_count;
     size_t size_min, written_size; /* of the rows as compact JSON */
     uint64_t cursor;               /* the rows have all changes up to here */
+    uint64_t index_max;            /* of all rows so far; a row that has gone has a delete above it */
     size_t copies_per_step;
     bool is_copied; /* the rows show the store as it was in the step that set this */
     size_t walked_size;

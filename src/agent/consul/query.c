@@ -44,6 +44,9 @@
 /* Distances and the duration of a cut have no index, so a request renders an older result that shows them again. */
 #define DRIFT_LIFETIME BRUIT_SECOND
 
+/* While any member is failed, counting the servers is a pass over all members. That is too much for each request. */
+#define LEADER_LIFETIME_MS 100
+
 struct result {
     struct result *next; /* in its bucket */
     struct br_list link; /* in `idle` */
@@ -194,7 +197,7 @@ void br_consul_free_results(struct br_consul *consul)
 static void answer_from_result(struct br_http_request *request)
 {
     const struct result *result = request->context;
-    if (!result->knew_leader && !br_consul_admit_consistent(request)) /* the leader has gone during the wait */
+    if (!br_consul_admit_consistent(request)) /* the leader may have gone during the wait */
         return;
     if (result->answer != NULL)
         br_http_reuse_answer(request, result->answer);
@@ -202,17 +205,19 @@ static void answer_from_result(struct br_http_request *request)
         br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
 }
 
-uint64_t br_consul_next_index(uint64_t previous)
+/* Clients take this header and LastContact for "the answer is current", and for its age. */
+static bool knows_leader(const struct br_http_request *request)
 {
-    uint64_t index = br_index_of_time(br_wall_time()); /* without a clock, the index only counts */
-    return index > previous ? index : previous + 1;
-}
-
-/* There is no leader. Clients take these two headers for "the answer is current", and for its age. */
-static bool knows_leader(const struct br_agent *agent)
-{
-    return br_consul_has_leader(agent) && bruit_gate(agent->engine, BRUIT_READ_KEYS, BR_GATE_NO_NAME, 0) == 0 &&
-           bruit_service_cut_since(agent->engine) == BRUIT_NEVER;
+    struct br_consul *consul = request->state;
+    struct br_agent *agent = request->agent;
+    if (bruit_gate(agent->engine, BRUIT_READ_SERVICES, BR_GATE_NO_NAME, BRUIT_READ_EMPTY) != 0 ||
+        bruit_service_cut_since(agent->engine) != BRUIT_NEVER)
+        return false;
+    if (!consul->has_leader || uv_now(&agent->loop) >= consul->leader_until_ms) {
+        consul->has_leader = br_consul_has_leader(agent);
+        consul->leader_until_ms = uv_now(&agent->loop) + LEADER_LIFETIME_MS;
+    }
+    return consul->has_leader;
 }
 
 static bruit_time contact_age(struct br_agent *agent)
@@ -240,7 +245,7 @@ static void add_index_headers(struct br_http_request *request, uint64_t index)
 void br_consul_add_read_headers(struct br_http_request *request, uint64_t index)
 {
     add_index_headers(request, index);
-    add_contact_headers(request, knows_leader(request->agent), contact_age(request->agent));
+    add_contact_headers(request, knows_leader(request), contact_age(request->agent));
 }
 
 /* Makes the body that the draft has left in the request the answer of the result. */
@@ -253,6 +258,7 @@ static void keep_answer(struct result *result, struct br_http_request *request)
         result->index = 0;
     else if (hash != result->body_hash || result->index == 0 || result->mark.is_signal)
         result->index = result->mark.index;
+    br_indexes_reserve(&((struct br_consul *)request->state)->indexes, request->agent);
     if (result->index != 0)
         add_index_headers(request, result->index);
     if (result->index != 0 || !result->knew_leader)
@@ -329,11 +335,12 @@ static void await_change(const struct br_http_request *request)
 }
 
 /* The headers must describe the state that the body shows, although a partition may begin or end before it is sent. */
-static void begin_draft(const struct br_results *results, struct result *result, struct br_agent *agent)
+static void begin_draft(const struct br_results *results, struct result *result, struct br_http_request *request)
 {
+    struct br_agent *agent = request->agent;
     result->draft = (struct br_draft){.source = result->source, .hash_key = results->hash_key};
     result->is_outdated = true;
-    result->knew_leader = knows_leader(agent);
+    result->knew_leader = knows_leader(request);
     result->contact_age = contact_age(agent);
     result->was_shut_out = br_gate_why_shut_out(agent) != NULL;
     result->rendered_at = uv_hrtime();
@@ -347,7 +354,7 @@ static bool render_slice(const struct br_results *results, struct br_http_reques
     struct result *result = request->context;
     uint64_t old_index = result->index;
     if (result->draft.work == NULL)
-        begin_draft(results, result, request->agent);
+        begin_draft(results, result, request);
     if (!br_draft_advance(&result->draft, request, &result->mark, uv_hrtime() + SLICE_TIME))
         return false;
     keep_answer(result, request);
@@ -376,7 +383,7 @@ static void refresh_result(struct br_consul *consul, struct br_http_request *req
 static bool has_drifted(const struct result *result, const struct br_http_request *request)
 {
     bool drifts = !result->knew_leader || result->mark.drifts || br_http_param(request, "near") != NULL;
-    return result->knew_leader != knows_leader(request->agent) ||
+    return result->knew_leader != knows_leader(request) ||
            result->was_shut_out != (br_gate_why_shut_out(request->agent) != NULL) ||
            (drifts && uv_hrtime() - result->rendered_at > DRIFT_LIFETIME);
 }
@@ -430,6 +437,7 @@ static void answer_local_query(struct br_http_request *request, const struct br_
     }
     if (!br_draft_advance(&query->draft, request, &query->mark, uv_hrtime() + SLICE_TIME))
         request->status = 202;
+    br_indexes_reserve(&((struct br_consul *)request->state)->indexes, request->agent);
 }
 
 void br_consul_query(struct br_http_request *request, const struct br_source *source)
@@ -437,6 +445,7 @@ void br_consul_query(struct br_http_request *request, const struct br_source *so
     struct br_consul *consul = request->state;
     uint64_t index = 0;
     bruit_time wait;
+    br_indexes_settle(&consul->indexes, request->agent); /* the agent holds its services back a little longer */
     if (br_http_is_local(request)) {
         answer_local_query(request, source);
         return;

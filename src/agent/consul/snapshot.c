@@ -6,6 +6,7 @@
  */
 #include "agent/consul/consul.h"
 
+#include "agent/consul/feature.h"
 #include "agent/consul/servers.h"
 #include "agent/core/caveat.h"
 #include "agent/http/feature.h"
@@ -174,7 +175,7 @@ static void begin_snapshot_stream(struct snapshot_job *job)
     br_http_stream_text(request, &((struct br_consul *)request->state)->snapshot_requests);
     request->content_type = "application/octet-stream";
     request->on_drained = on_snapshot_drained;
-    br_consul_add_read_headers(request, br_consul_next_index(0));
+    br_consul_add_read_headers(request, br_consul_next_index(request->agent));
     br_http_add_header(request, "X-Bruit-Caveat", "%s",
                        br_caveat_word(br_caveat_of(job->agent->engine, br_agent_now(job->agent))));
     if (hidden > 0)

@@ -89,6 +89,7 @@ struct br_agent {
     struct bruit_engine *engine;
     struct br_rpc *rpc;
     uint32_t disk_member_hint; /* for br_status_lists_disk() */
+    uint64_t consul_index;     /* the last one that was given: agent/consul/indexes.h */
     const struct br_feature *const *features;
     size_t feature_count;
     void *feature_states[BR_FEATURES_MAX];

@@ -11,6 +11,7 @@
 #include "agent/catalog/feature.h"
 #include "agent/check/runner.h"
 #include "agent/consul/draft.h"
+#include "agent/consul/feature.h"
 #include "agent/core/gate.h"
 #include "agent/dropin/settings.h"
 #include "agent/dropin/watch_input.h"
@@ -216,7 +217,7 @@ static bool take_result(struct br_agent *agent, struct consul_watch *watch, unsi
     struct br_blob input = BR_BLOB_EMPTY;
     struct br_watch_memory memory = watch->memory;
     if (has_watch_type(watch, "event")) /* the list of events sets no mark */
-        watch->mark.index = br_consul_next_index(watch->mark.index);
+        watch->mark.index = br_consul_next_index(agent);
     if (status == 404)
         br_blob_release(body);
     bool is_news = body->size == 0 || has_watch_type(watch, "event|key")

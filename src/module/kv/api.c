@@ -111,6 +111,20 @@ static uint32_t find_shown_key(const struct br_kv *kv, struct bruit_bytes key)
     return kv == NULL || br_kv_is_reserved(key) ? BR_KV_NONE : br_kv_store_find(&kv->store, key);
 }
 
+uint32_t br_kv_slot_of(const struct bruit_engine *engine, struct bruit_bytes key)
+{
+    return find_shown_key(br_kv_of(engine), key);
+}
+
+uint64_t br_kv_count_writes(const struct bruit_engine *engine)
+{
+    const struct br_kv_context *context = &br_kv_of(engine)->store.context;
+    uint64_t count = br_kv_archive_count_dots(&context->archive);
+    for (uint32_t i = 0; i < context->actor_count; i++)
+        count += br_kv_actor_last(&context->actors[context->order[i]]);
+    return count;
+}
+
 uint64_t br_kv_shown_version(const struct bruit_engine *engine, struct bruit_bytes key)
 {
     const struct br_kv *kv = br_kv_of(engine);

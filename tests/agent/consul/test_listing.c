@@ -1,6 +1,6 @@
 /* Clients write between the steps of a copy. The copy must still end, and then equal the store. */
 #include "agent/consul/listing.h"
-#include "agent/core/agent.h"
+#include "agent/consul/consul.h"
 #include "agent/http/connection.h"
 #include "agent/http/target.h"
 #include "support/kv.h"
@@ -18,11 +18,13 @@
 static uint32_t copy_beside_writes(const char *target, uint32_t appended, size_t *row_count)
 {
     static struct br_agent agent;
+    static struct br_consul consul;
     static struct bruit_kv_options options;
     bruit_kv_options_default(&options);
     options.changes_max = CHANGES_KEPT;
     struct world *w = kv_cluster_with(1, 1, &options, false);
-    struct br_http_connection connection = {.request = {.agent = &agent, .rest = "key-", .status = 200}};
+    struct br_http_connection connection = {
+        .request = {.agent = &agent, .state = &consul, .rest = "key-", .status = 200}};
     struct br_listing *listing = calloc(1, sizeof *listing);
     uint32_t steps = 0;
     agent.engine = w->nodes[0].engine;

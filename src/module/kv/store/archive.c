@@ -62,6 +62,16 @@ static uint32_t bucket_of(uint64_t place)
     return (uint32_t)(place >> BUCKET_SHIFT);
 }
 
+uint64_t br_kv_archive_count_dots(const struct br_kv_archive *a)
+{
+    uint64_t count = 0;
+    struct seq_range range;
+    for (uint32_t i = 0; a->buckets != NULL && i < BR_KV_BUCKETS; i++)
+        for (struct br_reader r = read_bucket(a, i); read_range(&r, &range);)
+            count += range.run.to - range.run.from + 1;
+    return count;
+}
+
 void br_kv_archive_init(struct br_kv_archive *a, struct br_alloc *alloc)
 {
     *a = (struct br_kv_archive){.alloc = alloc};

@@ -45,6 +45,9 @@ bool br_kv_archive_covers(const struct br_kv_archive *a, uint64_t actor, struct 
 /* The counter up to which all writes of an actor are archived, or 0. */
 uint64_t br_kv_archive_base(const struct br_kv_archive *a, uint64_t actor);
 
+/* Cost: a scan of all buckets. */
+uint64_t br_kv_archive_count_dots(const struct br_kv_archive *a);
+
 /* These three return BR_KV_ACCEPTED, or why not. After a refusal a part may have been added. */
 enum br_kv_refusal br_kv_archive_add(struct br_kv_archive *a, uint64_t actor, struct br_kv_run run);
 /* Adds encoded ranges, which must all lie below `path`. If they are BR_KV_MALFORMED, nothing is added. */
