@@ -213,6 +213,15 @@ def test_dns_24_host_names_and_their_loops(lab):
 
 
 @discovery()
+def test_dns_24_a_service_whose_address_is_its_own_name(lab):
+    node = Node(lab, dns=True)
+    node.register("vault", Address="vault.service.consul", Port=8200, Tags=["active"])
+    same(resolve(node, "vault.service.consul").data, [node.address])
+    same(resolve(node, "vault.service.consul", "SRV").data, ["1 1 8200 alpha.node.dc1.consul."])
+    same(resolve(node, "active.vault.service.consul").data, [node.address, "vault.service.consul."])
+
+
+@discovery()
 def test_dns_25_recursors_are_tried_in_turn(lab):
     recursors = [Recursor(lab, lab.block.address(10 + i), behaviour)
                  for i, behaviour in enumerate(("silent", "refusing", "forged"))]

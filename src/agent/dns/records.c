@@ -197,6 +197,16 @@ static const struct br_catalog_instance *take_instance(struct br_dns_reply *repl
     return instance;
 }
 
+/* Vault and others may register the service's own name as their address. As in Consul, that means the node's. */
+static bool is_own_alias(const struct br_dns_reply *reply, const struct br_catalog_instance *instance, size_t owner)
+{
+    struct br_dns_name host, asked;
+    if (instance->node->addr.size == 0 || !br_dns_host_parse(&host, br_instance_address(instance)))
+        return false;
+    br_dns_read_written_name(reply, owner, &asked);
+    return br_dns_name_equal(&host, &asked);
+}
+
 /* Returns the host name of one instance if none has an IP address, and otherwise NULL. */
 static const char *add_instance_addresses(struct br_dns_reply *reply, struct selection *selection, size_t owner,
                                           uint16_t type)
@@ -209,6 +219,8 @@ static const char *add_instance_addresses(struct br_dns_reply *reply, struct sel
         const struct br_catalog_instance *instance = take_instance(reply, selection);
         struct bruit_addr addr = instance_address(instance);
         struct br_dns_name name;
+        if (addr.size == 0 && is_own_alias(reply, instance, owner))
+            addr = instance->node->addr;
         has_address = has_address || addr.size != 0;
         if (br_dns_is_wanted_address(&addr, type))
             br_dns_add_unique_record(reply, &selection->written, owner, br_dns_address_type(&addr), br_addr_ip(&addr));
@@ -226,7 +238,8 @@ static bool make_target(const struct br_dns_reply *reply, const struct br_catalo
                         struct br_dns_name *out)
 {
     const char *address = instance_host(instance);
-    if (br_instance_address(instance)[0] == 0 && instance->node->addr.size != 0)
+    if ((br_instance_address(instance)[0] == 0 && instance->node->addr.size != 0) ||
+        is_own_alias(reply, instance, BR_DNS_QUESTION_NAME))
         return make_node_name(reply, instance->node, out);
     struct bruit_addr addr = parse_address(address);
     return addr.size != 0 ? make_address_name(reply, &addr, out) : br_dns_host_parse(out, address);
