@@ -182,6 +182,34 @@ def test_a_read_that_is_refused_later_shows_the_reason(lab: Any, browser: Any) -
         assert "searched" not in page.locator("main").inner_text()
 
 
+def test_a_store_that_fills_up_shows_no_short_list_of_services(lab: Any, browser: Any) -> None:
+    large = Node(lab, "large")
+    small = Node(lab, "small", ["-kv-memory=20kB"], join=large)
+    with tab(browser, allowed=FAILED_LOADS) as page:
+        page.goto(small.url)
+        expect(page.locator("main h1")).to_have_text("All 2 members are well")
+        for i in range(100):
+            large.register("web", ID=f"web-{i}", Meta={"filler": "x" * 500})
+        expect(card(page, "Services")).to_contain_text(re.compile("Cannot tell: .*(room|full)"))
+        expect(page.locator("main h1")).not_to_contain_text("are well")
+        shoot(page, "full")
+        cannot_tell(page, "(room|full)", "services", "services/web", "members/large")
+
+
+def test_a_store_that_is_too_small_denies_no_service_or_key(lab: Any, browser: Any) -> None:
+    large = Node(lab, "large")
+    small = Node(lab, "small", ["-kv-memory=20kB"], join=large)
+    with tab(browser, allowed=FAILED_LOADS) as page:
+        page.goto(small.url)
+        expect(card(page, "Services")).to_contain_text("No service is registered")
+        put_key(large, "huge", "x" * 30000)
+        cannot_tell(page, "(room|full)", "services", "keys/huge")
+        go(page, "keys")
+        expect(page.locator("main h1")).to_have_text("Keys")
+        expect(page.locator("main .card")).to_contain_text(re.compile("room|full"))
+        assert not re.search(CERTAINTIES, page.locator("main").inner_text())
+
+
 def test_a_minority_says_so_in_each_view_and_to_each_token(lab: Any, browser: Any) -> None:
     alpha = Node(lab, flags=["-http-token-file=" + write_file(lab, "tokens", "read team key:app/\n")])
     others = [Node(lab, name, join=alpha) for name in ("beta", "gamma")]

@@ -170,10 +170,26 @@ static void serve_members(struct br_http_request *request)
     br_http_write_in_slices(request, write_next_member);
 }
 
+static bool has_instances(const struct br_catalog *catalog)
+{
+    for (size_t i = 0; i < catalog->node_count; i++)
+        if (catalog->nodes[i]->instance_count > 0)
+            return true;
+    return false;
+}
+
+/* The page shows no service while this read fails, so it must fail whenever a list of services would be short. */
 static void serve_external(struct br_http_request *request)
 {
-    if (br_gate_http(request) && (br_agent_prepare_catalog(request->agent) || !br_http_retry_soon(request)))
-        br_api_write_external_nodes(&request->json, br_agent_catalog(request->agent));
+    if (!br_gate_http(request) || (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request)))
+        return;
+    const struct br_catalog *catalog = br_agent_catalog(request->agent);
+    uint32_t flags = has_instances(catalog) ? 0 : BRUIT_READ_EMPTY;
+    const char *doubt = br_gate_why(request->agent, BRUIT_READ_SERVICES, BR_GATE_NO_NAME, flags);
+    if (doubt != NULL)
+        br_http_fail(request, 503, "%s", doubt);
+    else
+        br_api_write_external_nodes(&request->json, catalog);
 }
 
 /* Tells a client what its own token may do, so that the page offers and asks for nothing else. */

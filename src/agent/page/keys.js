@@ -21,7 +21,7 @@ function folderPage(prefix) {
   return answer(path, ({ Entries, Next, Warning }) => [
     Warning && note(badge("warning", Warning)),
     keyTable(Entries, folderOf(prefix), Infinity) ||
-      note(prose("There are no keys here. `bruit kv put KEY VALUE` writes one.")),
+      (!Warning && note(prose("There are no keys here. `bruit kv put KEY VALUE` writes one."))),
     (page || Next) && h("div", "title",
       page && link("folder", prefix, "First page"),
       note("The search finds any key by its start."),
