@@ -205,12 +205,15 @@ static void print_check_definition(struct br_registration *plan, json_t *given, 
     json_decref(definition);
 }
 
+/* For the names, the notes and the definition of a check. */
+#define ROOM_BESIDE_OUTPUT 4000
+
 /* If a failure were refused for its text, the broken service would go on passing. The result lives in `out`. */
 static const char *clean_output(json_t *check, struct br_blob *out)
 {
     const json_t *value = field_of(check, "Output");
     struct bruit_bytes text = br_bytes(json_string_value(value), json_string_length(value));
-    br_blob_add(out, br_bytes(text.data, br_local_cut_output(text, BR_EXTERNAL_RECORD_MAX / 2)));
+    br_blob_add(out, br_bytes(text.data, br_local_cut_output(text, BR_EXTERNAL_RECORD_MAX - ROOM_BESIDE_OUTPUT)));
     for (size_t i = 0; i < out->size; i++)
         out->data[i] = out->data[i] == 0 ? ' ' : out->data[i];
     return br_blob_string(out);
