@@ -64,9 +64,10 @@ build_static() {
     rm -rf "${work:?}/$name" "${context:?}"
     fill_tarball "$work/$name"
     pack "$work" "$name" "build/packages/$name.tar.gz"
-    mkdir -p "$context/data"
+    mkdir -p "$context/data" "$context/stand-in"
     install -D -t "$context/files/bin" "$work/bruit/bruit"
     cp -R "$work/$name/share/doc/bruit/licenses" "$context/files"
+    cp "$work/$name/share/doc/bruit/bruit.cdx.json" "$context/files/licenses"
     echo "build/packages/$name.tar.gz"
     [ "$is_lean" = ON ] || zip_as_consul "$work/$name" "$PWD/build/packages/$name-consul.zip"
 }
