@@ -86,14 +86,14 @@ static bool read_options(struct br_agent *agent)
     if (result == BR_FLAGS_HELP) {
         struct br_blob help = BR_BLOB_EMPTY;
         (is_consul ? br_dropin_help : br_options_help)(&help);
-        br_spell_print(stdout, "%s", br_blob_string(&help));
-        br_blob_release(&help);
+        br_spell(&help);
+        br_blob_flush(&help, stdout);
         return false;
     }
     if (result == BR_FLAGS_BAD_VALUE)
         br_log_note(&agent->log, "Error: %s", why);
     else if (result != BR_FLAGS_OK)
-        br_spell_print(stderr, "%s agent: %s\n", is_consul ? "consul" : "bruit", why);
+        (void)fprintf(stderr, "%s: %s\n", is_consul ? "consul agent" : BR_SPELLED("bruit agent"), why);
     else if ((!is_consul && br_invitation_take_join_token(&agent->options, why) != 0) ||
              br_options_check(&agent->options, print_first_note, agent, &agent->syslog, why) != 0)
         br_log_note(&agent->log, "%s", why);

@@ -100,7 +100,7 @@ static int take_flags(struct br_cli *cli, const struct br_flags_syntax *syntax)
         cli->is_json |= mentions_json(cli->word_count, cli->words);
         if (cli->is_json)
             return br_cli_error(cli, "%s: %s", syntax->command, why);
-        br_spell_print(stderr, "%s: %s\n", syntax->command, why);
+        (void)fprintf(stderr, "%s: %s\n", syntax->command, why);
         return 1;
     }
     cli->words += used;
@@ -250,7 +250,7 @@ int br_command_run(const struct br_command *command, int argc, char **argv)
         .deadline = BRUIT_NEVER,
         .failure = command->failure,
     };
-    (void)snprintf(name, sizeof name, "bruit %s", command->name);
+    (void)snprintf(name, sizeof name, BR_SPELLED("bruit %s"), command->name);
     struct br_flags_syntax syntax = {flags, br_command_flags(command, flags), name, BR_FLAGS_GO};
     br_flags_defaults(flags, syntax.count, cli);
     br_json_object(&cli->json, NULL);

@@ -7,7 +7,7 @@
 int br_end_by_signal(int number)
 {
     sigset_t only;
-    /* NOLINTNEXTLINE(bugprone-signal-handler): it is a plain system call. */
+    /* NOLINTNEXTLINE(bugprone-signal-handler): setrlimit() is a plain system call, so a handler may use it. */
     (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0}); /* a wrapper's core would replace that of its command */
     (void)signal(number, SIG_DFL);
     (void)sigemptyset(&only);

@@ -55,7 +55,7 @@ bool br_cli_print_result(struct br_cli *cli)
 void br_cli_warn(const struct br_cli *cli, const char *format, ...)
 {
     struct br_blob message = BR_BLOB_EMPTY, plain = BR_BLOB_EMPTY;
-    BR_BLOB_FORMAT(&message, format);
+    BR_SPELL_FORMAT(&message, format);
     br_quote_plain(&plain, br_blob_bytes(&message));
     br_spell_print(stderr, "bruit %s: %s\n", cli->command->name, br_blob_string(&plain));
     br_blob_release(&message);
@@ -69,8 +69,7 @@ int br_cli_error(struct br_cli *cli, const char *format, ...)
     if (br_session_check_replies(&cli->session) != 0)
         br_blob_printf(&message, "%s: %s", cli->failure, cli->session.why);
     else
-        BR_BLOB_FORMAT(&message, format);
-    br_spell(&message);
+        BR_SPELL_FORMAT(&message, format);
     br_session_close(&cli->session);
     clear_result(cli);
     if (cli->is_json) {
@@ -116,6 +115,7 @@ int br_cli_usage_error(struct br_cli *cli, const char *message)
         br_command_help(cli->command, &text);
         text.size -= text.size > 0; /* br_cli_error() adds the last newline */
     }
+    br_spell(&text);
     (void)br_cli_error(cli, "%s", br_blob_string(&text));
     br_blob_release(&text);
     return 1;

@@ -145,8 +145,12 @@ int br_session_call(struct br_session *session, const char *command, struct brui
                       "this is a Serf agent or an older bruit, which has no \"%s\": ask another agent with -rpc-addr",
                       command);
     if (session->refusal == BR_RPC_NO_TOKEN && session->token_advice != NULL)
-        return br_why(session->why, BRUIT_EREMOTE, "%.*s. %s", BR_PRINT_BYTES(refusal), session->token_advice);
-    return br_why(session->why, BRUIT_EREMOTE, "%.*s", BR_PRINT_BYTES(refusal));
+        return br_why(session->why, BRUIT_EREMOTE, "%.*s. %s", BR_PRINT_BYTES(refusal),
+                      BR_SPELLED(session->token_advice));
+    (void)br_why(session->why, BRUIT_EREMOTE, "%.*s", BR_PRINT_BYTES(refusal));
+    /* The agent sends its fixed sentences unspelled, because clients compare them. These two quote the user's ID. */
+    bool quotes_user = session->refusal == BR_RPC_UNKNOWN_SERVICE || session->refusal == BR_RPC_UNKNOWN_CHECK;
+    return br_why(session->why, BRUIT_EREMOTE, "%s", quotes_user ? session->why : BR_SPELLED(session->why));
 }
 
 int br_session_call_text(struct br_session *session, const char *command, const char *key, const char *value)

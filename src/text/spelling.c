@@ -16,8 +16,9 @@ void br_spell_as_consul(bool (*is_command)(const char *word))
 }
 
 /*
- * Whether a command line begins at `at`. In a sentence it has quotes, so "a bruit agent" is none, and neither is
- * "consul bruit doctor" in a message that has passed here before.
+ * Whether the "bruit " at `at` begins a command line. It does at the start of the text, and after a quote, a bracket,
+ * a line end, "sudo ", or a blank that follows no small letter, as in "run: bruit doctor". After another word it does
+ * not: "a bruit agent" is prose, and "consul bruit doctor" has been spelled already.
  */
 static bool begins_command(const char *text, const char *at)
 {
@@ -29,7 +30,8 @@ static bool begins_command(const char *text, const char *at)
     if ((before > 0 && strchr(" \n\"`(", at[-1]) == NULL) || (follows_word && !follows_sudo))
         return false;
     (void)snprintf(word, sizeof word, "%.*s", (int)strspn(next, "abcdefghijklmnopqrstuvwxyz-"), next);
-    return next[0] == '<' || next[0] == '[' || is_own_command(word);
+    bool is_filled_in = next[0] == '%' && (before == 0 || at[-1] == '"'); /* a format's "bruit %s" */
+    return is_filled_in || next[0] == '<' || next[0] == '[' || is_own_command(word);
 }
 
 void br_spell(struct br_blob *message)
@@ -54,26 +56,23 @@ void br_spell(struct br_blob *message)
         *message = out;
 }
 
-size_t br_spell_in_place(char *text, size_t size, size_t capacity)
+const char *br_spelled(const char *words, char out[BR_SPELLED_MAX])
 {
-    if (is_own_command == NULL)
-        return size;
+    if (is_own_command == NULL || strstr(words, BRUIT) == NULL)
+        return words;
     struct br_blob message = BR_BLOB_EMPTY;
-    br_blob_add(&message, br_bytes(text, size));
+    br_blob_text(&message, words);
     br_spell(&message);
-    if (!message.failed && message.size > 0) {
-        size = message.size < capacity ? message.size : capacity - 1;
-        memcpy(text, message.data, size);
-        text[size] = 0;
-    }
+    const char *spelled = br_blob_string(&message);
+    if (!message.failed && message.size < BR_SPELLED_MAX) /* never cut: the words may be a format */
+        words = memcpy(out, spelled, message.size + 1);
     br_blob_release(&message);
-    return size;
+    return words;
 }
 
 void br_spell_print(FILE *file, const char *format, ...)
 {
     struct br_blob message = BR_BLOB_EMPTY;
-    BR_BLOB_FORMAT(&message, format);
-    br_spell(&message);
+    BR_SPELL_FORMAT(&message, format);
     br_blob_flush(&message, file);
 }

@@ -13,7 +13,7 @@ int br_why(char why[BR_WHY_MAX], int error, const char *format, ...)
     va_list arguments;
     BR_ASSERT(error < 0);
     va_start(arguments, format);
-    (void)vsnprintf(sentence, sizeof sentence, format, arguments);
+    (void)vsnprintf(sentence, sizeof sentence, BR_SPELLED(format), arguments);
     va_end(arguments);
     memcpy(why, sentence, strlen(sentence) + 1);
     return error;

@@ -2,6 +2,7 @@
 #ifndef BR_TEXT_WHY_H
 #define BR_TEXT_WHY_H
 
+#include "text/spelling.h"
 #include "text/value.h"
 
 /* Formats the sentence, cut if it is too long, and returns `error`. An argument may be `why`, to add context to it. */

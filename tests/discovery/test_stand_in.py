@@ -53,6 +53,25 @@ Configuration reloaded
 
 
 @discovery()
+def test_a_users_text_is_not_spelled_as_a_command(lab: Any) -> None:
+    play(lab, r"""
+box& consul agent -dev -log-level=debug -hcl='watches = [{type = "nodes", args = ["echo", "bruit members"]}]' > log
+box$ consul kv get 'bruit doctor' 2>&1 | grep -o 'at: .*'
+at: bruit doctor
+box$ grep -m 1 'Output of the handler' log | grep -o ': [a-z ]*bruit members'
+: bruit members
+box$ curl -s localhost:8500/v1/agent/service/bruit%20doctor | grep -o 'ID: .*'
+ID: bruit doctor
+box$ consul bruit why 'bruit doctor' 2>&1 | grep -o '".*'
+"bruit doctor": `consul bruit members` lists them
+box$ consul bruit check pass 'bruit doctor' 2>&1 | grep -o 'ID "[a-z ]*"'
+ID "bruit doctor"
+box$ curl -s -X PUT localhost:8500/v1/session/create | grep -o '`.*`'
+`consul bruit owner`
+""")
+
+
+@discovery()
 def test_commands_take_the_flags_and_variables_of_consul_1_16(lab: Any) -> None:
     play(lab, r"""
 box& consul agent -dev -encrypt=AQEBAQEBAQEBAQEBAQEBAQ==

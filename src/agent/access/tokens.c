@@ -334,7 +334,7 @@ static int parse_text(struct br_tokens *tokens, struct bruit_bytes text, bool is
         if (wrong != NULL && memchr(line.data, 0, line.size) != NULL)
             wrong = "has a zero byte: save the file as UTF-8";
         if (wrong != NULL)
-            return br_why(why, BRUIT_EINVAL, "line %u %s", number, wrong);
+            return br_why(why, BRUIT_EINVAL, "line %u %s", number, BR_SPELLED(wrong));
     }
     if (tokens->text.failed || tokens->grants.failed)
         return br_why(why, BRUIT_ENOMEM, "out of memory");

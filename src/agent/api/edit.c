@@ -7,6 +7,7 @@
 #include "module/kv_hidden.h"
 #include "module/kv_version.h"
 #include "text/reply.h"
+#include "text/spelling.h"
 
 /* The web page gives a request up after 15 s, and should hear of a stuck disk before that. */
 #define EDIT_TIMEOUT (5 * BRUIT_SECOND)
@@ -146,9 +147,9 @@ static bool admit_edit(struct br_http_request *request, const struct edit *edit)
     if (must_wait && br_http_retry_within(request, edit->timeout))
         return false;
     if (!br_agent_is_synced(request->agent) && (edit->has_version || misses_key))
-        br_http_fail(request, 503, "Nothing was written: %s", br_gate_why_unsynced(request->agent, why));
+        br_http_fail(request, 503, "Nothing was written: %s", BR_SPELLED(br_gate_why_unsynced(request->agent, why)));
     else if (!bruit_kv_is_synced(engine) && is_plain && bruit_kv_safe_text(engine, BRUIT_EBUSY, why, sizeof why))
-        br_http_fail(request, 503, "%s", why);
+        br_http_fail(request, 503, "%s", BR_SPELLED(why));
     else if (edit->has_version && version != edit->version)
         br_http_fail(request, 409, "Nothing was written, because the key has another version: read it again");
     else if (misses_key && !must_wait && br_gate_why_missing(request->agent) == NULL)

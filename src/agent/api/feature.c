@@ -8,6 +8,7 @@
 #include "agent/core/gate.h"
 #include "agent/http/feature.h"
 #include "text/reply.h"
+#include "text/spelling.h"
 
 #include <stdlib.h>
 
@@ -187,7 +188,7 @@ static void serve_external(struct br_http_request *request)
     uint32_t flags = has_instances(catalog) ? 0 : BRUIT_READ_EMPTY;
     const char *doubt = br_gate_why(request->agent, BRUIT_READ_SERVICES, BR_GATE_NO_NAME, flags);
     if (doubt != NULL)
-        br_http_fail(request, 503, "%s", doubt);
+        br_http_fail(request, 503, "%s", BR_SPELLED(doubt));
     else
         br_api_write_external_nodes(&request->json, catalog);
 }

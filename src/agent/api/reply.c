@@ -7,6 +7,7 @@
 
 #include "agent/rpc/caller.h"
 #include "codec/addr.h"
+#include "text/spelling.h"
 
 #include <stdlib.h>
 
@@ -41,7 +42,7 @@ static void write_answer(struct http_caller *http, const char *error, const stru
         fail_for_memory(request);
     } else if (error != NULL && command->error_status != 0) {
         enum br_rpc_error code = br_rpc_error_parse(br_bytes_string(error));
-        br_http_fail(request, br_rpc_error_status(code, command->error_status), "%s", error);
+        br_http_fail(request, br_rpc_error_status(code, command->error_status), "%s", BR_SPELLED(error));
     } else if (command->write_answer != NULL) {
         command->write_answer(request, error, br_blob_bytes(body));
     } else if (command->records == BR_API_NO_RECORDS && body->size == 0) {

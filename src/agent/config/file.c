@@ -8,6 +8,7 @@
 #include "agent/syntax/hcl.h"
 #include "base/check.h"
 #include "text/libc.h"
+#include "text/spelling.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -309,7 +310,7 @@ static void advise_on_key(struct br_blob *out, const struct br_option *meant, co
 {
     const char *dot = meant == NULL || meant->key == NULL ? NULL : strchr(meant->key, '.');
     if (meant == NULL)
-        br_blob_printf(out, "'%.100s' is not among the keys in \"bruit agent -help\".", name);
+        br_blob_printf(out, BR_SPELLED("'%.100s' is not among the keys in \"bruit agent -help\"."), name);
     else if (meant->key == NULL)
         br_blob_printf(out, "-%s exists only as a flag.", meant->flag.name);
     else if (strcasecmp(name, dot == NULL ? meant->key : dot + 1) == 0)
@@ -450,7 +451,7 @@ void br_tell(void (*receiver)(void *context, const char *sentence), void *contex
     char sentence[BR_WHY_MAX];
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(sentence, sizeof sentence, format, arguments);
+    (void)vsnprintf(sentence, sizeof sentence, BR_SPELLED(format), arguments);
     va_end(arguments);
     receiver(context, sentence);
 }

@@ -3,6 +3,7 @@
 
 #include "agent/syntax/skim.h"
 #include "base/check.h"
+#include "text/spelling.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -210,10 +211,10 @@ void br_ignored_note_join_token(struct br_options *options)
     const char *line = getenv("BRUIT_JOIN_TOKEN");
     if (line != NULL && (options->consul != NULL || is_blank(line)))
         keep_secret(&options->files, "join-token",
-                    json_string(is_blank(line)
-                                    ? "$BRUIT_JOIN_TOKEN is empty: give it the line of \"bruit invite\", "
-                                      "or unset it"
-                                    : "only \"bruit agent\" reads $BRUIT_JOIN_TOKEN: run that, or unset it"));
+                    json_string(BR_SPELLED(
+                        is_blank(line) ? "$BRUIT_JOIN_TOKEN is empty: give it the line of \"bruit invite\", "
+                                         "or unset it"
+                                       : "only \"bruit agent\" reads $BRUIT_JOIN_TOKEN: run that, or unset it")));
 }
 
 /* ------------------------------------------------------------------ the verdict */

@@ -10,6 +10,7 @@
 #include "codec/addr.h"
 #include "text/blob.h"
 #include "text/libc.h"
+#include "text/spelling.h"
 
 #include <dirent.h>
 #include <stdlib.h>
@@ -61,7 +62,8 @@ enum br_flags_result br_options_parse(struct br_options *options, int argc, char
     int rest;
     memset(options, 0, sizeof *options);
     swap_zeros(options);
-    enum br_flags_result result = br_flags_read(flags, count, options, "bruit agent", argc, argv, &rest, why);
+    enum br_flags_result result =
+        br_flags_read(flags, count, options, BR_SPELLED("bruit agent"), argc, argv, &rest, why);
     swap_zeros(options);
     if (result == BR_FLAGS_BAD_USAGE && has_consul_flag(argc, argv))
         return br_why(why, result, "%s\n" BR_CONSUL_POINTER ".", why);

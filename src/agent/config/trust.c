@@ -45,7 +45,7 @@ int br_options_check_trust(struct br_options *options, char why[BR_WHY_MAX])
         return error;
     if (missing != NULL)
         return br_why(why, BRUIT_EINVAL, "TLS between members needs %s: \"%s\" makes such files", missing,
-                      options->consul != NULL ? "consul tls" : "bruit tls");
+                      options->consul != NULL ? "consul tls" : BR_SPELLED("bruit tls"));
     if (options->tls_name == NULL)
         return br_why(why, BRUIT_EINVAL,
                       "TLS between members needs -tls-name, such as '{name}.prod.example'. Otherwise every "

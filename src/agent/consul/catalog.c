@@ -16,6 +16,7 @@
 #include "agent/http/feature.h"
 #include "agent/http/local.h"
 #include "agent/http/target.h"
+#include "text/spelling.h"
 
 #include <stdlib.h>
 
@@ -188,7 +189,7 @@ static void refuse_denial(struct view *view)
 {
     unsigned variant = view->request->route->variant;
     if (view->doubt != NULL && variant != BR_VIEW_NODES && variant != BR_VIEW_EMPTY)
-        br_http_fail(view->request, 500, "No instance is known, but %s", view->doubt);
+        br_http_fail(view->request, 500, "No instance is known, but %s", BR_SPELLED(view->doubt));
 }
 
 static void end_selection(struct view *view)

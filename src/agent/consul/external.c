@@ -7,6 +7,7 @@
 #include "agent/core/gate.h"
 #include "agent/core/place.h"
 #include "agent/http/feature.h"
+#include "text/spelling.h"
 
 #include <strings.h>
 
@@ -44,7 +45,7 @@ static void remove_failed_service(struct br_http_request *request, struct bruit_
     const struct br_token *token = br_http_token(request);
     char why[BR_WHY_MAX];
     if (found == NULL && br_gate_why_missing(agent) != NULL)
-        br_http_fail(request, 503, "Nothing was written: %s", br_gate_why_missing(agent));
+        br_http_fail(request, 503, "Nothing was written: %s", BR_SPELLED(br_gate_why_missing(agent)));
     else if (found != NULL && !br_token_allows(token, BR_WRITE_SERVICE, br_bytes_string(found->service->name), why))
         br_http_deny(request, why);
     else if (found != NULL && !br_service_remove_foreign(agent->engine, member, id, br_agent_now(agent)))

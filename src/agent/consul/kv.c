@@ -14,6 +14,7 @@
 #include "agent/http/feature.h"
 #include "agent/http/target.h"
 #include "module/kv_hidden.h"
+#include "text/spelling.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -103,7 +104,7 @@ static void render_export_page(struct br_http_request *request, struct bruit_byt
     const char *remedy = br_caveat_refuse_copy(caveat, br_consul_allows_stale(request));
     bool has_more = true;
     if (remedy != NULL) {
-        br_http_fail(request, 500, "This agent %s: %s", br_caveat_clause(caveat), remedy);
+        br_http_fail(request, 500, "This agent %s: %s", br_caveat_clause(caveat), BR_SPELLED(remedy));
         return;
     }
     br_indexes_follow(indexes, request->agent);

@@ -4,6 +4,7 @@
 #include "agent/api/command.h"
 #include "agent/syntax/json.h"
 #include "text/reply.h"
+#include "text/spelling.h"
 
 #include <strings.h>
 #include <time.h>
@@ -160,7 +161,7 @@ static void write_key_outcome(struct br_http_request *request, const char *error
             struct bruit_bytes message = br_reply_text(messages.items[i], NULL);
             br_blob_printf(&details, "; %.*s: %.*s", BR_PRINT_BYTES(messages.items[i].key), BR_PRINT_BYTES(message));
         }
-        br_http_fail(request, 500, "%s (LAN) error: %s%s", request->agent->options.datacenter, error,
+        br_http_fail(request, 500, "%s (LAN) error: %s%s", request->agent->options.datacenter, BR_SPELLED(error),
                      br_blob_string(&details));
     } else if (request->method == BR_HTTP_GET) {
         br_http_add_header(request, "Cache-Control", "no-store");

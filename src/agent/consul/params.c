@@ -4,6 +4,7 @@
 #include "agent/core/gate.h"
 #include "agent/http/scope.h"
 #include "base/time.h"
+#include "text/spelling.h"
 
 /* The value of a parameter, or NULL if it is absent or empty. */
 static const char *nonempty_param(const struct br_http_request *request, const char *name)
@@ -59,9 +60,9 @@ bool br_consul_pass_gate(struct br_http_request *request, enum bruit_read read, 
     const char *why =
         br_gate_why(request->agent, read, name, found | (br_consul_allows_stale(request) ? BRUIT_READ_STALE : 0));
     if (why != NULL && (found & BRUIT_READ_EMPTY))
-        br_http_fail(request, 500, "No such key is known, but %s", why);
+        br_http_fail(request, 500, "No such key is known, but %s", BR_SPELLED(why));
     else if (why != NULL)
-        br_http_fail(request, 500, "Only ?stale reads this here, since %s", why);
+        br_http_fail(request, 500, "Only ?stale reads this here, since %s", BR_SPELLED(why));
     return why == NULL;
 }
 

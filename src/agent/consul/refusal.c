@@ -7,6 +7,7 @@
 
 #include "agent/http/target.h"
 #include "base/time.h"
+#include "text/spelling.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -75,17 +76,17 @@ static void record_refusal(struct br_http_request *request, enum br_consul_lack 
     if (lack == BR_LACKS_CLEAN_KEYS)
         BR_LOG(request->agent, WARN,
                "Got a key with \"//\", \".\" or \"..\" in its path from %s: %s. \"bruit doctor\" counts further ones",
-               client, lacks[lack].reason);
+               client, BR_SPELLED(lacks[lack].reason));
     else
         BR_LOG(request->agent, WARN,
                "Answered 501 to %s for %s: bruit has no %s. \"bruit doctor\" counts further requests of this kind",
-               client, request->route->path, lacks[lack].reason);
+               client, request->route->path, BR_SPELLED(lacks[lack].reason));
 }
 
 void br_consul_refuse(struct br_http_request *request, enum br_consul_lack lack)
 {
     BR_ASSERT(lack < BR_LACK_COUNT);
-    br_http_fail(request, 501, "bruit has no %s", lacks[lack].reason);
+    br_http_fail(request, 501, "bruit has no %s", BR_SPELLED(lacks[lack].reason));
     record_refusal(request, lack);
 }
 

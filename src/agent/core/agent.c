@@ -184,7 +184,7 @@ int br_agent_watch_signal(struct br_agent *agent, uv_signal_t *handle, uv_signal
 void br_reload_fail(struct br_agent *agent, const char *format, ...)
 {
     struct br_blob text = BR_BLOB_EMPTY;
-    BR_BLOB_FORMAT(&text, format);
+    BR_SPELL_FORMAT(&text, format);
     br_log_note(&agent->log, "%s", br_blob_string(&text));
     if (agent->why[0] == 0)
         (void)br_why(agent->why, BRUIT_EINVAL, "%s (the other settings were reloaded)", br_blob_string(&text));

@@ -3,6 +3,7 @@
 
 #include "agent/definition/check_kinds.h"
 #include "base/check.h"
+#include "text/spelling.h"
 
 #include <bruit/service.h>
 
@@ -116,7 +117,7 @@ void br_schema_fail(struct br_schema_reader *reader, const char *format, ...)
         return;
     if (reader->path != NULL)
         br_blob_printf(&text, "line %d: ", reader->line);
-    BR_BLOB_FORMAT(&text, format);
+    BR_SPELL_FORMAT(&text, format);
     for (size_t i = 0; i < text.size; i++) /* the sentence quotes the input, and must stay one line */
         text.data[i] = iscntrl(text.data[i]) ? ' ' : text.data[i];
     reader->error = br_why(reader->why, BRUIT_EINVAL, "%s", br_blob_string(&text));

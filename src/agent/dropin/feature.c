@@ -9,6 +9,7 @@
 #include "agent/dropin/takeover.h"
 #include "base/time.h"
 #include "text/libc.h"
+#include "text/spelling.h"
 
 #include <unistd.h>
 
@@ -140,7 +141,7 @@ void br_dropin_warn_like_start(struct br_options *options)
                       is_stored ? br_bytes(keyring.keys[0].bytes, keyring.keys[0].size) : br_bytes_text(""));
     explicit_bzero(&keyring, sizeof keyring);
     if (options->rpc_use == BR_RPC_OFF)
-        options->files.warn(options->files.context, "Warning: " NO_RPC);
+        options->files.warn(options->files.context, BR_SPELLED("Warning: " NO_RPC));
 }
 
 /* The rows, by one of their keys, that a reload applies, or whose value changes nothing. */

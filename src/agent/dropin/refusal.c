@@ -3,6 +3,7 @@
 
 #include "agent/config/cautions.h"
 #include "agent/definition/schema.h"
+#include "text/spelling.h"
 
 #include <strings.h>
 
@@ -192,7 +193,7 @@ void br_dropin_note_needless(struct br_options *options)
             br_blob_printf(&line, "%s%s", line.size == 0 ? "Not needed without servers: " : ", ", name);
         if ((row->answer == BR_CONSUL_MISSED && !has_default_value(row, name, setting)) ||
             (was_accepted_before(setting) && is_impossible(options, name, setting)))
-            br_setting_warn_no_effect(options, name, row->text);
+            br_setting_warn_no_effect(options, name, BR_SPELLED(row->text));
         if (asks_for_peer_tls(options->consul, name) && !requires_member_tls(options))
             note_peer_tls(options, name);
     }

@@ -5,6 +5,7 @@
 #include "agent/definition/set.h"
 #include "agent/dropin/watch_config.h"
 #include "base/check.h"
+#include "text/spelling.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -73,7 +74,7 @@ int br_setting_fail(const json_t *settings, const char *name, char why[BR_WHY_MA
                        (int)json_integer_value(json_object_get(setting, "line")), path);
     else
         br_blob_text(&text, path[0] != 0 ? path : name);
-    BR_BLOB_FORMAT(&text, format);
+    BR_SPELL_FORMAT(&text, format);
     (void)br_why(why, BRUIT_EINVAL, "%s", br_blob_string(&text));
     br_blob_release(&text);
     return BRUIT_EINVAL;

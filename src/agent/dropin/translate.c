@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "codec/keyring.h"
 #include "text/libc.h"
+#include "text/spelling.h"
 
 #include <ctype.h>
 #include <limits.h>
@@ -39,7 +40,7 @@ __attribute__((format(printf, 3, 4))) static const char *derive_text(struct tran
     struct br_blob text = BR_BLOB_EMPTY;
     json_t *setting = json_object_get(t->settings, name);
     BR_ASSERT(setting != NULL);
-    BR_BLOB_FORMAT(&text, format);
+    BR_SPELL_FORMAT(&text, format);
     if (json_object_get(setting, "derived") == NULL)
         check_memory(t, json_object_set_new(setting, "derived", json_array()) == 0);
     json_t *kept = json_string_nocheck(br_blob_string(&text));

@@ -8,6 +8,7 @@
 #include "agent/http/request.h"
 #include "base/time.h"
 #include "module/search.h"
+#include "text/spelling.h"
 
 #include <stdio.h>
 
@@ -81,7 +82,7 @@ static bool explain_remains(const struct br_agent *agent, char sentence[2 * BR_W
     bool has_remains = bruit_stop_remains(agent->engine, what, sizeof what) > 0;
     (void)snprintf(sentence, 2 * BR_WHY_MAX,
                    "The agent has stopped before another member had all that it had accepted (%s). %s", what,
-                   advice_on_remains(agent));
+                   BR_SPELLED(advice_on_remains(agent)));
     return has_remains;
 }
 

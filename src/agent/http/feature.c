@@ -5,6 +5,7 @@
 #include "agent/core/gate.h"
 #include "agent/http/server.h"
 #include "codec/addr.h"
+#include "text/spelling.h"
 
 #define HTTP_PORT 8500
 #define HTTPS_PORT 8501
@@ -94,7 +95,7 @@ bool br_gate_http_read(struct br_http_request *request, enum bruit_read read, st
         return false;
     char why[BR_WHY_MAX];
     /* Clients know Consul's words. */
-    br_http_fail(request, 500, "No cluster leader: %s", br_gate_why_unsynced(request->agent, why));
+    br_http_fail(request, 500, "No cluster leader: %s", BR_SPELLED(br_gate_why_unsynced(request->agent, why)));
     br_http_add_header(request, "X-Consul-KnownLeader", "false");
     return false;
 }

@@ -67,8 +67,7 @@ void br_http_fail(struct br_http_request *request, unsigned status, const char *
 {
     struct br_blob line = BR_BLOB_EMPTY;
     BR_ASSERT(status >= 400 && status < 600);
-    BR_BLOB_FORMAT(&line, format);
-    br_spell(&line);
+    BR_SPELL_FORMAT(&line, format);
     blank_control_characters(&line, 0);
     request->status = status;
     br_http_static(request, BR_HTTP_TEXT, br_bytes(NULL, 0));

@@ -5,6 +5,7 @@
 #include "cipher/types.h"
 #include "driver/disk/library.h"
 #include "text/libc.h"
+#include "text/spelling.h"
 
 #include <bruit/cipher.h>
 
@@ -101,7 +102,7 @@ __attribute__((format(printf, 2, 3))) static bool refuse(struct br_issue *issue,
 {
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(issue->why, sizeof issue->why, format, arguments); /* may be cut */
+    (void)vsnprintf(issue->why, sizeof issue->why, BR_SPELLED(format), arguments); /* may be cut */
     va_end(arguments);
     return false;
 }

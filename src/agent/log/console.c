@@ -111,9 +111,9 @@ static void add(struct br_log *log, int level, const char *component, const char
 }
 
 /* Takes what snprintf() has returned for a buffer of `capacity` bytes. Returns the size of the text. */
-static size_t finish_text(char *text, size_t whole, size_t capacity)
+static size_t written_size(size_t whole, size_t capacity)
 {
-    return br_spell_in_place(text, whole < capacity ? whole : capacity - 1, capacity);
+    return whole < capacity ? whole : capacity - 1;
 }
 
 void br_log(struct br_log *log, int level, const char *component, const char *format, ...)
@@ -121,10 +121,10 @@ void br_log(struct br_log *log, int level, const char *component, const char *fo
     char text[BR_LOG_LINE_MAX];
     va_list arguments;
     va_start(arguments, format);
-    int size = vsnprintf(text, sizeof text, format, arguments);
+    int size = vsnprintf(text, sizeof text, BR_SPELLED(format), arguments);
     va_end(arguments);
     if (size >= 0)
-        add(log, level, component, text, finish_text(text, (size_t)size, sizeof text));
+        add(log, level, component, text, written_size((size_t)size, sizeof text));
 }
 
 const char *br_log_shown(struct bruit_bytes bytes, char out[BR_LOG_SHOWN_MAX])
@@ -140,7 +140,7 @@ void br_log_trace(void *context, const struct bruit_trace_record *record)
 {
     struct br_log *log = context;
     char text[1024]; /* a sentence with a name or two of 255 bytes, escaped, fits nearly always */
-    size_t size = finish_text(text, bruit_trace_text(record, text, sizeof text), sizeof text);
+    size_t size = written_size(bruit_trace_text(record, text, sizeof text), sizeof text);
     add(log, record->level, bruit_trace_component(record), text, size);
     br_recorder_hear(&log->recorder, record, br_bytes(text, size));
 }
@@ -291,10 +291,10 @@ static void print_line(struct br_log *log, const struct br_log_line *line)
 static void print_formatted(struct br_log *log, int level, const char *prefix, const char *format, va_list arguments)
 {
     char text[BR_LOG_LINE_MAX];
-    int whole = vsnprintf(text, sizeof text, format, arguments);
+    int whole = vsnprintf(text, sizeof text, BR_SPELLED(format), arguments);
     if (whole < 0)
         return;
-    size_t size = finish_text(text, (size_t)whole, sizeof text);
+    size_t size = written_size((size_t)whole, sizeof text);
     if (log->is_json)
         print_as_json(log, level, br_bytes_text("agent"), br_bytes_string(text + strspn(text, " ")));
     else

@@ -2,6 +2,7 @@
 #include "agent/rpc/request.h"
 
 #include "base/check.h"
+#include "text/spelling.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -193,7 +194,7 @@ const char *br_request_error(struct br_request *request, const char *format, ...
 {
     va_list arguments;
     va_start(arguments, format);
-    (void)vsnprintf(request->why, sizeof request->why, format, arguments);
+    (void)vsnprintf(request->why, sizeof request->why, BR_SPELLED(format), arguments);
     va_end(arguments);
     return request->why;
 }

@@ -8,6 +8,7 @@
 #include "codec/tls/control.h"
 #include "codec/tls/pattern.h"
 #include "text/quote.h"
+#include "text/spelling.h"
 
 #include <dirent.h>
 #include <stdlib.h>
@@ -118,8 +119,8 @@ int br_trust_files_try(const struct br_trust_files *files, const char *name, cha
     const char *wrong;
     int error = bruit_tls_openssl(&trial, &pem, &wrong);
     if (error == BRUIT_EKEY)
-        return br_why(why, error, "%s: see -tls-cert-file %.120s, -tls-key-file %.120s and -tls-ca-file %.120s", wrong,
-                      settings->certificate, settings->key, settings->authorities);
+        return br_why(why, error, "%s: see -tls-cert-file %.120s, -tls-key-file %.120s and -tls-ca-file %.120s",
+                      BR_SPELLED(wrong), settings->certificate, settings->key, settings->authorities);
     if (error != 0)
         return br_why(why, error, "%s", wrong);
     error = check_own_name(settings, &trial, name, why);

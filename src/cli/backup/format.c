@@ -212,7 +212,8 @@ int br_backup_read_head(struct br_backup_file *backup, char why[BR_WHY_MAX])
     backup->notes.size = 0;
     int error = read_exactly(backup, start, sizeof start, why);
     if (error != BRUIT_EIO && memcmp(start, MAGIC, MAGIC_SIZE) != 0)
-        return br_why(why, BRUIT_EFORMAT, "it is no file of \"bruit backup\"%s", advice_for_other_file(start));
+        return br_why(why, BRUIT_EFORMAT, "it is no file of \"bruit backup\"%s",
+                      BR_SPELLED(advice_for_other_file(start)));
     if (error == 0 && (start[MAGIC_SIZE] == 0 || start[MAGIC_SIZE] > BR_BACKUP_VERSION))
         return br_why(why, BRUIT_EFORMAT, "it has format %d, and this bruit reads 1 to %d: use the bruit that wrote it",
                       start[MAGIC_SIZE], BR_BACKUP_VERSION);

@@ -65,7 +65,8 @@ static int check_agent(struct saving *saving, bruit_time patience)
     const char *remedy = br_caveat_refuse_copy(saving->source.caveat, options->stale);
     if (error != 0 || remedy == NULL)
         return error;
-    return br_why(saving->source.why, BRUIT_EBUSY, "the agent %s: %s", br_caveat_clause(saving->source.caveat), remedy);
+    return br_why(saving->source.why, BRUIT_EBUSY, "the agent %s: %s", br_caveat_clause(saving->source.caveat),
+                  BR_SPELLED(remedy));
 }
 
 static int spare_other_file(struct saving *saving)

@@ -225,7 +225,7 @@ static bool check_service(struct waiter *w, const char *name)
         br_blob_printf(&w->seen, ", not %" PRIu64, wanted);
     bool may_lack_some = br_reply_bool(reply, "CutOff") || br_reply_text(reply, "Warning").size > 0;
     if (may_lack_some)
-        br_blob_text(&w->seen, "; this agent may not see all instances: \"bruit doctor\" says why");
+        br_blob_text(&w->seen, BR_SPELLED("; this agent may not see all instances: \"bruit doctor\" says why"));
     return passing == wanted && !may_lack_some;
 }
 
@@ -276,6 +276,7 @@ static bool check_synced(struct waiter *w)
         struct bruit_bytes why = br_reply_text(reply, "Why");
         if (why.size > 0)
             br_blob_printf(&w->seen, ": %.*s", BR_PRINT_BYTES(why));
+        br_spell(&w->seen);
     }
     return false;
 }

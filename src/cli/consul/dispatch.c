@@ -171,9 +171,8 @@ static const char *const absent_commands[][2] = {
 int br_invocation_fail(const char *format, ...)
 {
     struct br_blob line = BR_BLOB_EMPTY;
-    BR_BLOB_FORMAT(&line, format);
+    BR_SPELL_FORMAT(&line, format);
     br_blob_text(&line, "\n");
-    br_spell(&line);
     (void)fflush(stdout);
     br_print_blob(&line, stderr);
     return 1;
@@ -288,7 +287,7 @@ static int explain_consul_commands(const char *word, const char *next)
     bool is_group = false;
     for (size_t i = 0; i < sizeof absent_commands / sizeof absent_commands[0]; i++)
         if (br_word_is_one_of(word, absent_commands[i][0]))
-            return br_invocation_fail("bruit has no \"consul %s\": %s.", word, absent_commands[i][1]);
+            return br_invocation_fail("bruit has no \"consul %s\": %s.", word, BR_SPELLED(absent_commands[i][1]));
     for (size_t i = 0; i < CONSUL_COMMAND_COUNT; i++)
         is_group |= is_in_group(&consul_commands[i], word);
     const char *unknown = is_group ? next : word;

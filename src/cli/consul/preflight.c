@@ -43,14 +43,14 @@ static void add_line(struct br_preflight *preflight, struct br_blob *text)
 void br_preflight_note(struct br_preflight *preflight, const char *format, ...)
 {
     struct br_blob text = BR_BLOB_EMPTY;
-    BR_BLOB_FORMAT(&text, format);
+    BR_SPELL_FORMAT(&text, format);
     add_line(preflight, &text);
 }
 
 void br_preflight_block(struct br_preflight *preflight, const char *format, ...)
 {
     struct br_blob text = BR_BLOB_EMPTY;
-    BR_BLOB_FORMAT(&text, format);
+    BR_SPELL_FORMAT(&text, format);
     add_line(preflight, &text);
     preflight->is_blocked = true;
 }
@@ -58,7 +58,7 @@ void br_preflight_block(struct br_preflight *preflight, const char *format, ...)
 void br_preflight_doubt(struct br_preflight *preflight, const char *format, ...)
 {
     struct br_blob text = BR_BLOB_EMPTY;
-    BR_BLOB_FORMAT(&text, format);
+    BR_SPELL_FORMAT(&text, format);
     add_line(preflight, &text);
     preflight->is_unknown = true;
 }
@@ -92,9 +92,8 @@ void br_preflight_report(struct br_preflight *preflight, const char *name, const
         br_blob_printf(&out, "%*sand %zu more\n", INDENT, "", preflight->line_count - LINES_MAX);
     if (preflight->is_blocked) {
         br_blob_printf(&out, "%*s", INDENT, "do  ");
-        br_word_wrap(&out, advice, INDENT, WIDTH);
+        br_word_wrap(&out, BR_SPELLED(advice), INDENT, WIDTH);
     }
-    br_spell(&out);
     br_blob_flush(&out, stdout);
     (void)fflush(stdout); /* the next check may take long */
     preflight->blocker_count += preflight->is_blocked;
@@ -204,7 +203,6 @@ static void print_agent(const json_t *config)
                    br_schema_text(config, "NodeName"), br_schema_text(config, "Datacenter"));
     br_quote_plain(&out, br_blob_bytes(&text));
     br_blob_text(&out, "\n\n");
-    br_spell(&out);
     br_blob_flush(&out, stdout);
     br_blob_release(&text);
 }

@@ -161,7 +161,7 @@ static int run_accept(struct br_cli *cli)
     }
     br_invitation_release(&invitation);
     br_host_close(&host);
-    return result >= 0 ? 0 : br_cli_error(cli, "Error: %s%s", why, may_replace ? ". " REMEDY : "");
+    return result >= 0 ? 0 : br_cli_error(cli, "Error: %s%s", why, may_replace ? BR_SPELLED(". " REMEDY) : "");
 }
 
 const struct br_command br_command_accept = {

@@ -53,10 +53,11 @@ static int choose_name(struct br_host *host, const char *node, char *why)
     if (node != NULL && configured != NULL && strcmp(node, configured) != 0 &&
         !(host->replaces && has_name_of_invitation(host)) &&
         !(host->is_member && is_short_for(br_bytes_string(node), br_bytes_string(configured))))
-        return br_options_cite(&host->options, configured,
-                               br_why(why, BRUIT_EINVAL, "the settings name this member %.128s%s", configured,
-                                      has_name_of_invitation(host) ? ", which \"bruit accept -replace\" changes" : ""),
-                               why);
+        return br_options_cite(
+            &host->options, configured,
+            br_why(why, BRUIT_EINVAL, "the settings name this member %.128s%s", configured,
+                   has_name_of_invitation(host) ? BR_SPELLED(", which \"bruit accept -replace\" changes") : ""),
+            why);
     host->is_named = given != NULL;
     if ((given != NULL && strlen(given) > BRUIT_NAME_MAX) || (node != NULL && strlen(node) > BRUIT_NAME_MAX))
         return br_why(why, BRUIT_EINVAL, "a member's name has at most %d characters", BRUIT_NAME_MAX);

@@ -53,7 +53,7 @@ bool br_revoke_open_signer(struct br_revoke *job)
     char why[BR_WHY_MAX], key_path[BR_WHY_MAX];
     const char *wrong = br_signer_open(&job->signer);
     if (wrong != NULL)
-        return !br_cli_error(job->cli, "Error: %s", wrong);
+        return !br_cli_error(job->cli, "Error: %s", BR_SPELLED(wrong));
     (void)snprintf(key_path, sizeof key_path, "%.*s-key.pem",
                    (int)(dot != NULL && strcmp(dot, ".pem") == 0 ? (size_t)(dot - path) : strlen(path)), path);
     if (options->group != NULL) {
@@ -198,7 +198,7 @@ static int offer_note(struct br_revoke *job, const void *lifted)
     br_writer_init(&w, buffer, sizeof buffer);
     const char *wrong = write_note(job, job->authority, *(const struct bruit_bytes *)lifted, &w);
     if (wrong != NULL)
-        return br_cli_error(cli, "Error: %s", wrong);
+        return br_cli_error(cli, "Error: %s", BR_SPELLED(wrong));
     br_pack_map(&cli->request, NULL, 1);
     br_pack_bin(&cli->request, "Note", br_writer_bytes(&w));
     int error = br_session_request(&cli->session, "tls-note", &cli->request, &reply);

@@ -61,11 +61,10 @@ void br_notes_open(void)
 void br_note(const char *format, ...)
 {
     struct br_blob message = BR_BLOB_EMPTY, line = BR_BLOB_EMPTY;
-    BR_BLOB_FORMAT(&message, format);
-    br_blob_printf(&line, "bruit service run: ");
+    BR_SPELL_FORMAT(&message, format);
+    br_blob_text(&line, BR_SPELLED("bruit service run: "));
     br_quote_plain(&line, br_blob_bytes(&message));
     br_blob_printf(&line, "\n");
-    br_spell(&line);
     struct bruit_bytes bytes = br_blob_bytes(&line);
     ssize_t size = write(queue[0] >= 0 ? queue[0] : STDERR_FILENO, bytes.data, bytes.size);
     (void)size; /* there is nobody to tell */

@@ -61,8 +61,9 @@ static int write_files(struct br_cli *cli, struct br_issue *issue)
         (void)mkdir(options->out, 0700); /* the write tells what is wrong */
     if (!br_issue_write(issue)) {
         bool lacks_authority = issue->authority_file != NULL && br_file_is_absent(issue->authority_key_file);
-        return br_cli_error(cli, "Error: %s%s", issue->why,
-                            lacks_authority ? ": run \"bruit tls ca\" first, or give -ca-file and -ca-key-file" : "");
+        return br_cli_error(
+            cli, "Error: %s%s", issue->why,
+            lacks_authority ? BR_SPELLED(": run \"bruit tls ca\" first, or give -ca-file and -ca-key-file") : "");
     }
     br_cli_line(cli, "Wrote %s and %s, valid for %" PRId64 " days%s.", issue->file, issue->key_file, issue->days,
                 issue->is_shortened ? " at most, because an authority of its chain expires then" : "");

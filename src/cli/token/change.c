@@ -408,7 +408,7 @@ static int sign_tokens(struct br_revoke *job)
         br_json_file_read(&old, cli->words[0], why) != 0 ? why : br_signer_trust(job->signer, br_blob_bytes(&old.text));
     br_json_file_release(&old);
     if (wrong != NULL)
-        return br_cli_error(cli, "Error: %s", wrong);
+        return br_cli_error(cli, "Error: %s", BR_SPELLED(wrong));
     struct br_columns names = {.indent = 0};
     struct br_blob text = BR_BLOB_EMPTY;
     int code = br_token_records_fetch(&records, &cli->session) != 0 ? br_cli_session_error(cli)

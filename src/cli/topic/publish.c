@@ -37,9 +37,9 @@ static int publish_message(struct br_cli *cli)
     br_pack_text(&cli->request, "Topic", topic);
     br_blob_release(&payload);
     if (error != 0)
-        return br_cli_error(cli, "Error reading %s: %s%s", path == NULL ? "standard input" : path, strerror(error),
-                            error == ENOENT ? ". To publish a text, pipe it in: echo TEXT | bruit topic publish NAME"
-                                            : "");
+        return br_cli_error(
+            cli, "Error reading %s: %s%s", path == NULL ? "standard input" : path, strerror(error),
+            error == ENOENT ? BR_SPELLED(". To publish a text, pipe it in: echo TEXT | bruit topic publish NAME") : "");
     if (size > BRUIT_TOPIC_MESSAGE_MAX)
         return br_cli_error(cli, "Error publishing: a message has at most 8 MiB (%d bytes): split it",
                             BRUIT_TOPIC_MESSAGE_MAX);
