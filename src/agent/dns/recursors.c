@@ -36,9 +36,14 @@ void br_dns_recursors_set(struct br_dns_recursors *recursors, const struct bruit
     recursors->count = count;
 }
 
-void br_dns_recursors_note_response(struct br_dns_recursors *recursors, const struct br_dns_attempts *attempts)
+void br_dns_recursors_note_response(struct br_dns_recursors *recursors, struct br_dns_attempts *attempts,
+                                    bool is_denial)
 {
     recursors->items[attempts->last_index].unanswered_count = 0;
+    if (is_denial) {
+        attempts->is_denied = true;
+        attempts->asked |= ~0u << attempts->last_index;
+    }
 }
 
 static void on_probe_done(void *context, struct bruit_bytes response)
@@ -80,11 +85,17 @@ static size_t find_best(const struct br_dns_recursors *recursors, unsigned asked
     return best;
 }
 
+static void shorten_timeout(struct br_dns_exchange_options *options)
+{
+    if (options->timeout_ms > PROBE_PATIENCE_MS)
+        options->timeout_ms = PROBE_PATIENCE_MS;
+}
+
 /* Sets `last_index`, and may shorten the timeout. Returns false if no recursor is left. */
 static bool choose_recursor(struct br_dns_recursors *recursors, uv_loop_t *loop, struct br_dns_attempts *attempts,
                             struct br_dns_exchange_options *options)
 {
-    size_t best = find_best(recursors, attempts->asked, uv_now(loop));
+    size_t best = find_best(recursors, attempts->asked | (attempts->is_denied ? attempts->probed : 0), uv_now(loop));
     if (best == recursors->count)
         return false;
     for (size_t i = 0; i < best; i++) { /* each that has not been asked is silent */
@@ -92,9 +103,12 @@ static bool choose_recursor(struct br_dns_recursors *recursors, uv_loop_t *loop,
             continue;
         attempts->probed |= 1u << i;
         attempts->last_index = i;
-        options->timeout_ms = options->timeout_ms < PROBE_PATIENCE_MS ? options->timeout_ms : PROBE_PATIENCE_MS;
+        shorten_timeout(options);
         return true;
     }
+    for (size_t i = best + 1; i < recursors->count && attempts->asked == 0; i++)
+        if (br_dns_recursor_is_silent(&recursors->items[i], uv_now(loop)))
+            (void)start_probe(&recursors->items[i], loop, *options); /* or it would count as silent for ever */
     attempts->asked |= 1u << best;
     attempts->last_index = best;
     return true;
@@ -110,6 +124,8 @@ struct br_dns_exchange *br_dns_recursors_ask(struct br_dns_recursors *recursors,
         if (!choose_recursor(recursors, loop, attempts, &chosen))
             return NULL;
         struct br_dns_recursor *recursor = &recursors->items[attempts->last_index];
+        if (attempts->is_denied && br_dns_recursor_is_silent(recursor, uv_now(loop)))
+            shorten_timeout(&chosen);
         if (recursor->unanswered_count++ == 0)
             recursor->unanswered_since_ms = uv_now(loop);
         chosen.recursor = &recursor->addr;

@@ -3,7 +3,10 @@
  *
  * A recursor is silent once it has left three queries in a row without any response, the first of them for half a
  * second. It then comes last, until it responds to anything. To find that out, a few queries at a time still go to it
- * first, but wait only briefly. So a recursor that is silent for one zone alone keeps the names that only it knows.
+ * in its place, but wait only briefly.
+ *
+ * A recursor may be silent for one zone alone, and be the only one that knows other names. So a denial (no such name,
+ * or no such record) stands only once the recursors before the one that gave it have been asked.
  */
 #ifndef BR_AGENT_DNS_RECURSORS_H
 #define BR_AGENT_DNS_RECURSORS_H
@@ -35,6 +38,7 @@ struct br_dns_recursors {
 struct br_dns_attempts {
     unsigned asked, probed; /* one bit for each recursor */
     size_t last_index;
+    bool is_denied; /* only recursors that were skipped are left */
 };
 
 /* A recursor that keeps its place in the list keeps its state. With a count of 0, nothing is left to free. */
@@ -46,7 +50,8 @@ struct br_dns_exchange *br_dns_recursors_ask(struct br_dns_recursors *recursors,
                                              const struct br_dns_exchange_options *options);
 
 /* The recursor that was asked last has responded, with any rcode. */
-void br_dns_recursors_note_response(struct br_dns_recursors *recursors, const struct br_dns_attempts *attempts);
+void br_dns_recursors_note_response(struct br_dns_recursors *recursors, struct br_dns_attempts *attempts,
+                                    bool is_denial);
 
 bool br_dns_recursor_is_silent(const struct br_dns_recursor *recursor, uint64_t now_ms);
 

@@ -50,6 +50,8 @@
 /* Datagrams in one turn of the loop, so that a flood does not delay gossip. */
 #define BATCH_MAX 32
 
+#define ANSWER_COUNT_OFFSET 6
+
 #define REFUSALS_A_SECOND 5
 #define REFUSALS_AT_ONCE 20
 
@@ -105,6 +107,7 @@ struct recursion {
     uint64_t started_ms;
     uint64_t postponed_until_ms; /* 0: it waits for the recursors */
     struct br_dns_exchange *exchange;
+    struct br_blob denial;               /* the response, unless a recursor that was skipped knows better */
     struct bruit_bytes query, forwarded; /* in `bytes` */
     uint8_t bytes[];
 };
@@ -141,6 +144,7 @@ static void free_recursion(struct recursion *recursion)
 {
     if (recursion->exchange != NULL)
         br_dns_exchange_cancel(recursion->exchange);
+    br_blob_release(&recursion->denial);
     recursion->server->recursion_count--;
     br_list_remove(&recursion->link);
     free(recursion);
@@ -166,6 +170,8 @@ static bool try_next_recursor(struct recursion *recursion)
 static void finish_recursion(struct recursion *recursion, struct bruit_bytes response)
 {
     struct br_dns_server *server = recursion->server;
+    if (response.size == 0 && recursion->denial.size > 0)
+        response = br_blob_bytes(&recursion->denial);
     struct br_dns_result result =
         answer_client(server, &recursion->client, recursion->query, &recursion->rng, &response);
     send_reply(server, &recursion->client, result.message);
@@ -176,12 +182,19 @@ static void on_recursor_response(void *context, struct bruit_bytes response)
 {
     struct recursion *recursion = context;
     unsigned rcode = response.size > 0 ? br_load_u16(response.data + 2) & BR_DNS_RCODE : BR_DNS_SERVFAIL;
+    bool is_error = rcode != BR_DNS_NOERROR && rcode != BR_DNS_NXDOMAIN;
+    bool is_denial = !is_error && (rcode == BR_DNS_NXDOMAIN || br_load_u16(response.data + ANSWER_COUNT_OFFSET) == 0);
     recursion->exchange = NULL;
     if (response.size > 0)
-        br_dns_recursors_note_response(recursion->server->options.recursors, &recursion->attempts);
-    if (rcode != BR_DNS_NOERROR && rcode != BR_DNS_NXDOMAIN && try_next_recursor(recursion))
+        br_dns_recursors_note_response(recursion->server->options.recursors, &recursion->attempts, is_denial);
+    if ((is_error || is_denial) && try_next_recursor(recursion)) {
+        if (is_denial) {
+            br_blob_release(&recursion->denial);
+            br_blob_add(&recursion->denial, response);
+        }
         return;
-    if (rcode == BR_DNS_SERVFAIL || rcode == BR_DNS_REFUSED)
+    }
+    if (rcode == BR_DNS_SERVFAIL || rcode == BR_DNS_REFUSED || (is_error && recursion->attempts.is_denied))
         response.size = 0;
     finish_recursion(recursion, response);
 }
