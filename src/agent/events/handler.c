@@ -60,11 +60,11 @@ static void release_event(struct br_handlers *handlers, struct shared_event *eve
     free(event);
 }
 
-/* Removes the oldest event of a queue. The caller takes over the reference. */
-static struct shared_event *dequeue_event(struct br_handler_queue *queue)
+/* Removes a job from its queue. The caller takes over the reference to its event. */
+static struct shared_event *dequeue_event(struct br_handler_queue *queue, struct job *job)
 {
     BR_ASSERT(queue->job_count > 0);
-    struct job *job = BR_LIST_OF(br_list_pop_front(&queue->jobs), struct job, link);
+    br_list_remove(&job->link);
     struct shared_event *event = job->event;
     free(job);
     queue->handlers->stats.waiting--;
@@ -73,25 +73,28 @@ static struct shared_event *dequeue_event(struct br_handler_queue *queue)
     return event;
 }
 
-static uint64_t next_turn_of(const struct br_handler_queue *queue)
+/*
+ * The oldest job that may start now, or NULL. A member event waits for all earlier ones, or the script for a leave
+ * could undo what that for a later join did. User events and queries pass it meanwhile.
+ */
+static struct job *find_ready_job(const struct br_handlers *handlers, struct br_handler_queue *queue)
 {
-    return BR_LIST_OF(queue->jobs.next, struct job, link)->turn;
+    if (queue->running != NULL || handlers->stats.running >= BR_HANDLERS_RUNNING_MAX)
+        return NULL;
+    BR_LIST_EACH_SAFE(link, &queue->jobs) {
+        struct job *job = BR_LIST_OF(link, struct job, link);
+        if (job->turn == 0 || job->turn == handlers->turns_ended + 1)
+            return job;
+    }
+    return NULL;
 }
 
-/* A member event waits for all earlier ones, or the script for a leave could undo what that for a later join did. */
-static bool may_start(const struct br_handlers *handlers, const struct br_handler_queue *queue)
-{
-    if (queue->running != NULL || queue->job_count == 0 || handlers->stats.running >= BR_HANDLERS_RUNNING_MAX)
-        return false;
-    return next_turn_of(queue) == 0 || next_turn_of(queue) == handlers->turns_ended + 1;
-}
-
-/* Runs the handler's script for the oldest event of its queue. */
-static void start_script(struct br_handlers *handlers, struct br_handler_queue *queue)
+/* Runs the handler's script for a job of its queue. */
+static void start_script(struct br_handlers *handlers, struct br_handler_queue *queue, struct job *job)
 {
     BR_ASSERT(queue->running == NULL);
-    queue->has_turn = next_turn_of(queue) != 0;
-    queue->running = dequeue_event(queue);
+    queue->has_turn = job->turn != 0;
+    queue->running = dequeue_event(queue, job);
     queue->process = (struct br_process){.log = handlers->log, .on_done = on_script_done, .context = queue};
     queue->process.prelude = handlers->prelude;
     queue->process.command = queue->script.command;
@@ -105,8 +108,9 @@ static void start_script(struct br_handlers *handlers, struct br_handler_queue *
 static void schedule_queues(struct br_handlers *handlers)
 {
     for (struct br_handler_queue **link = &handlers->queues, *queue; (queue = *link) != NULL;) {
-        if (may_start(handlers, queue))
-            start_script(handlers, queue);
+        struct job *job = find_ready_job(handlers, queue);
+        if (job != NULL)
+            start_script(handlers, queue, job);
         if (queue->is_configured || queue->running != NULL || queue->job_count > 0) {
             link = &queue->next;
             continue;
@@ -180,8 +184,8 @@ void br_handlers_close(struct br_handlers *handlers)
         LOG(handlers, WARN, "%" PRIu64 " events that waited for handlers were dropped", handlers->stats.waiting);
     for (struct br_handler_queue *queue = handlers->queues; queue != NULL; queue = queue->next) {
         queue->is_configured = false;
-        while (queue->job_count > 0)
-            release_event(handlers, dequeue_event(queue));
+        BR_LIST_EACH_SAFE(link, &queue->jobs)
+            release_event(handlers, dequeue_event(queue, BR_LIST_OF(link, struct job, link)));
         if (queue->running != NULL)
             br_process_abandon(&queue->process);
     }

@@ -505,12 +505,12 @@ static void test_member_events_of_one_script_keep_their_order(void **state)
     assert_string_equal(output(), "member-join\nmember-leave\n");
 }
 
-static bool has_answered(void)
+static bool only_member_events_are_left(void)
 {
-    return responses > 0;
+    return handlers.stats.running == 1 && handlers.stats.waiting == 3;
 }
 
-/* A member leaves and returns while a script drains it. The join waits, but a query does not. */
+/* A member leaves and returns while a script drains it. The join waits, but no query or user event does. */
 static void test_member_events_take_turns_across_scripts(void **state)
 {
     struct bruit_status_member member = {.name = br_bytes_text("m"), .addr.size = 4};
@@ -523,11 +523,28 @@ static void test_member_events_take_turns_across_scripts(void **state)
     br_handlers_deliver(&handlers, &self, BR_MEMBER_EVENT("member-leave", &member, 1));
     join("m");
     query("up", "");
-    run_until(has_answered);
-    assert_string_equal(output(), "");
+    user("e", "");
+    run_until(only_member_events_are_left);
+    assert_int_equal(responses, 1);
+    assert_string_equal(output(), "any query\nany user\n");
     assert_int_equal(system("touch $OUT.go"), 0);
     settle();
-    assert_string_equal(output(), "remove\nany member-leave\nadd\nany member-join\nany query\n");
+    assert_string_equal(output(), "any query\nany user\nremove\nany member-leave\nadd\nany member-join\n");
+}
+
+/* While no other handler delays it, a handler for all events gets them one at a time and in order. */
+static void test_one_handler_gets_all_kinds_of_events_in_order(void **state)
+{
+    (void)state;
+    add("echo $SERF_EVENT >> $OUT");
+    begin_with(0);
+    join("m");
+    user("e", "");
+    join("n");
+    query("q", "");
+    assert_int_equal(handlers.stats.running, 1);
+    settle();
+    assert_string_equal(output(), "member-join\nuser\nmember-join\nquery\n");
 }
 
 /* A reload puts a new handler before an old one. */
@@ -589,6 +606,7 @@ int main(void)
         TEST(test_closing_lets_running_scripts_end),
         TEST(test_member_events_of_one_script_keep_their_order),
         TEST(test_member_events_take_turns_across_scripts),
+        TEST(test_one_handler_gets_all_kinds_of_events_in_order),
         TEST(test_handlers_of_a_member_event_run_in_the_order_of_the_configuration),
         TEST(test_flood_of_user_events_does_not_displace_a_member_event),
         TEST(test_failure_is_logged_with_its_cause),
