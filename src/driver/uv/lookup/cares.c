@@ -13,14 +13,10 @@
 
 #define CARES_NO_DEPRECATED /* Debian 12's release lacks the successors of our calls */
 #include <ares.h>
+#include <arpa/nameser.h>
 #include <netdb.h>
 #include <poll.h>
 #include <string.h>
-
-#define CLASS_INTERNET 1
-#define TYPE_A 1
-#define TYPE_AAAA 28
-#define TYPE_SRV 33
 
 #define FLAG_AUTHORITATIVE 0x0400
 #define FLAG_RECURSION_AVAILABLE 0x0080
@@ -119,14 +115,14 @@ static enum br_name_status ask_for_type(const char *absolute, int type, struct b
     ares_channel channel;
     if (!open_channel(&channel, FROM_DNS))
         return BR_NAME_FAILED;
-    ares_query(channel, absolute, CLASS_INTERNET, type, take_message, &question);
+    ares_query(channel, absolute, ns_c_in, type, take_message, &question);
     finish_channel(channel);
     return status_of(question.error);
 }
 
 enum br_name_status br_uv_name_ask_srv(const char *absolute, struct br_srv_answer *answer)
 {
-    return ask_for_type(absolute, TYPE_SRV, answer);
+    return ask_for_type(absolute, ns_t_srv, answer);
 }
 
 /* ------------------------------------------------------------------ addresses */
@@ -171,7 +167,7 @@ static enum br_name_status ask_name_servers(void *context, const char *absolute)
     enum br_name_status status = ask_for_addresses(question, FROM_DNS, absolute);
     if (question->error != ARES_ENODATA || question->family == AF_UNSPEC)
         return status;
-    status = ask_for_type(absolute, question->family == AF_INET ? TYPE_A : TYPE_AAAA, NULL);
+    status = ask_for_type(absolute, question->family == AF_INET ? ns_t_a : ns_t_aaaa, NULL);
     return status == BR_NAME_FOUND ? BR_NAME_ABSENT : status; /* the answer is a CNAME without addresses */
 }
 

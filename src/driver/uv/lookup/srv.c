@@ -12,8 +12,6 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#define TYPE_SRV 33
-
 /* Reads a name that may point into the rest of `message`. The root is "". */
 static void read_dns_name(struct br_reader *r, struct bruit_bytes message, char name[BR_JOIN_NAME_SIZE_MAX])
 {
@@ -86,7 +84,7 @@ static void read_dns_answer(struct br_uv_lookup *lookup, struct bruit_bytes mess
         uint16_t type = br_read_u16(&r);
         (void)br_read_bytes(&r, 6); /* class and TTL */
         struct bruit_bytes data = br_read_bytes(&r, br_read_u16(&r));
-        if (!r.failed && type == TYPE_SRV)
+        if (!r.failed && type == ns_t_srv)
             read_srv(lookup, message, data);
     }
     if (r.failed)

@@ -5,12 +5,11 @@
 
 #include "driver/uv/sock.h"
 
+#include <arpa/nameser.h>
 #include <netdb.h>
 #include <resolv.h>
 #include <string.h>
 
-#define CLASS_INTERNET 1
-#define TYPE_SRV 33
 #define RCODE_OFFSET 3
 
 static bool is_absence(int error)
@@ -47,7 +46,7 @@ enum br_name_status br_uv_name_look_up(const char *host, int family, br_name_fou
 enum br_name_status br_uv_name_ask_srv(const char *absolute, struct br_srv_answer *answer)
 {
     answer->message[RCODE_OFFSET] = 0; /* h_errno is the same after SERVFAIL and after a timeout; this byte is not */
-    int size = res_query(absolute, CLASS_INTERNET, TYPE_SRV, answer->message, sizeof answer->message);
+    int size = res_query(absolute, ns_c_in, ns_t_srv, answer->message, sizeof answer->message);
     if (size >= 0) {
         answer->size = (size_t)size < sizeof answer->message ? (size_t)size : sizeof answer->message;
         return BR_NAME_FOUND;
