@@ -93,8 +93,12 @@ box$ consul maint -enable -service=web > /dev/null
 box$ for value in true false; do consul watch -passingonly $value -type service -service web | grep -c /run/web; done
 0
 1
-box$ SHELL=/bin/echo consul watch -type=nodes handler > said & until [ -s said ]; do sleep 0.1; done; kill $!; cat said
--c handler
+box$ for shell in /bin/bash /usr/sbin/nologin /bin/false /absent/bash; do \
+SHELL=$shell consul watch -type=nodes 'echo $0; kill $PPID'; done
+/bin/bash
+/bin/sh
+/bin/sh
+/bin/sh
 box$ consul members -http-addr=htps://localhost:8500 2>&1 | grep -o 'Unknown protocol scheme'
 Unknown protocol scheme
 box$ consul tls ca create -common-name=Shop > /dev/null; \

@@ -72,7 +72,7 @@ static const struct br_flag consul_flags[] = {
     SWITCH(server, "A certificate for server.DC.DOMAIN."),
     TEXT("service", service, "service", "Only for this service."),
     TEXT("session", session, "id", "With -acquire or -release."),
-    FLAG("shell", SWITCH, shell, NULL, "true", "Give the command to $SHELL or sh; -shell=false runs it directly."),
+    FLAG("shell", SWITCH, shell, NULL, "true", "Give the command to a shell; -shell=false runs it directly."),
     TEXT("socket", socket, "path", "The Unix socket of the service, in the place of an address and a port."),
     TEXT("state", state, "state", "With -type=checks: only those in this state."),
     TEXT("status", status, "regexp", "Only the members whose status matches."),

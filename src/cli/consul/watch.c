@@ -37,18 +37,29 @@ static json_t *describe_watch(const struct br_invocation *call)
     return NULL;
 }
 
+/*
+ * Consul takes any $SHELL. But systemd sets that from User=, often to nologin, and fish or csh would misread a command
+ * that was written for sh. So only a shell that understands sh's language takes its place.
+ */
+static const char *choose_shell(void)
+{
+    const char *shell = br_getenv_or("SHELL", ""), *slash = strrchr(shell, '/');
+    return slash != NULL && br_word_is_one_of(slash + 1, "bash|ksh|zsh") && access(shell, X_OK) == 0 ? shell
+                                                                                                     : "/bin/sh";
+}
+
 /* In the child. With -shell, the words are one command, as in Consul. */
 static _Noreturn void exec_watch_handler(const struct br_invocation *call, const int ends[2])
 {
     struct br_blob command = BR_BLOB_EMPTY;
     for (int i = 0; i < call->word_count; i++)
         br_blob_printf(&command, "%s%s", i == 0 ? "" : " ", call->words[i]);
-    const char *shell = br_getenv_or("SHELL", "/bin/sh");
+    const char *shell = choose_shell();
     (void)signal(SIGPIPE, SIG_DFL);
     if (dup2(ends[0], STDIN_FILENO) >= 0 && close(ends[0]) == 0 && close(ends[1]) == 0 &&
         setenv("CONSUL_INDEX", call->index, 1) == 0) {
         if (call->shell)
-            (void)execlp(shell, shell, "-c", br_blob_string(&command), (char *)NULL);
+            (void)execl(shell, shell, "-c", br_blob_string(&command), (char *)NULL);
         else
             (void)execvp(call->words[0], call->words);
     }
