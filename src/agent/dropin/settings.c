@@ -209,6 +209,12 @@ static int add_value(struct br_settings_reader *reader, const char *name, json_t
     json_t *converted = json_is_number(value) && strcmp(name, "kv_memory") == 0 /* a size needs no unit */
                             ? json_sprintf("%.15g", json_number_value(value))
                             : convert_value(type, br_setting(reader->settings, name), value);
+    if (converted != NULL && strcmp(name, "check_output_max_size") == 0 &&
+        (json_integer_value(converted) < 1 || json_integer_value(converted) > INT32_MAX)) {
+        json_decref(converted);
+        return br_why(reader->why, BRUIT_EINVAL, "for '%s', write 1 to %d, or set discard_check_output", name,
+                      INT32_MAX);
+    }
     if (converted != NULL)
         return store_setting(reader, name, converted, line);
     BR_ASSERT(type < BR_CONSUL_BLOCKS);
@@ -216,6 +222,24 @@ static int add_value(struct br_settings_reader *reader, const char *name, json_t
         return br_why(reader->why, BRUIT_EINVAL, "invalid value \"%.100s\" for flag %s: write %s",
                       json_is_string(value) ? json_string_value(value) : "", reader->path, type_advice[type]);
     return br_why(reader->why, BRUIT_EINVAL, "line %d: for '%s', write %s", line, name, type_advice[type]);
+}
+
+/*
+ * Release 0.7 did not look into these settings. An agent that ran with a mistake in one must still start after the
+ * upgrade, so this turns the error into a warning. Returns the error that remains.
+ */
+static int forgive_mistake(const struct br_settings_reader *reader, const char *name, int error)
+{
+    char group[BR_CONSUL_NAME_MAX];
+    (void)snprintf(group, sizeof group, "%.*s", (int)strcspn(name, "."), name);
+    if (error != BRUIT_EINVAL ||
+        !br_word_is_one_of(group, "limits|performance|default_query_time|max_query_time|check_output_max_size|"
+                                  "discard_check_output"))
+        return error;
+    if (!reader->is_repeat)
+        BR_CONFIG_WARN(*reader->files, "Warning: '%s' in '%.300s' has no effect: %s", name, reader->path, reader->why);
+    reader->why[0] = 0;
+    return 0;
 }
 
 /* ------------------------------------------------------------------ defaults and flags */
@@ -247,14 +271,15 @@ int br_settings_add_defaults(struct br_settings_reader *reader)
 int br_settings_add_flag(struct br_settings_reader *reader, const char *flag, const char *text)
 {
     const struct br_consul_key *row = br_consul_flag_find(flag);
-    struct br_settings_reader flags = {.settings = reader->settings, .why = reader->why};
+    struct br_settings_reader flags = {.settings = reader->settings, .files = reader->files, .why = reader->why};
     char path[BR_CONSUL_NAME_MAX], key[BR_CONSUL_NAME_MAX];
     BR_ASSERT(row != NULL);
     (void)snprintf(path, sizeof path, "-%s", flag);
     flags.path = path;
     const char *keys = row->keys;
     bool has_key = (row->answer == BR_CONSUL_SAME || row->answer == BR_CONSUL_OWN) && br_consul_next_name(&keys, key);
-    return add_text(&flags, has_key ? key : path, text);
+    const char *name = has_key ? key : path;
+    return forgive_mistake(&flags, name, add_text(&flags, name, text));
 }
 
 /* ------------------------------------------------------------------ files */
@@ -347,7 +372,8 @@ static int add_group(struct br_settings_reader *reader, const char *group, json_
         for (char *at = name; *at != 0; at++)
             *at = isgraph((unsigned char)*at) && (at > name || *at != '-') ? (char)tolower(*at) : '?';
         if (error == 0)
-            error = add_member(reader, name, value, br_json_file_line(reader->file, object, key, 0));
+            error = forgive_mistake(reader, name,
+                                    add_member(reader, name, value, br_json_file_line(reader->file, object, key, 0)));
         if (error == BRUIT_EINVAL && reader->refusals != NULL) {
             (void)br_why(reader->why, error, BR_DROPIN_PARSE_ERROR, reader->path, reader->why);
             br_settings_refuse(reader, reader->why);

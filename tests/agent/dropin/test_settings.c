@@ -231,6 +231,25 @@ static void test_what_release_0_3_took_for_unset_starts_with_a_warning(void **st
     }
 }
 
+static void test_what_release_0_7_did_not_read_starts_with_a_warning(void **state)
+{
+    static char *const cases[] = {
+        "-hcl=limits { novel = 1 }",       "-hcl=limits { request_limits { novel = 1 } }",
+        "-hcl=performance { novel = 1 }",  "-hcl=limits = 5",
+        "-hcl=check_output_max_size = 0",  "-check_output_max_size=0",
+        "-hcl=max_query_time = 600",       "-max-query-time=600",
+        "-hcl=default_query_time=\"-1s\"", "-hcl=discard_check_output = 1",
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        assert_string_equal(READ(cases[i]), "");
+        assert_has(br_blob_string(&notes), "has no effect");
+        assert_true(options.default_query_time == 300 * BRUIT_SECOND && options.max_query_time == 600 * BRUIT_SECOND);
+        assert_true(options.check_output_max_size == 4096 && !options.discard_check_output);
+    }
+    assert_has(READ("-hcl=ports { novel = 1 }"), "invalid config key");
+}
+
 static void test_each_refusal_names_its_cause(void **state)
 {
     static char *const cases[][2] = {
@@ -574,6 +593,7 @@ int main(int argc, char **argv)
         TEST(test_one_line_names_all_that_is_not_needed),
         TEST(test_what_a_client_could_feel_is_warned_of_unless_it_is_the_default),
         TEST(test_what_release_0_3_took_for_unset_starts_with_a_warning),
+        TEST(test_what_release_0_7_did_not_read_starts_with_a_warning),
         TEST(test_each_refusal_names_its_cause),
         TEST(test_no_mistake_hides_another),
         TEST(test_certificates_between_agents_are_never_ignored_in_silence),
