@@ -116,6 +116,7 @@ def test_short_heads_pay_nothing_for_long_ones(lab: Any, path: str) -> None:
 
 
 # Python's own TLS always offers secure renegotiation. GnuTLS can leave it out.
+# This server also asks to renegotiate, and answers only a client that declines.
 LEGACY_SERVER = r"""
 import ctypes, socket, sys
 tls, credentials = ctypes.CDLL("libgnutls.so.30"), ctypes.c_void_p()
@@ -130,7 +131,8 @@ while True:
     tls.gnutls_transport_set_int2(session, client.fileno(), client.fileno())
     if tls.gnutls_handshake(session) == 0:
         tls.gnutls_record_recv(session, ctypes.create_string_buffer(4096), ctypes.c_size_t(4096))
-        tls.gnutls_record_send(session, answer, ctypes.c_size_t(len(answer)))
+        if tls.gnutls_rehandshake(session) == 0 and tls.gnutls_handshake(session) != 0:
+            tls.gnutls_record_send(session, answer, ctypes.c_size_t(len(answer)))
     client.close()
 """
 

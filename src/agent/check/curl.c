@@ -8,6 +8,10 @@
 #include "agent/check/authorities.h"
 #include "driver/disk/library.h"
 
+/* OpenSSL's SSL_OP_ constants; a build needs none of its headers. */
+#define OPENSSL_LEGACY_SERVER_CONNECT (1u << 2)
+#define OPENSSL_NO_RENEGOTIATION (1u << 30)
+
 struct br_curl br_curl;
 
 #ifdef BRUIT_STATIC
@@ -67,6 +71,14 @@ int br_curl_load(char why[BR_WHY_MAX])
                   "HTTP and gRPC checks need libcurl.so.4, which %s: install the package libcurl4, or use a TCP, "
                   "script or TTL check",
                   problem);
+}
+
+CURLcode br_curl_negotiate_like_go(CURL *easy, void *context, void *unused)
+{
+    (void)easy;
+    (void)unused;
+    (void)br_curl.set_openssl_options(context, OPENSSL_LEGACY_SERVER_CONNECT | OPENSSL_NO_RENEGOTIATION);
+    return CURLE_OK;
 }
 
 #else

@@ -35,5 +35,11 @@ extern struct br_curl br_curl;
 /* Returns 0, or BRUIT_ENOSYS with a sentence in `why`. */
 int br_curl_load(char why[BR_WHY_MAX]);
 
+/*
+ * For CURLOPT_SSL_CTX_FUNCTION, if there is `set_openssl_options`. OpenSSL 3 refuses a server without secure
+ * renegotiation, such as many appliances. Go, and so Consul, accepts it, which is safe because it never renegotiates.
+ */
+CURLcode br_curl_negotiate_like_go(CURL *easy, void *context, void *unused);
+
 #endif
 #endif

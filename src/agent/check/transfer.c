@@ -21,9 +21,6 @@
 #define HEAD_MAX 16384
 #define REDIRECTS_MAX 10
 
-/* SSL_OP_LEGACY_SERVER_CONNECT; a build needs no headers of OpenSSL. */
-#define OPENSSL_LEGACY_SERVER_CONNECT 4
-
 /* The runner has the timeout. The longest time that libcurl accepts is 24 days. */
 #define NO_TIMEOUT_S (20L * 24 * 3600)
 
@@ -266,20 +263,11 @@ static void set_socket(struct br_transfer *transfer, const struct bruit_addr *ad
     BR_TRANSFER_SET(transfer, SOCKOPTFUNCTION, say_connected);
 }
 
-/* OpenSSL 3 refuses a server without secure renegotiation, such as many appliances. Go, and so Consul, accepts it. */
-static CURLcode accept_legacy_server(CURL *easy, void *context, void *unused)
-{
-    (void)easy;
-    (void)unused;
-    (void)br_curl.set_openssl_options(context, OPENSSL_LEGACY_SERVER_CONNECT);
-    return CURLE_OK;
-}
-
 static void set_tls_options(struct br_transfer *transfer)
 {
     struct br_runners *runners = transfer->runner->runners;
     if (br_curl.set_openssl_options != NULL)
-        BR_TRANSFER_SET(transfer, SSL_CTX_FUNCTION, accept_legacy_server);
+        BR_TRANSFER_SET(transfer, SSL_CTX_FUNCTION, br_curl_negotiate_like_go);
     /* A resumed session shows no certificate, so an expired one would go unnoticed. */
     BR_TRANSFER_SET(transfer, SSL_SESSIONID_CACHE, 0L);
     if (transfer->runner->config.tls_skip_verify) {

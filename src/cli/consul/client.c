@@ -144,15 +144,6 @@ static size_t take_reply_header(char *line, size_t size, size_t count, void *con
     return size * count;
 }
 
-/* OpenSSL 3 refuses a server without secure renegotiation, such as an old load balancer. Consul accepts it. */
-static CURLcode accept_legacy_agent(CURL *easy, void *context, void *unused)
-{
-    (void)easy;
-    (void)unused;
-    (void)br_curl.set_openssl_options(context, 4); /* SSL_OP_LEGACY_SERVER_CONNECT */
-    return CURLE_OK;
-}
-
 /* libcurl finds a certificate in a folder only under its hash. Go reads every file, so we gather them into one. */
 static void set_certificates(struct br_invocation *call)
 {
@@ -169,7 +160,7 @@ static void set_certificates(struct br_invocation *call)
     SET_OPTION(SSLCERT, flag_or_variable(call->client_cert, "CONSUL_CLIENT_CERT"));
     SET_OPTION(SSLKEY, flag_or_variable(call->client_key, "CONSUL_CLIENT_KEY"));
     if (br_curl.set_openssl_options != NULL)
-        SET_OPTION(SSL_CTX_FUNCTION, accept_legacy_agent);
+        SET_OPTION(SSL_CTX_FUNCTION, br_curl_negotiate_like_go);
     SET_OPTION(SSL_VERIFYPEER, verifies);
     SET_OPTION(SSL_VERIFYHOST, 2 * verifies);
 }
