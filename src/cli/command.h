@@ -164,6 +164,7 @@ extern const size_t br_command_count;
 
 /* Whether "bruit WORD" begins a command line. */
 bool br_command_exists(const char *word);
+bool br_subcommand_exists(const char *group, const char *word);
 
 /* A group such as "kv" only lists the commands whose names begin with its own. */
 bool br_command_is_group(const struct br_command *command);

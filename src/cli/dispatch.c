@@ -169,6 +169,12 @@ bool br_command_exists(const char *word)
     return strcmp(word, "help") == 0 || find_command(NULL, word, true) != NULL;
 }
 
+bool br_subcommand_exists(const char *group, const char *word)
+{
+    const struct br_command *found = find_command(NULL, group, true);
+    return found != NULL && find_command(found, word, true) != NULL;
+}
+
 /*
  * Runs the words after the program's name `consul`. As the entrypoint of a container, it gets what Compose files give
  * Consul's images: a command that names the program again, or only the flags of an agent.

@@ -36,6 +36,8 @@ grep -oE '"[a-z ]*bruit [a-z]*'
 "consul bruit rtt
 "consul bruit members
 "consul bruit keygen
+box$ consul kv list 2>&1 | grep -o 'write ".*"'
+write "consul bruit kv list"
 box$ (consul bruit help; consul bruit backup -help; consul bruit consul x 2>&1) | grep -o '^Usage: [a-z ]*[a-z]'
 Usage: consul bruit
 Usage: consul bruit backup

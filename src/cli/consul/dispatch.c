@@ -294,6 +294,8 @@ static int explain_consul_commands(const char *word, const char *next)
     bool wants_help = br_word_is_one_of(unknown, "help|-h|-help|--help");
     if (!wants_help && !is_group && br_command_exists(word))
         (void)br_invocation_fail("Consul has no command '%s': write \"bruit %s\".\n", word, word);
+    else if (is_group && br_subcommand_exists(word, next))
+        (void)br_invocation_fail("Consul has no command '%s %s': write \"bruit %s %s\".\n", word, next, word, next);
     else if (!wants_help && unknown[0] != 0)
         (void)br_invocation_fail("There is no command '%s'.\n", unknown);
     print_consul_commands(is_group ? word : "", wants_help ? stdout : stderr);
