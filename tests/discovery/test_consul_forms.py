@@ -90,11 +90,11 @@ def test_long_heads_are_served(lab: Any) -> None:
     node.put("agent/check/register", {"Name": "job", "TTL": "1h"})
     node.get("catalog/services", cookies(65_000)).expect(200)
     for client in (node.connect(), secure.connect()):
-        ask(client, "PUT", "/v1/agent/check/pass/job").expect(200)
+        ask(client, "GET", "/v1/kv/absent").expect(404)
         ask(client, "PUT", "/v1/agent/check/fail/job?note=" + "x" * 65_000).expect(200)
         ask(client, "GET", "/v1/agent/checks", None, cookies(65_000)).expect(200, "critical")
     reader = node.connect()
-    ask(reader, "GET", "/v1/catalog/services").expect(200)
+    ask(reader, "GET", "/v1/catalog/services?index=1&wait=1ms").expect(200)
     ask(reader, "GET", "/v1/catalog/services", None, cookies(12_000)).expect(200)
     ask(reader, "GET", "/v1/catalog/services", None, cookies(13_000)).expect(431, "A new connection")
 

@@ -2,7 +2,8 @@
  * Chooses which connections get room for long heads.
  *
  * libmicrohttpd fixes the memory of a connection before its first byte, and zeroes all of it after each answer. With
- * room for 64 KiB everywhere, a thousand blocking queries would hold 85 MiB, and each request would be slower.
+ * room for 64 KiB everywhere, a thousand blocking queries would hold 85 MiB, and each request would be slower. Nor can
+ * a connection move to another daemon later: the library shuts its socket down when it lets go of it.
  */
 #include "agent/http/connection.h"
 
@@ -14,6 +15,13 @@
 /* So many connections are roomy although they have sent no long head. They hold 4.3 MiB more than others would. */
 #define ROOMY_GUESSES_MAX 64
 
+/* Takes a whole head. */
+static bool is_blocking_query(const char *head, size_t size)
+{
+    size_t line = (size_t)((const char *)memchr(head, '\n', size) - head);
+    return memmem(head, line, "?index=", 7) != NULL || memmem(head, line, "&index=", 7) != NULL;
+}
+
 struct br_http_daemon *br_http_choose_daemon(struct br_http *http, int fd, bool is_tls)
 {
     char head[USUAL_HEAD_MAX];
@@ -21,7 +29,7 @@ struct br_http_daemon *br_http_choose_daemon(struct br_http *http, int fd, bool 
     struct br_http_daemon *roomy = BR_HTTP_DAEMON(http, is_tls, true);
     if (size > 0 && memmem(head, (size_t)size, "\r\n\r\n", 4) == NULL)
         return roomy;
-    /* A service that registers or reports on this connection may later send a stack trace as its ?note. */
-    bool may_need_room = size <= 0 || memmem(head, (size_t)size, " /v1/agent/", 11) != NULL;
+    /* Any client may later send a report with a stack trace as its ?note. But blocking queries come by the hundred. */
+    bool may_need_room = size <= 0 || !is_blocking_query(head, (size_t)size);
     return may_need_room && roomy->count < ROOMY_GUESSES_MAX ? roomy : BR_HTTP_DAEMON(http, is_tls, false);
 }
