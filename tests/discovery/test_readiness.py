@@ -234,11 +234,12 @@ def test_an_agent_that_is_too_small_from_its_start_stops_a_rollout(lab: Any) -> 
     becomes(lambda: small.get("bruit/ready").json["Synced"], True)
     ready = small.get("bruit/ready")
     same((ready.status, "raise kv_memory" in ready.json.get("Why", "")), (503, True))
+    fails(run(small, "wait", "-synced", "-timeout=0s"), "raise kv_memory")
     same(run(large, "kv delete", "large")[0], 0)
-    becomes(lambda: small.get("bruit/ready").status, 200)
+    same(run(small, "wait", "-synced", "-timeout=20s")[0], 0)
     same(run(large, "kv put", "-ack=1", "large", "v" * 50000)[0], 0)
     becomes(lambda: small.get("kv/large").status, 500)
-    same(small.get("bruit/ready").status, 200)
+    same((small.get("bruit/ready").status, run(small, "wait", "-synced")[0]), (200, 0))
 
 
 @discovery()

@@ -2,7 +2,8 @@
  * Whether the agent is synced (<bruit/kv.h>), and the requests that wait for that (agent/core/gate.h).
  *
  *     readiness               -> {Caveat: text, CutOff: bool, Synced: bool}; Why: text if a seed holds the sync back;
- *                                ShutOut: text while the agent is expired or revoked
+ *                                ShutOut: text while the agent is expired or revoked; NoRoom: text while it has
+ *                                never had room for the cluster's keys
  *     GET /v1/bruit/ready     the same without Caveat; status 503 until the agent is synced, and while it is shut out
  *                             or has never had room for the cluster's keys, or its address is gone, or it is
  *                             expired or revoked; each 503 has Why
@@ -271,11 +272,14 @@ static const char *execute_readiness(struct br_request *request)
     bool awaits_name =
         !br_agent_is_synced(request->agent) && br_reception_of(request->agent->engine) == BR_RECEPTION_NAME_HELD;
     const char *shut_out = br_gate_why_shut_out(request->agent);
-    br_pack_map(request->out, NULL, 5u + (is_held_back || awaits_name) + (shut_out != NULL));
+    bool lacks_room = !is_ready(request->agent) && is_too_small_to_begin(request->agent); /* as a probe would see it */
+    br_pack_map(request->out, NULL, 5u + (is_held_back || awaits_name) + (shut_out != NULL) + lacks_room);
     br_pack_bool(request->out, "CaughtUp", br_kv_has_caught_up(request->agent->engine));
     br_pack_string(request->out, "Caveat", br_caveat_word(caveat));
     br_pack_bool(request->out, "CutOff", bruit_is_cut_off(request->agent->engine));
     br_pack_bool(request->out, "Fetching", br_kv_may_lack_all(request->agent->engine));
+    if (lacks_room)
+        br_pack_string(request->out, "NoRoom", TOO_SMALL);
     if (shut_out != NULL)
         br_pack_string(request->out, "ShutOut", shut_out);
     br_pack_bool(request->out, "Synced", br_agent_is_synced(request->agent));

@@ -251,6 +251,15 @@ static bool check_first_fetch(struct waiter *w, bool has_caught_up)
     return !is_fetching;
 }
 
+/* Adds the sentence in this field of `readiness` to `seen`. Returns false if there is none. */
+static bool write_obstacle(struct waiter *w, struct br_reply readiness, const char *field)
+{
+    struct bruit_bytes sentence = br_reply_text(readiness, field);
+    if (sentence.size > 0)
+        br_blob_printf(&w->seen, "; %.*s", BR_PRINT_BYTES(sentence));
+    return sentence.size > 0;
+}
+
 /* The condition of -synced. Serf and earlier releases end the connection after a command that they do not know. */
 static bool check_synced(struct waiter *w)
 {
@@ -258,10 +267,8 @@ static bool check_synced(struct waiter *w)
     struct br_reply reply;
     int error = br_session_request(session, "readiness", NULL, &reply);
     bool is_synced = error == 0 && br_reply_bool(reply, "Synced");
-    if (error == 0 && br_reply_text(reply, "ShutOut").size > 0) {
-        br_blob_printf(&w->seen, "; %.*s", BR_PRINT_BYTES(br_reply_text(reply, "ShutOut")));
+    if (error == 0 && (write_obstacle(w, reply, "ShutOut") || write_obstacle(w, reply, "NoRoom")))
         return false;
-    }
     if (is_synced && !br_reply_bool(reply, "Fetching"))
         return check_first_fetch(w, br_reply_bool(reply, "CaughtUp"));
     if (is_synced) {
