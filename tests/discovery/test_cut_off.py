@@ -1,5 +1,6 @@
 """What HTTP and DNS answer while an agent is cut off, and while the agent of a running service has crashed."""
 import json
+import re
 from typing import Any
 
 from dns_client import resolve
@@ -78,6 +79,22 @@ WATCHES = {watch: {"watch": watch} for watch in ("on", "off")}
 def test_reads_fail_only_for_services_that_the_cut_hides(lab: Any, watch: str) -> None:
     _, node, others = cut_one_from_two(lab, watch)
     check_answers_during_the_cut(node, others)
+
+
+@discovery()
+def test_only_a_minority_calls_its_size_and_its_lists_of_values_partial(lab: Any) -> None:
+    def agg(at: Node, *words: str) -> Any:
+        return lab.command("ours", "agg", "-rpc-addr=" + at.rpc_text, *words, namespace=at.namespace)
+    _, node, others = cut_one_from_two(lab, "on")
+    for each in node, others[0]:
+        same(agg(each, "publish", "queue", "4")[0], 0)
+    for words, columns in ((["size"], r"\d  peers=\d\n"), (["top", "queue"], "alpha  4\n"),
+                           (["list", "queue"], "alpha  queue  4\n")):
+        code, out, error = agg(node, *words)
+        assert code == 0 and re.fullmatch(columns, out) and "is partial" in error, (code, out, error)
+        same(json.loads(agg(node, "-format=json", *words)[1])["partial"], True)
+        code, out, error = agg(others[0], "-format=json", *words)
+        same((code, "partial" in out + error), (0, False))
 
 
 @discovery()

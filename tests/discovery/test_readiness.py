@@ -34,10 +34,11 @@ def test_reads_fail_before_the_first_sync(lab: Any) -> None:
     paths = ("health/service/db?passing", "health/service/db?stale", "catalog/services", "catalog/nodes", "kv/limit",
              "kv/?keys", "health/state/any", "bruit/keys", "bruit/key/limit", "bruit/shares")
     requests = [node.send("GET", path) for path in paths] + [node.send("DELETE", "kv/limit")]
-    calls = [Rpc(node.rpc_address) for _ in range(3)]
+    calls = [Rpc(node.rpc_address) for _ in range(4)]
     calls[0].send("kv-get", {"Key": "limit"})
     calls[1].send("kv-list", {})
     calls[2].send("service-show", {"Name": "db"})
+    calls[3].send("agg-size")
     same([resolve(node, DB).rcode, resolve(node, "seed.node.consul", tcp=True).rcode], ["SERVFAIL"] * 2)
     same(resolve(node, "alpha.node.consul").data, [node.address])
     same((node.get("bruit/ready").status, node.read("status/leader"), node.read("status/peers")), (503, "", []))

@@ -144,12 +144,18 @@ static const char *gate_aggregate(struct br_request *request, size_t value_count
     return doubt;
 }
 
+/* Whether members that the agent cannot reach may have values. The gate then refuses an empty answer. */
+static bool is_partial_at(const struct br_agent *agent)
+{
+    return bruit_gate(agent->engine, BRUIT_READ_AGGREGATE, BR_GATE_NO_NAME, BRUIT_READ_EMPTY) != 0;
+}
+
 /* Writes an aggregate with its age and error, and with a top list unless `items` is NULL. */
 static void write_aggregate(struct br_request *request, const struct bruit_aggregate_answer *answer,
                             const struct bruit_aggregate_item *items, size_t count)
 {
     struct br_blob *out = request->out;
-    bool is_partial = bruit_gate(request->agent->engine, BRUIT_READ_AGGREGATE, BR_GATE_NO_NAME, BRUIT_READ_EMPTY) != 0;
+    bool is_partial = is_partial_at(request->agent);
     BR_ASSERT(count <= TOP_MAX);
     br_pack_map(out, NULL, 6u + (items != NULL) + is_partial);
     br_pack_uint(out, "Age", answer->age);
@@ -228,8 +234,11 @@ static const char *execute_agg_list(struct br_request *request)
     const char *doubt = gate_aggregate(request, count);
     if (doubt != NULL)
         return doubt;
-    br_pack_map(out, NULL, 2);
+    bool is_partial = is_partial_at(request->agent);
+    br_pack_map(out, NULL, 2u + is_partial);
     br_pack_bool(out, "More", count > VALUES_MAX);
+    if (is_partial)
+        br_pack_bool(out, "Partial", true);
     br_pack_array(out, "Values", count > VALUES_MAX ? VALUES_MAX : count);
     for (uint64_t i = 0, cursor = 0; i < VALUES_MAX && next_value_of(engine, args->name, &cursor, &value); i++) {
         br_pack_map(out, NULL, 5);
@@ -247,8 +256,14 @@ static const char *execute_agg_size(struct br_request *request)
 {
     uint32_t members = 0, peers = 0;
     int error = bruit_aggregate_size(request->agent->engine, &members, &peers);
-    br_pack_map(request->out, NULL, 2);
+    const char *doubt = gate_aggregate(request, members);
+    if (doubt != NULL)
+        return doubt;
+    bool is_partial = is_partial_at(request->agent);
+    br_pack_map(request->out, NULL, 2u + is_partial);
     br_pack_uint(request->out, "Members", members);
+    if (is_partial)
+        br_pack_bool(request->out, "Partial", true);
     br_pack_uint(request->out, "Peers", peers);
     return aggregate_error(error);
 }

@@ -79,8 +79,15 @@ static void write_aggregate_json(struct br_json *json, struct br_reply reply)
     br_json_uint(json, "members", br_reply_uint(reply, "Members"));
     br_json_double(json, "age_seconds", br_clock_seconds(br_reply_uint(reply, "Age")));
     br_json_bool(json, "exact", br_reply_bool(reply, "Exact"));
-    if (br_reply_bool(reply, "Partial"))
-        br_json_bool(json, "partial", true);
+}
+
+/* Scripts parse the columns of a size or a list, so these get no further one. */
+static void warn_if_partial(struct br_cli *cli, struct br_reply reply)
+{
+    if (!br_reply_bool(reply, "Partial"))
+        return;
+    br_json_bool(&cli->json, "partial", true);
+    br_cli_warn(cli, "this answer is partial, because the agent is cut off from most members: ask another");
 }
 
 /* Shows the aggregate that the subcommand names, such as the mean. Only a quantile has a second word. */
@@ -103,6 +110,8 @@ static int show_aggregate(struct br_cli *cli)
                 : br_reply_bool(reply, "Partial") ? "partial"
                                                   : "estimate");
     write_aggregate_json(&cli->json, reply);
+    if (br_reply_bool(reply, "Partial"))
+        br_json_bool(&cli->json, "partial", true);
     return 0;
 }
 
@@ -135,6 +144,7 @@ static int show_top_list(struct br_cli *cli)
         return 1;
     struct br_replies top = br_reply_list(reply, "Items");
     write_aggregate_json(&cli->json, reply);
+    warn_if_partial(cli, reply);
     br_json_array(&cli->json, "items");
     for (size_t i = 0; i < top.count; i++)
         write_top_item(cli, top.items[i]);
@@ -170,6 +180,7 @@ static int list_published_values(struct br_cli *cli)
     if (!br_cli_call(cli, "agg-list", &reply))
         return 1;
     struct br_replies values = br_replies_sort(br_reply_list(reply, "Values"), "Node", "Name");
+    warn_if_partial(cli, reply);
     br_json_array(&cli->json, "values");
     for (size_t i = 0; i < values.count; i++)
         write_published_value(cli, values.items[i]);
@@ -187,6 +198,7 @@ static int show_cluster_size(struct br_cli *cli)
     br_cli_line(cli, "%" PRIu64 "  peers=%" PRIu64, members, peers);
     br_json_uint(&cli->json, "members", members);
     br_json_uint(&cli->json, "peers", peers);
+    warn_if_partial(cli, reply);
     return 0;
 }
 
