@@ -44,6 +44,7 @@ def test_reads_fail_before_the_first_sync(lab: Any) -> None:
     same((node.get("bruit/ready").status, node.read("status/leader"), node.read("status/peers")), (503, "", []))
     same(node.get("bruit/ready").json.get("Why", "")[:28], "this agent has not got the s")
     fails(run(node, "wait", "-synced", "-timeout=0s"), "not synced yet")
+    fails(run(node, "wait", "-service=db", "-passing=0", "-timeout=0s"), "not synced yet")
     fails(run(node, "kv cas", "-version=0", "-timeout=1ms", "limit", "default"), "nothing was written")
     node.register("own")
     node.put("kv/mine?ack=1", "1")

@@ -194,12 +194,25 @@ static bool check_node_status(struct waiter *w)
     return false;
 }
 
+static void write_unsynced(struct waiter *w, struct br_reply readiness)
+{
+    struct bruit_bytes why = br_reply_text(readiness, "Why");
+    br_blob_printf(&w->seen, "; the agent is not synced yet%s%.*s", why.size > 0 ? ": " : "", BR_PRINT_BYTES(why));
+    br_spell(&w->seen);
+}
+
 /* The condition of -service. Names of services match in any case, as they do in DNS. */
 static bool check_service(struct waiter *w, const char *name)
 {
     uint64_t wanted = w->options->passing == -1 ? 1 : (uint64_t)w->options->passing, passing = 0, failing = 0;
     struct br_reply reply;
-    int error = br_session_request(&w->cli->session, "service-list", NULL, &reply);
+    /* An agent holds the list back until it is synced, and our deadline would pass without a reason. */
+    int error = br_session_request(&w->cli->session, "readiness", NULL, &reply);
+    if (error == 0 && !br_reply_bool(reply, "Synced")) {
+        write_unsynced(w, reply);
+        return false;
+    }
+    error = error != 0 ? error : br_session_request(&w->cli->session, "service-list", NULL, &reply);
     if (br_login_lacks_scope(&w->cli->session, error)) /* that does not heal with time */
         w->deadline = 0;
     if (error != 0) {
@@ -279,11 +292,7 @@ static bool check_synced(struct waiter *w)
     } else if (error != 0) {
         br_blob_printf(&w->seen, "; the agent did not answer: %s", session->why);
     } else {
-        br_blob_text(&w->seen, "; the agent is not synced yet");
-        struct bruit_bytes why = br_reply_text(reply, "Why");
-        if (why.size > 0)
-            br_blob_printf(&w->seen, ": %.*s", BR_PRINT_BYTES(why));
-        br_spell(&w->seen);
+        write_unsynced(w, reply);
     }
     return false;
 }
