@@ -17,6 +17,17 @@ one$ ! grep 'retrying in' log
 
 
 @discovery()
+def test_a_first_host_is_well_if_its_seed_is_its_own_address_and_not_a_lookup(lab: Any) -> None:
+    Site(lab, lab.binaries["ours"]).play("""
+a& sh -c 'exec bruit agent -retry-join=10.82.0.1 > log'
+b& sh -c 'exec bruit agent -retry-join="exec://echo 10.82.0.2" > log'
+a$ grep -q 'reached only this agent' log && bruit doctor > /dev/null
+b$ bruit doctor | grep -c 'reached only this agent'
+1
+""")
+
+
+@discovery()
 def test_a_server_that_restarts_in_a_minority_names_no_leader(lab: Any) -> None:
     """Its disk does not say that the other two are servers."""
     server = ("sh -c 'echo $$ > pid; exec consul agent -server -bootstrap-expect=3 -data-dir=d -retry-interval=1s "

@@ -153,6 +153,22 @@ static bool is_whole_cluster(const struct br_agent *agent, bool has_failures)
     return !has_failures && options->is_server && br_setting_number(options->consul, "bootstrap_expect") == 1;
 }
 
+/*
+ * Whether the seeds are this agent's own addresses, as on the first host after `bruit init`. A name or a command does
+ * not count, because its answer may lack the others. Nor does `consul agent`, whose settings say if it expects company.
+ */
+static bool is_its_only_seed(const struct br_agent *agent)
+{
+    const struct br_values *lists[] = {&agent->options.join, &agent->options.retry_join};
+    struct bruit_addr addr;
+    for (size_t i = 0; i < OPTION_COUNT; i++)
+        for (size_t j = 0; j < lists[i]->count; j++)
+            if (br_addr_parse(&addr, lists[i]->items[j], bruit_uv_bound(agent->uv).port) != 0 ||
+                !is_own_address(agent, addr))
+                return false;
+    return agent->options.consul == NULL;
+}
+
 /* Remembers a join that reached no other member, for `stats`. Returns the reason, with the first failed address. */
 static const char *remember_failure(const struct attempt *attempt, const struct bruit_uv_joined *joined)
 {
@@ -168,7 +184,9 @@ static const char *remember_failure(const struct attempt *attempt, const struct 
     br_blob_release(&first);
     memcpy(joins->targets, attempt->targets, sizeof joins->targets);
     joins->is_retried = attempt->join.is_retried;
-    joins->failure_count += !is_whole_cluster(attempt->agent, joined->contacted < joined->count);
+    bool has_failures = joined->contacted < joined->count;
+    bool is_first_host = joins->is_retried && !has_failures && is_its_only_seed(attempt->agent);
+    joins->failure_count += !is_first_host && !is_whole_cluster(attempt->agent, has_failures);
     return joins->reason;
 }
 
