@@ -127,7 +127,7 @@ func (m *Member) Synced() bool {
 func (m *Member) Complete() bool {
 	m.lock.Lock()
 	defer m.lock.Unlock()
-	return m.engine != nil && bool(C.bruit_kv_is_complete(m.engine)) && C.bruit_tls_standing(m.engine) == 0
+	return m.engine != nil && bool(C.bruit_kv_is_complete(m.engine))
 }
 
 // Get reads a key from this member's copy of the state, or returns ErrNotFound. Before the first sync, it waits if the

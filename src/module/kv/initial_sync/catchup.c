@@ -38,6 +38,8 @@
 #include "module/kv_hidden.h"
 #include "module/search.h"
 
+#include <bruit/gate.h>
+
 /* Most joins begin with a lookup of the seeds' names, which is an obstacle. If it ends within this time, we do not
  * restart BR_KV_GIVE_UP for it. */
 #define USUAL_LOOKUP (2 * BRUIT_SECOND)
@@ -552,7 +554,9 @@ bool bruit_kv_is_synced(const struct bruit_engine *engine)
 bool bruit_kv_is_complete(const struct bruit_engine *engine)
 {
     const struct br_kv *kv = br_kv_of(engine);
-    return kv == NULL || (!br_kv_catchup_is_awaited(kv) && !br_kv_catchup_has_given_up(kv) && !br_kv_lacks_room(kv));
+    if (bruit_gate(engine, BRUIT_READ_KEY, br_bytes(NULL, 0), BRUIT_READ_EMPTY) != 0)
+        return false;
+    return kv == NULL || (!br_kv_catchup_is_awaited(kv) && !br_kv_catchup_has_given_up(kv));
 }
 
 bool bruit_kv_can_answer(const struct bruit_engine *engine, struct bruit_bytes name, bool is_prefix)
