@@ -206,6 +206,9 @@ class Ordinary(Case):
         command, environment = getattr(self, "prepare_" + language)()
         return Program(language, [*map(str, command)], UPGRADE_STEPS | environment)
 
+    def headers(self) -> Path:
+        return self.release.tree / "include"
+
     def prepare_python(self) -> tuple[list[object], dict[str, str]]:
         return [self.python(), PROGRAMS / f"{self.stem}.py"], {}
 
@@ -223,7 +226,7 @@ class Ordinary(Case):
 
     def prepare_c(self) -> tuple[list[object], dict[str, str]]:
         program, libraries = self.scratch / self.stem, self.libraries()
-        output_of("cc", "-Wall", "-Werror", "-I", self.release.tree / "include", PROGRAMS / f"{self.stem}.c",
+        output_of("cc", "-Wall", "-Werror", "-I", self.headers(), PROGRAMS / f"{self.stem}.c",
                   "-o", program, "-L", libraries, "-lbruit-uv", "-lbruit-openssl", "-lbruit", "-luv")
         return [program], {"LD_LIBRARY_PATH": str(libraries)}
 
