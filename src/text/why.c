@@ -19,6 +19,11 @@ int br_why(char why[BR_WHY_MAX], int error, const char *format, ...)
     return error;
 }
 
+int br_why_spell(char why[BR_WHY_MAX], int error)
+{
+    return error < 0 ? br_why(why, error, "%s", BR_SPELLED(why)) : error;
+}
+
 /* Go's messages are those of the C library without the capital letter. */
 int br_why_errno(char why[BR_WHY_MAX], const char *verb, const char *path)
 {

@@ -48,6 +48,9 @@ box$ export BRUIT_TOKEN_FILE=tokens; consul kv put a '"bruit doctor"' > /dev/nul
 consul kv get a; consul bruit kv get a; echo
 "bruit doctor"
 "bruit doctor"
+box$ mkdir bad; seq 1000 > bad/state.db; consul bruit agent -data-dir=bad -bind=127.0.0.9 -rpc-addr=127.0.0.9:7373 | \
+grep -o '`.*`'
+`consul bruit revoke -list`
 other& consul bruit agent -in-memory
 other$ consul bruit reload -pid=$(pgrep --ns $$ --nslist net -f '^consul bruit agent')
 Configuration reloaded

@@ -338,7 +338,7 @@ static int take_keys_of_file(struct keyring *keyring, const struct br_keyring_fi
     struct bruit_bytes keys[BR_KEYRING_KEYS_MAX];
     for (size_t i = 0; i < file->count; i++)
         keys[i] = key_of_file(file, i);
-    return br_key_record_configure(&keyring->record, keys, file->count, why);
+    return br_why_spell(why, br_key_record_configure(&keyring->record, keys, file->count, why));
 }
 
 static void warn_of_outdated_keys(struct br_agent *agent, const struct keyring *keyring)
@@ -444,8 +444,8 @@ static int open_keyring(struct br_agent *agent)
     keyring->file_digest = digest_of_ring(agent->engine);
     /* Consul's agent has a keyring file unless disable_keyring_file forbids keys in its data_dir. */
     keyring->record.keeps_ring = options->keyring_file == NULL && options->consul == NULL;
-    int error = br_key_record_open(&keyring->record, options->data_dir, agent->engine,
-                                   options->tls_step == BRUIT_TLS_REQUIRE, agent->why);
+    int error = br_why_spell(agent->why, br_key_record_open(&keyring->record, options->data_dir, agent->engine,
+                                                            options->tls_step == BRUIT_TLS_REQUIRE, agent->why));
     return error != 0 ? error : bruit_keys_configure(agent->engine, save_keyring, agent);
 }
 

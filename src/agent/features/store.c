@@ -6,6 +6,7 @@
 #include "agent/features/list.h"
 
 #include "driver/disk/load.h"
+#include "text/why.h"
 
 #include <bruit/kv.h>
 
@@ -66,8 +67,8 @@ static int prepare_store(struct br_agent *agent, struct br_engine_setup *setup)
     store->agent = agent;
     setup->uv.store = write_batch;
     setup->uv.store_context = store;
-    return br_sqlite_open(&store->sqlite, agent->options.data_dir, (struct br_sqlite_words){"-data-dir", "agent"},
-                          agent->why);
+    return br_why_spell(agent->why, br_sqlite_open(&store->sqlite, agent->options.data_dir,
+                                                   (struct br_sqlite_words){"-data-dir", "agent"}, agent->why));
 }
 
 /* Loads all stored records into the engine, before it runs. */
@@ -77,7 +78,7 @@ static int load_store(struct br_agent *agent)
     if (store->sqlite == NULL)
         return 0;
     struct br_disk_counts counts;
-    int error = br_disk_load(store->sqlite, agent->engine, &counts, agent->why);
+    int error = br_why_spell(agent->why, br_disk_load(store->sqlite, agent->engine, &counts, agent->why));
     if (error == BRUIT_EFULL)
         (void)snprintf(agent->why, BR_WHY_MAX, "%.300s holds more than this agent may keep: raise -kv-memory",
                        br_sqlite_path(store->sqlite));
