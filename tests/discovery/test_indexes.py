@@ -120,3 +120,21 @@ def test_after_a_restart_all_lies_above_the_earlier_run(lab: Any) -> None:
     node.start()
     [row] = node.read("catalog/service/web")
     assert min(node.read("kv/old")[0]["ModifyIndex"], row["ModifyIndex"], node.get("catalog/nodes").index) > shown
+
+
+@discovery()
+def test_a_large_catalogue_takes_no_indexes_from_the_next_run_without_a_disk(lab: Any) -> None:
+    seed = Node(lab, "seed")
+    for number in range(300):
+        seed.register("web", ID=f"web{number}")
+    seed.put("kv/app/a?flags=1", "old")  # flags have a counter in the store, which counts no writes
+    node = Node(lab, "reader", join=seed)
+    becomes(lambda: node.get("kv/app/a").status, 200)
+    same(len(node.instances("web")), 300)
+    follower = Follower(node, "app/")
+    seed.put("kv/app/b", "old")
+    becomes(follower.poll, {"app/a": "old", "app/b": "old"})
+    node.kill()
+    seed.put("kv/app/a?ack=1", "new")
+    node.start(seed)
+    becomes(follower.poll, {"app/a": "new", "app/b": "old"})

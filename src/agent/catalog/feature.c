@@ -72,8 +72,7 @@ static void begin_build(struct br_agent *agent, struct catalog *catalog)
 {
     struct bruit_status_member member;
     _Static_assert(BRUIT_NAME_MAX <= UINT8_MAX, "one byte holds the size of a name");
-    br_catalog_init(&catalog->model, agent->options.datacenter, ++agent->consul_index);
-    catalog->model.counter = &agent->consul_index;
+    br_catalog_init(&catalog->model, agent->options.datacenter, 1);
     catalog->model.vanished = &catalog->vanished;
     catalog->model.touched = report_touched_name;
     catalog->model.distances = &catalog->distances;
@@ -98,13 +97,31 @@ static void apply_changes(struct br_agent *agent, struct catalog *catalog)
     finish_update(agent, catalog, br_catalog_update_external(&catalog->model, agent->engine) && is_complete);
 }
 
+/*
+ * The build has counted by itself, and takes only one of the agent's indexes. With one for each instance, the counter
+ * would run ahead of the number at which an agent without a disk begins its next run.
+ */
+static void end_build(struct br_agent *agent, struct catalog *catalog)
+{
+    br_blob_release(&catalog->members);
+    agent->consul_index = (agent->consul_index > catalog->model.index ? agent->consul_index : catalog->model.index) + 1;
+    catalog->model.counter = &agent->consul_index;
+    br_catalog_raise(&catalog->model, agent->consul_index);
+    br_agent_ensure_timer(agent, &catalog->timer, report_catalog_changes, 0);
+}
+
+static bool is_built(const struct br_agent *agent, const struct catalog *catalog)
+{
+    return catalog->model.counter == &agent->consul_index;
+}
+
 /* Returns false if uv_hrtime() has passed the deadline before the catalogue was complete. */
 static bool build_catalog(struct br_agent *agent, struct catalog *catalog, bruit_time deadline)
 {
     if (catalog->model.index == 0)
         begin_build(agent, catalog);
     apply_changes(agent, catalog);
-    if (catalog->members.size == 0)
+    if (is_built(agent, catalog))
         return true;
     while (agent->engine != NULL && catalog->member_offset < catalog->members.size) {
         const uint8_t *entry = catalog->members.data + catalog->member_offset;
@@ -115,8 +132,7 @@ static bool build_catalog(struct br_agent *agent, struct catalog *catalog, bruit
         if (catalog->member_offset < catalog->members.size && uv_hrtime() > deadline)
             return false;
     }
-    br_blob_release(&catalog->members);
-    br_agent_ensure_timer(agent, &catalog->timer, report_catalog_changes, 0);
+    end_build(agent, catalog);
     return true;
 }
 
@@ -173,7 +189,7 @@ void br_agent_refresh_catalog(struct br_agent *agent)
 void br_agent_raise_catalog(struct br_agent *agent, uint64_t floor)
 {
     struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
-    if (catalog->model.index != 0)
+    if (is_built(agent, catalog))
         br_catalog_raise(&catalog->model, floor);
 }
 

@@ -115,6 +115,7 @@ void br_indexes_settle(struct br_indexes *indexes, struct br_agent *agent)
     if (indexes->is_settled || !br_agent_is_synced(agent))
         return;
     indexes->is_settled = true;
+    br_indexes_follow(indexes, agent); /* the floor covers the keys of the sync; above it they would count twice */
     raise_floor(indexes, agent, index_of_cluster(agent->engine) + 1);
 }
 

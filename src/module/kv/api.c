@@ -120,8 +120,11 @@ uint64_t br_kv_count_writes(const struct bruit_engine *engine)
 {
     const struct br_kv_context *context = &br_kv_of(engine)->store.context;
     uint64_t count = br_kv_archive_count_dots(&context->archive);
-    for (uint32_t i = 0; i < context->actor_count; i++)
-        count += br_kv_actor_last(&context->actors[context->order[i]]);
+    for (uint32_t i = 0; i < context->actor_count; i++) {
+        const struct br_kv_actor *actor = &context->actors[context->order[i]];
+        if (actor->id != BR_KV_ATTRIBUTE_ACTOR) /* its counters count no writes, and neither does the mark of a fork */
+            count += br_kv_actor_is_forked(actor) ? actor->base : br_kv_actor_last(actor);
+    }
     return count;
 }
 
