@@ -3,7 +3,7 @@ import socket
 import time
 from typing import Any
 
-from harness import SECONDS, Node, becomes, discovery, same
+from harness import SECONDS, Node, becomes, cluster, discovery, same
 from programs import WebServer
 from support import PATIENCE
 
@@ -62,3 +62,24 @@ def test_only_a_fresh_failure_deregisters(lab: Any) -> None:
     answer(take_request(server), 200)
     becomes(lambda: status_of(node, "service:recovered"), "passing")
     same(list(node.read("agent/services")), ["recovered"])
+
+
+@discovery()
+def test_an_agent_that_is_always_late_still_fails_checks(lab: Any) -> None:
+    """As under a CPU quota, the agent runs only for moments. The server takes the check's request and never answers."""
+    _, url = listen(lab)
+    node = Node(lab)
+    node.register("job", Check={"TTL": "300ms", "Status": "passing"})
+    node.register("web", Check={"HTTP": url, "Interval": "1h", "Timeout": "100ms", "Status": "passing"})
+
+    def failures_after_a_pause() -> int:
+        node.pause()
+        time.sleep(0.2)
+        node.resume()
+        time.sleep(0.005)
+        node.pause()
+        return len(node.log_since(0, "is now critical"))
+    deadline = time.monotonic() + SECONDS * PATIENCE
+    while failures_after_a_pause() < 2:
+        assert time.monotonic() < deadline
+    node.resume()

@@ -30,6 +30,7 @@ struct br_runner {
     uv_timer_t timer;
     uint64_t started_at_ms, slice_at_ms;
     bruit_time time_left;                 /* of the timeout, when that slice began */
+    unsigned late_slices;                 /* of this run */
     bruit_time turn_at;                   /* of the next regular run, on the loop's clock; 0 before the first result */
     uint64_t hurried_at_ms;               /* 0: no hurry */
     uint64_t successes, successes_wanted; /* in a row; so many end the hurry */

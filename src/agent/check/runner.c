@@ -28,6 +28,8 @@
 
 /* The timeout passes in slices, of this length at most. A slice that ends late shows that this process was paused. */
 #define SLICE_MAX (250 * BRUIT_MILLISECOND)
+/* Under a CPU quota each slice may be late, and a hung service must still fail. */
+#define LATE_SLICES_MAX 4
 
 /* The shortest pause between two runs in a hurry. */
 #define HURRY_PAUSE_MIN (25 * BRUIT_MILLISECOND)
@@ -69,6 +71,7 @@ static void begin_run(struct br_runner *runner)
     uv_update_time(runner->runners->loop);
     runner->started_at_ms = uv_now(runner->runners->loop);
     runner->time_left = runner->config.timeout;
+    runner->late_slices = 0;
     begin_slice(runner);
     if (runner->attempt == NULL && !methods_of(&runner->config)->begin(runner))
         br_runner_finish(runner, BR_RUNNER_CRITICAL, "The agent has no memory to run the check");
@@ -79,7 +82,7 @@ static void end_slice(struct br_runner *runner)
 {
     bruit_time spent = (uv_now(runner->runners->loop) - runner->slice_at_ms) * BRUIT_MILLISECOND;
     BR_ASSERT(runner->attempt != NULL);
-    if (spent <= 2 * slice_of(runner))
+    if (spent <= 2 * slice_of(runner) || ++runner->late_slices > LATE_SLICES_MAX)
         runner->time_left = br_time_since(spent, runner->time_left);
     if (runner->time_left > 0) {
         begin_slice(runner);

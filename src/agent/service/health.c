@@ -80,6 +80,7 @@ void br_local_schedule_deregistration(struct br_local_check *check, enum bruit_h
     struct br_agent *agent = check->local->agent;
     bruit_time after = br_schema_duration(check->definition, "deregister_critical_service_after");
     br_local_forgive_pause(check->local);
+    check->pause_margin = 0;
     check->deregister_at = BRUIT_NEVER;
     if (health == BRUIT_HEALTH_CRITICAL && after > 0 && check->service->view.id[0] != 0)
         check->deregister_at =
@@ -262,6 +263,7 @@ static void restart_ttl(struct br_local_check *check)
 {
     bruit_time ttl = br_schema_duration(check->definition, "ttl");
     br_local_forgive_pause(check->local);
+    check->pause_margin = 0;
     check->expires_at = ttl == 0 ? BRUIT_NEVER : br_agent_now(check->local->agent) + ttl;
     if (ttl != 0)
         br_local_note_state(check->local, check->valid_until == 0);
@@ -392,18 +394,21 @@ static void on_local_timer(uv_timer_t *timer)
 
 /*
  * The pause may have begun up to a tick before the timer was due. That margin also lets the agent read the reports in
- * its sockets, which the loop does only after the timers.
+ * its sockets, which the loop does only after the timers. A deadline gets one tick of margin in all, or it would never
+ * come in an agent whose CPU quota makes each timer late.
  */
 void br_local_forgive_pause(struct br_local *local)
 {
     bruit_time now = br_agent_now(local->agent), lateness = br_time_since(local->awake_by, now);
     if (lateness <= LATENESS_MAX)
         return;
-    bruit_time pause = lateness + br_time_min(lateness, TICK);
     local->awake_by = now;
     for (size_t i = 0; i < local->check_count; i++) {
-        local->checks[i]->expires_at = br_time_add(local->checks[i]->expires_at, pause);
-        local->checks[i]->deregister_at = br_time_add(local->checks[i]->deregister_at, pause);
+        struct br_local_check *check = local->checks[i];
+        bruit_time margin = br_time_min(lateness, TICK - check->pause_margin);
+        check->pause_margin += margin;
+        check->expires_at = br_time_add(check->expires_at, lateness + margin);
+        check->deregister_at = br_time_add(check->deregister_at, lateness + margin);
     }
 }
 

@@ -79,6 +79,7 @@ struct br_local_check {
     bool is_pending;                      /* its first result after a restart decides what is published */
     bruit_time valid_until, saved_until;  /* of its state, here and in -data-dir; 0: it has none */
     bruit_time expires_at, deregister_at; /* or BRUIT_NEVER */
+    bruit_time pause_margin;              /* what they have got on top of the pauses of the agent */
     bruit_time failed_at;                 /* the start of its last run that failed while it was critical, or 0 */
     bruit_time reported_at;               /* its last report, by uv_hrtime(); 0: none is known */
     char process[BR_PID_IDENTITY_MAX];    /* of a process check: whom the service's other results are about, or "" */
