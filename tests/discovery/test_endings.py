@@ -167,3 +167,15 @@ def test_prometheus_alerts_until_a_service_is_back_also_if_the_agent_restarts(la
             (["1"], [], True))
     node.register("pay")
     becomes(is_firing, False)
+
+
+@discovery()
+def test_a_list_of_a_full_store_shows_no_value_whose_successor_it_has_refused(lab: Any) -> None:
+    large = Node(lab)
+    small = Node(lab, "small", ["-kv-memory=1MiB"], join=large)
+    lab.meet()
+    for key, value in ("rules", "allow-all"), ("big1", "x" * 400_000), ("big2", "x" * 400_000):
+        large.put("kv/" + key, value)
+    large.put("kv/rules?ack=1", "d" * 400_000)
+    becomes(lambda: small.get("kv/rules").status, 500)
+    assert "rules" not in small.get("bruit/keys?prefix=r&values").text

@@ -150,6 +150,14 @@ static bool is_beyond_scopes(const struct br_caller *client, struct bruit_bytes 
     return br_is_external_key(key) && (client->token == NULL || !client->token->reads_all);
 }
 
+/* A list of a full store fails only at its end. Until then it must not show a value that a read would refuse. */
+static bool is_left_out(const struct br_request *request, struct bruit_bytes key)
+{
+    const struct read_args *args = request->args;
+    return is_beyond_scopes(request->client, key) ||
+           (args->values > 0 && br_kv_is_outdated(request->agent->engine, key));
+}
+
 /* Writes the entry that follows `*key` in a list, and moves `*key` on. Returns false at the end. */
 static bool write_next_entry(struct br_request *request, struct bruit_bytes *key)
 {
@@ -170,7 +178,7 @@ static bool write_next_entry(struct br_request *request, struct bruit_bytes *key
         if (!bruit_kv_list(engine, args->prefix, *key, &entry))
             return false;
         *key = entry.key;
-    } while (is_beyond_scopes(request->client, *key));
+    } while (is_left_out(request, *key));
     write_entry(request->out, engine, request->client, &entry, args->values);
     return true;
 }

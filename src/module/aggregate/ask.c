@@ -104,7 +104,7 @@ static void fill_exact(const struct br_aggregate *a, struct bruit_bytes name, ui
                        struct bruit_aggregate_answer *answer, bruit_time now)
 {
     struct bruit_bytes tag;
-    /* A member that could not say "nobody" cannot say "nobody else" either. */
+    /* If the gate would refuse an empty answer, this member may lack values, and its figure is not exact. */
     bool is_whole = bruit_gate(bruit_host_engine(a->host), BRUIT_READ_AGGREGATE, name, BRUIT_READ_EMPTY) == 0;
     *answer = (struct bruit_aggregate_answer){.nodes = nodes, .members = members_of(a), .is_exact = is_whole};
     if (br_aggregate_is_tag(name, &tag))

@@ -1,5 +1,5 @@
 /*
- * The health of replication, for people and their tools; see health.h. Nothing here changes the store.
+ * The health of replication, for people and their tools; see health.h.
  *
  * A writer cannot see that a peer refuses its writes, so a full store broadcasts a notice as long as it is full.
  * Claims of peers expire, because the peer may have lost its disk or may lie.
@@ -192,6 +192,8 @@ bool br_kv_is_outdated(const struct bruit_engine *engine, struct bruit_bytes key
     const struct br_kv *kv = br_kv_of(engine);
     if (!br_kv_is_too_small(engine))
         return false;
+    if (kv->health.limit == BRUIT_KV_LIMIT_NONE) /* an earlier process refused keys, and the disk does not say which */
+        return true;
     uint32_t slot = br_kv_store_find(&kv->store, key);
     return br_kv_store_has(&kv->store, slot) &&
            br_kv_store_sibling(&kv->store, br_kv_store_first(&kv->store, slot))->is_outdated;

@@ -2,6 +2,7 @@
 #include "module/partition/remembered.h"
 #include "support/kv.h"
 
+#include <bruit/gate.h>
 #include <bruit/owner.h>
 #include <bruit/seeds.h>
 #include <bruit/status.h>
@@ -1384,6 +1385,10 @@ static void test_a_full_store_that_restarts_alone_still_says_that_it_is_full(voi
         world_run(w, 60 * S);
         assert_true(is_synced(w, 1) && kv_stat(w, 1).is_incomplete);
         assert_int_equal(kv_stat(w, 1).limit, BRUIT_KV_LIMIT_KEYS);
+        struct bruit_kv_entry held; /* the disk does not say whether we had refused a newer value */
+        assert_true(bruit_kv_list(w->nodes[1].engine, world_bytes(""), world_bytes(""), &held));
+        assert_int_equal(bruit_gate(w->nodes[1].engine, BRUIT_READ_KEY, held.key, 0), BRUIT_EFULL);
+        assert_int_equal(bruit_gate(w->nodes[1].engine, BRUIT_READ_KEY, held.key, BRUIT_READ_STALE), 0);
     }
     force_leave(w, 1, "n0");
     world_run(w, 5 * S);
