@@ -517,7 +517,8 @@ static enum br_dns_rcode answer_reverse(struct br_dns_reply *reply, const struct
 {
     struct br_dns_name name;
     /* Most addresses are not ours, and must still get to the recursors. */
-    bool is_in_doubt = reply->request->catalog->is_unsynced && reply->request->zone->recursor_count == 0;
+    bool is_in_doubt = reply->request->zone->recursor_count == 0 &&
+                       br_catalog_gate(reply->request->catalog, BRUIT_READ_MEMBERS, BRUIT_READ_EMPTY) != 0;
     if (addr->size == 0 || reply->request->catalog->is_name_lost || !find_name_of_address(reply, addr, &name))
         return is_in_doubt ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
     (void)br_dns_add_record(reply, BR_DNS_QUESTION_NAME, BR_DNS_PTR, br_dns_name_bytes(&name));
