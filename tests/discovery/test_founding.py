@@ -29,8 +29,8 @@ b$ bruit doctor | grep -c 'reached only this agent'
 
 @discovery()
 def test_a_server_that_restarts_in_a_minority_names_no_leader(lab: Any) -> None:
-    """Its disk does not say that the other two are servers."""
-    server = ("sh -c 'echo $$ > pid; exec consul agent -server -bootstrap-expect=3 -data-dir=d -retry-interval=1s "
+    """Only its disk says that the other two are servers."""
+    server = ("sh -c 'echo $$ > pid; exec consul agent -server -data-dir=d -retry-interval=1s "
               "-retry-join=10.82.0.1 -retry-join=10.82.0.2 -retry-join=10.82.0.3'")
     ask = "curl -s -o /dev/null -w '%{http_code}\\n' localhost:8500/v1/kv/db"
     Site(lab, lab.binaries["ours"]).play(f"""

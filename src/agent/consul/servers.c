@@ -88,32 +88,12 @@ static size_t count_reached_servers(const struct bruit_engine *engine, size_t mo
     return count;
 }
 
-/* How many servers of bootstrap_expect are missing from the list of members, or listed without their tags. */
-static size_t count_unlisted_servers(const struct bruit_engine *engine)
-{
-    struct bruit_status_member member;
-    uint64_t listed = 0, expected = 0;
-    for (size_t at = 0; bruit_status_next(engine, &at, &member);) {
-        uint64_t own = number_of_tag(&member, BR_SERVER_EXPECT_TAG);
-        bool is_server = br_consul_server_port(&member) != 0;
-        listed += is_server;
-        expected = is_server && own > expected ? own : expected;
-    }
-    return expected > listed ? (size_t)(expected - listed) : 0;
-}
-
-/* The disk does not keep the roles of members, so after our restart any member without a role may be a server. */
 static bool is_in_minority_of_servers(const struct bruit_engine *engine)
 {
     struct bruit_status_member member;
-    struct bruit_bytes role;
-    size_t unreached = 0, without_role = 0;
-    for (uint32_t at = 0; br_status_next_unreached(engine, &at, &member);) {
+    size_t unreached = 0;
+    for (uint32_t at = 0; br_status_next_unreached(engine, &at, &member);)
         unreached += br_consul_server_port(&member) != 0;
-        without_role += !br_serf_tags_find(member.meta, br_bytes_text("role"), &role);
-    }
-    size_t unlisted = without_role == 0 ? 0 : count_unlisted_servers(engine);
-    unreached += unlisted < without_role ? unlisted : without_role;
     if (unreached == 0)
         return bruit_is_cut_off(engine) && count_reached_servers(engine, 1) == 0;
     return count_reached_servers(engine, unreached + 1) <= unreached;

@@ -80,6 +80,7 @@ void br_known_put(struct br_known *known, struct bruit_bytes name, const char *a
     known->members[index]->fate = (struct br_fate){0};
     known->members[index]->lost_at_s = known->members[index]->status_time = 0;
     known->members[index]->timeout_s = 0;
+    known->members[index]->is_server = false;
     known->members[index]->zone.size = 0;
 }
 

@@ -19,6 +19,7 @@ struct br_known_member {
     uint64_t lost_at_s;                                               /* see `loss_age` of struct br_remembered; or 0 */
     uint64_t status_time;                                             /* as in struct br_remembered */
     uint32_t timeout_s;                                               /* likewise */
+    bool is_server;                                                   /* likewise */
     struct br_fate fate;
     struct br_known_zone zone;
     uint32_t index;

@@ -186,6 +186,9 @@ static void take_line(struct reader *r, struct bruit_bytes line)
     } else if (take_prefix(&line, "#timeout: ")) {
         if ((member = take_detail(r, line, &number)) != NULL && number <= UINT32_MAX)
             member->timeout_s = (uint32_t)number;
+    } else if (take_prefix(&line, "#server: ")) {
+        if ((member = take_detail(r, line, &number)) != NULL)
+            member->is_server = number != 0;
     } else if (take_prefix(&line, "not-alive: ")) {
         br_known_forget(&r->content->known, line);
     } else if (take_prefix(&line, "clock: ")) {
@@ -258,6 +261,8 @@ void br_lines_add_everything(struct br_blob *out, const struct br_snapshot_conte
             br_lines_add_fate(out, member);
         if (member->zone.size > 0)
             br_lines_add_zone(out, member);
+        if (member->is_server)
+            br_lines_add_detail(out, member, "server", 1);
         if (member->status_time != 0)
             br_lines_add_detail(out, member, "joined", member->status_time);
         if (member->lost_at_s != 0)

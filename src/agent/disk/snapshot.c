@@ -288,6 +288,7 @@ static void append_member(struct br_snapshot *s, struct bruit_bytes name, const 
     struct br_known_member *known = br_known_find(&s->content.known, name);
     bool is_new = known == NULL;
     struct br_known_zone zone = is_new ? (struct br_known_zone){0} : known->zone;
+    bool is_server = !is_new && known->is_server;
     bool is_back = !is_new && failed_at_s == 0 && (known->failed_at_s != 0 || known->fate.is_discounted);
     br_known_put(&s->content.known, name, text, failed_at_s);
     if (failed_at_s != 0)
@@ -296,6 +297,10 @@ static void append_member(struct br_snapshot *s, struct bruit_bytes name, const 
     if (zone.size > 0) { /* in the same write, or a crash just after a member's failure would lose its zone */
         known->zone = zone;
         br_lines_add_zone(&line, known);
+    }
+    if (is_server) { /* likewise */
+        known->is_server = true;
+        br_lines_add_detail(&line, known, "server", 1);
     }
     append(s, &line, now);
     /* Without the first peer we would come back as a cluster of one. */
@@ -365,6 +370,18 @@ void br_snapshot_set_zone(struct br_snapshot *s, struct bruit_bytes name, struct
         return;
     br_known_set_zone(member, zone);
     br_lines_add_zone(&line, member);
+    append(s, &line, now);
+    write_at_once(s, 0, now); /* like the line of the new member, which it follows */
+}
+
+void br_snapshot_set_server(struct br_snapshot *s, struct bruit_bytes name, bool is_server, bruit_time now)
+{
+    struct br_blob line = BR_BLOB_EMPTY;
+    struct br_known_member *member = s->content.has_left ? NULL : br_known_find(&s->content.known, name);
+    if (member == NULL || member->is_server == is_server)
+        return;
+    member->is_server = is_server;
+    br_lines_add_detail(&line, member, "server", is_server);
     append(s, &line, now);
     write_at_once(s, 0, now); /* like the line of the new member, which it follows */
 }

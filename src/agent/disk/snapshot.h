@@ -11,8 +11,8 @@
  * There are three differences from Serf. A failed member stays known through `#failed: UNIX-SECONDS NAME ADDR`, which
  * is a comment to Serf and to earlier releases; `#fate: CAUSE EVIDENCE DISCOUNTED NAME` may follow it or `alive:`,
  * with the numbers of struct br_fate. So may `#joined: LAMPORT-TIME NAME`, `#timeout: SECONDS NAME` for rc_tm,
- * `#zone: SIZE ZONE NAME` for the tag zone, and `#lost: UNIX-SECONDS NAME` for a member that went out of reach before
- * it failed; 0 takes each back.
+ * `#zone: SIZE ZONE NAME` for the tag zone, `#server: 1 NAME` for role=consul, and `#lost: UNIX-SECONDS NAME` for a
+ * member that went out of reach before it failed; 0 takes each back.
  * DISCOUNTED is 4 for the member that writes the file, and for its former names.
  * An incomplete last line is removed before new lines are appended.
  * Names and zones with a line break are omitted, because the format cannot represent them.
@@ -85,6 +85,7 @@ void br_snapshot_set_fate(struct br_snapshot *snapshot, struct bruit_bytes name,
 /* Writes nothing unless the member is known, and has another time. */
 void br_snapshot_set_status_time(struct br_snapshot *snapshot, struct bruit_bytes name, uint64_t time, bruit_time now);
 void br_snapshot_set_timeout(struct br_snapshot *snapshot, struct bruit_bytes name, uint32_t seconds, bruit_time now);
+void br_snapshot_set_server(struct br_snapshot *snapshot, struct bruit_bytes name, bool is_server, bruit_time now);
 /* Writes nothing unless the member is known, and has another zone. */
 void br_snapshot_set_zone(struct br_snapshot *snapshot, struct bruit_bytes name, struct bruit_bytes zone,
                           bruit_time now);

@@ -44,6 +44,7 @@ static int add_previous_member(struct br_agent *agent, const struct br_snapshot 
                                    .age = known->failed_at_s == 0 ? 0 : br_snapshot_age(known->failed_at_s),
                                    .loss_age = known->lost_at_s == 0 ? 0 : br_snapshot_age(known->lost_at_s),
                                    .fate = known->fate,
+                                   .is_server = known->is_server,
                                    .timeout_s = known->timeout_s,
                                    .status_time = known->status_time};
     if (member.name.size == 0)

@@ -85,6 +85,7 @@ static void save_fate(struct br_agent *agent, const struct br_remembered *member
     br_snapshot_set_loss(snapshot->file, member->name, member->loss_age, now);
     br_snapshot_set_timeout(snapshot->file, member->name, member->timeout_s, now);
     br_snapshot_set_status_time(snapshot->file, member->name, member->status_time, now);
+    br_snapshot_set_server(snapshot->file, member->name, member->is_server, now);
     br_snapshot_set_zone(snapshot->file, member->name, member->zone, now);
 }
 

@@ -11,6 +11,8 @@
 #include "module/partition/core.h"
 
 #define ZONE_TAG br_bytes_text("zone")
+#define ROLE_TAG br_bytes_text("role")
+#define SERVER_ROLE br_bytes_text("consul")
 
 /* A leave from before the member's last join is that of an earlier process. A member that was paused may still
  * gossip it. */
@@ -20,12 +22,12 @@ static bool has_left_since(const struct br_intent *intent, const struct br_remem
            (remembered->status_time == 0 || intent->time > remembered->status_time);
 }
 
-/* Metadata with the tags that we remember: the zone says which part of the cluster is lost, and rc_tm when we may
- * forget the member. */
+/* Metadata with the tags that we remember: the zone says which part of the cluster is lost, the role whether the
+ * member counts among the servers, and rc_tm when we may forget it. */
 static struct bruit_bytes encode_remembered_tags(uint8_t buffer[BRUIT_META_MAX], const struct br_remembered *member)
 {
     char timeout[sizeof "4294967295s"];
-    struct br_serf_tag tags[2];
+    struct br_serf_tag tags[3];
     size_t count = 0;
     struct br_text t;
     struct br_writer w;
@@ -34,6 +36,8 @@ static struct bruit_bytes encode_remembered_tags(uint8_t buffer[BRUIT_META_MAX],
     br_text_char(&t, 's');
     if (member->timeout_s != 0)
         tags[count++] = (struct br_serf_tag){BR_TIMEOUT_TAG, br_bytes(timeout, br_text_end(&t))};
+    if (member->is_server)
+        tags[count++] = (struct br_serf_tag){ROLE_TAG, SERVER_ROLE};
     if (member->zone.size > 0)
         tags[count++] = (struct br_serf_tag){ZONE_TAG, member->zone};
     br_writer_init(&w, buffer, BRUIT_META_MAX);
@@ -109,13 +113,14 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
 {
     const struct br_roll_entry *e = &s->roll.entries[entry];
     struct bruit_status_member member;
-    struct bruit_bytes zone;
+    struct bruit_bytes zone, role;
     if (!e->used || e->status == BRUIT_STATUS_LEFT || br_status_is_self(s, entry))
         return false;
     br_roll_describe(&s->roll, entry, &member);
     *out = (struct br_remembered){.name = member.name, .addr = member.addr};
     if (br_serf_tags_find(member.meta, ZONE_TAG, &zone) && zone.size <= BR_REMEMBERED_ZONE_MAX)
         out->zone = zone;
+    out->is_server = br_serf_tags_find(member.meta, ROLE_TAG, &role) && br_bytes_equal(role, SERVER_ROLE);
     out->timeout_s = br_timeout_tag_seconds(s, entry);
     /* A leaving member may still refute, so the next process tries to join it. But it no longer counts. */
     out->fate.is_discounted = e->has_announced || e->status == BRUIT_STATUS_LEAVING;
