@@ -41,6 +41,8 @@ bool br_kv_is_overfull(const struct bruit_engine *engine);
 bool br_kv_is_cut_off(const struct bruit_engine *engine);
 /* Is there a sign that peers have writes which we lack? Unlike BRUIT_KV_BEHIND, being ahead of them does not count. */
 bool br_kv_is_catching_up(const struct bruit_engine *engine);
+/* An input. Returns false, and hurries a comparison, if the store has had none since a stall or a minority. */
+bool br_kv_make_up_for_absence(struct bruit_engine *engine, bruit_time now);
 /* Has an empty store that founded a cluster met members that it has not compared with? They may be the real cluster. */
 bool br_kv_may_lack_all(const struct bruit_engine *engine);
 /* Restarts the 30 s of an unsynced store that has never had its cluster's state. Returns false for any other store. */

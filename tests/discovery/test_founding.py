@@ -59,6 +59,32 @@ a$ {ask}?consistent
 """)
 
 
+@discovery()
+def test_the_first_consistent_read_after_a_heal_is_not_old(lab: Any) -> None:
+    server = "consul agent -server -data-dir=d -retry-interval=1s -retry-join=10.82.0.1 -retry-join=10.82.0.2"
+    read = "curl -sf 'localhost:8500/v1/kv/db?consistent&raw'"
+    Site(lab, lab.binaries["ours"]).play(f"""
+a& {server}
+b& {server}
+c& {server}
+a$ consul members | grep -c alive && consul kv put db old > /dev/null
+3
+a$ ip route add blackhole 10.82.0.2 && ip route add blackhole 10.82.0.3
+b$ ip route add blackhole 10.82.0.1
+c$ ip route add blackhole 10.82.0.1
+a$ curl -s localhost:8500/v1/bruit/ready && echo
+{{"CutOff":true,"Synced":true}}
+b$ consul members | grep -c failed && consul kv put db new > /dev/null
+1
+c$ consul kv get db
+new
+b$ ip route flush type blackhole
+a$ ip route flush type blackhole; consul join 10.82.0.2 > /dev/null & until {read} > first; do sleep 0.01; done
+a$ cat first && echo
+new
+""")
+
+
 @discovery(long=True)
 def test_an_agent_that_is_no_seed_waits_until_its_name_leads_to_it_or_to_nobody(lab: Any) -> None:
     """The files stand for a name whose cached answer is the address of a host that is gone."""

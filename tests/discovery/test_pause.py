@@ -83,3 +83,19 @@ def test_an_agent_that_is_always_late_still_fails_checks(lab: Any) -> None:
     while failures_after_a_pause() < 2:
         assert time.monotonic() < deadline
     node.resume()
+
+
+@discovery()
+def test_a_consistent_read_that_has_waited_during_a_pause_is_not_old(lab: Any) -> None:
+    node, other, _ = cluster(lab, 3)
+    node.put("kv/k", "old")
+    node.pause()
+    becomes(lambda: [row["Status"] for row in other.read("agent/members") if row["Name"] == "alpha"], [4])
+    other.put("kv/k", "new")
+    other.put("kv/fresh", "new")
+    reads = [node.send("GET", f"kv/{key}?consistent&raw") for key in ("k", "fresh")]
+    time.sleep(2)  # a shorter pause is no stall
+    node.resume()
+    for reply in (read.answer() for read in reads):
+        assert reply.status == 500 or reply.text == "new", reply
+    becomes(lambda: node.get("kv/k?consistent&raw").text, "new")

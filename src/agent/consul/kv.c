@@ -241,7 +241,7 @@ void br_consul_get_kv(struct br_http_request *request)
         br_http_redirect_to_clean_path(request);
     else if (after == NULL)
         br_consul_query(request, br_http_lists_keys(request) ? &of_list : &of_key);
-    else if (br_consul_check_scope(request) && br_consul_admit_consistent(request))
+    else if (br_consul_check_scope(request) && br_consul_await_consistent(request))
         render_export_page(request, br_bytes_string(after));
     if (after != NULL) /* its caveat may have begun comparisons, and the server does this only after a write */
         br_agent_kick(request->agent);

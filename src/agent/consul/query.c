@@ -414,7 +414,7 @@ static struct br_list *choose_list(struct result *result, const struct br_http_r
 static bool read_query_params(struct br_http_request *request, uint64_t *index, bruit_time *wait)
 {
     const char *text = br_http_param(request, "index");
-    if (!br_consul_check_consistency(request) || !br_consul_admit_consistent(request))
+    if (!br_consul_check_consistency(request) || !br_consul_await_consistent(request))
         return false;
     if (text == NULL || *text == 0 || br_number_parse(text, index))
         return br_consul_check_scope(request) && br_consul_read_wait(request, wait);

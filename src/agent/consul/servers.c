@@ -156,6 +156,22 @@ bool br_consul_admit_consistent(struct br_http_request *request)
     return false;
 }
 
+bool br_consul_await_consistent(struct br_http_request *request)
+{
+    struct br_agent *agent = request->agent;
+    if (br_http_param(request, "consistent") == NULL)
+        return true;
+    bool is_current = br_kv_make_up_for_absence(agent->engine, br_agent_now(agent));
+    br_agent_kick(agent);
+    if (!br_consul_admit_consistent(request))
+        return false;
+    if (!is_current && !br_http_retry_within(request, BR_GATE_PATIENCE))
+        br_http_fail(request, 500,
+                     "No cluster leader: this agent was paused or cut off, and has not caught up yet: "
+                     "try again, or read without ?consistent");
+    return is_current;
+}
+
 bool br_consul_require_majority(struct br_http_request *request)
 {
     if (!is_in_minority_of_servers(request->agent->engine))

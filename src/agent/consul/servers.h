@@ -31,6 +31,8 @@ bool br_consul_has_leader(const struct br_agent *agent);
 
 /* A read with ?consistent needs a leader. Returns false after it has refused. */
 bool br_consul_admit_consistent(struct br_http_request *request);
+/* The same at the start of a handler. After a pause or a minority, the request comes again until we have caught up. */
+bool br_consul_await_consistent(struct br_http_request *request);
 
 /* Consul's clients see no siblings, so their plain writes need a majority (K45). Returns false after it has refused. */
 bool br_consul_require_majority(struct br_http_request *request);

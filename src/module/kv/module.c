@@ -20,6 +20,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "module/kv_hidden.h"
 #include "module/search.h"
 
 /* Keeps the size of all runs within 32 bits. */
@@ -82,6 +83,8 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
     if (changes & (BRUIT_CHANGE_SUSPECTED | BRUIT_CHANGE_FAILED) && br_host_has_module(kv->host, node))
         br_kv_ephemeral_on_separation(kv);
     br_kv_flood_on_members(kv);
+    if (br_kv_is_cut_off(bruit_host_engine(kv->host)))
+        br_kv_sync_note_absence(kv, node);
     br_kv_sync_member(kv, node, changes);
     br_kv_health_on_member(kv, node, changes);
     br_kv_copies_review(kv);
@@ -107,8 +110,10 @@ static void kv_on_stall(void *self, bruit_time gap)
 {
     br_kv_actor_on_stall(self, gap);
     br_kv_catchup_on_stall(self, gap);
-    if (gap >= STALL_MIN && br_kv_next_peer(self, 0) != 0)
+    if (gap >= STALL_MIN && br_kv_next_peer(self, 0) != 0) {
         br_kv_ephemeral_on_separation(self);
+        br_kv_sync_note_absence(self, 0);
+    }
     if (gap >= STALL_MIN)
         br_kv_ephemeral_on_stall(self, gap);
 }

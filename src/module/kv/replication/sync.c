@@ -504,6 +504,7 @@ static void finish_sync(struct br_kv *kv, enum sync_ending ending, const char *o
     if (is_complete || is_walked) {
         br_kv_ephemeral_on_compared(kv);
         br_kv_health_on_walked(kv);
+        br_kv_sync_review_absence(kv);
     }
     sync->count += is_complete;
     sync->is_in_use |= kv->store.context.actor_count > 0 || kv->store.context.archive.count > 0;
