@@ -31,6 +31,7 @@ package engine
 // #include "module/kv/limits.c"
 // #include "module/kv/load.c"
 // #include "module/kv/module.c"
+// #include "module/kv/replication/absence.c"
 // #include "module/kv/replication/batches.c"
 // #include "module/kv/replication/bursts.c"
 // #include "module/kv/replication/copies.c"
