@@ -1,11 +1,15 @@
-"""The chart under two kubelets: upgrades from the last release's chart, and a dependency with the usual values."""
+"""The chart under two kubelets: upgrades from the last release's chart, a dependency, and the loss of all pods."""
 from chart_values import USUAL
 from client import KEY_COUNT, expect_keys, put_keys
 from kubelets import Cluster
-from lab import Host, Lab, say
+from lab import BRIDGE, Host, Lab, say
 from manual import only_block
+from rig.waiting import now
 
 OLD_CHART, NEW_CHART = "old/packaging/chart", "new/packaging/chart"
+SEEDS = "diskless.default.svc.cluster.local"
+DISKLESS_PODS = "-l app.kubernetes.io/name=diskless"
+LASTING_CACHE = SEEDS + ":53 {\n kubernetes cluster.local {\n  kubeconfig share/kubeconfig\n  ttl 3600\n }\n cache\n}\n"
 
 
 def make_parent(console: Host, chart: str) -> None:
@@ -71,8 +75,43 @@ def try_dependency(console: Host) -> None:
     say("a new dependency has names of its own, and runs with the usual values and without a fixed user")
 
 
+def replace_pods(cluster: Cluster, corefile: str) -> None:
+    """Ends all pods at once, just after an empty cache of DNS has got their addresses."""
+    cluster.stop_dns()
+    cluster.start_dns(corefile)
+    cluster.console.wait_for(f"test $(dig +short @{BRIDGE} {SEEDS} | wc -l) = 2")
+    cluster.console.run("kubectl delete pods " + DISKLESS_PODS)
+
+
+def expect_new_cluster(console: Host, event: str) -> None:
+    started = now()
+    console.wait_for(f"test $(kubectl wait --for=condition=Ready --timeout=0 pods {DISKLESS_PODS} | wc -l) = 2")
+    say(f"new pods without disks are ready {now() - started:.0f} s after {event}")
+    for pod in pods_of(console, "daemonset/diskless"):
+        console.expect(f"kubectl exec {pod} -- bruit kv list stored/", "")
+    fill(console, "daemonset/diskless")
+
+
+def try_loss_of_all_pods(cluster: Cluster) -> None:
+    """The new pods reach no seed and are none, until DNS has forgotten the old ones. Then they must found a cluster."""
+    console = cluster.console
+    console.run(f"helm install diskless {NEW_CHART} --set image.tag=new,storage.hostPath=")
+    expect_new_cluster(console, "the installation")
+    replace_pods(cluster, "")
+    expect_new_cluster(console, "the end of all old ones, with the usual cache of DNS")
+    replace_pods(cluster, LASTING_CACHE)
+    console.wait_for(f"test $(kubectl logs --tail=-1 --prefix {DISKLESS_PODS} | grep 'is no seed itself' |"
+                     " cut -d ] -f 1 | sort -u | wc -l) = 2")
+    console.expect("kubectl get daemonset diskless -o jsonpath={.status.numberReady}", "0")
+    cluster.stop_dns()
+    cluster.start_dns("")
+    expect_new_cluster(console, "the end of a cache that has outlasted their wait")
+    console.run("helm uninstall diskless")
+
+
 def run(lab: Lab) -> None:
     cluster = Cluster(lab)
+    try_loss_of_all_pods(cluster)
     cluster.add_volumes(cluster.nodes)
     try_upgrades(cluster.console)
     try_dependency(cluster.console)
