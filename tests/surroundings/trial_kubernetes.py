@@ -125,7 +125,7 @@ def try_manifests_without_chart(cluster: Cluster) -> None:
     # The head of each manifest has the commands for its secrets.
     old.run('bruit() { openssl rand -base64 32; }\n'
             'eval "$(sed -n \'/kubectl apply/q; s/^#   //p\' ../old/packaging/kubernetes.yaml)"\n'
-            "sed 's,/bruit:.*,/bruit:old,' ../old/packaging/kubernetes.yaml | kubectl apply -f -")
+            "sed 's,/bruit:[0-9.]*,/bruit:old,' ../old/packaging/kubernetes.yaml | kubectl apply -f -")
     old.finish_rollout()
     old.fill()
     secrets = old.secrets()
