@@ -140,7 +140,8 @@ static void touch_results(struct br_catalog *catalog, struct br_catalog_node *no
         service->catalog_index = node->catalog_index = catalog->services_index = catalog->index;
 }
 
-void br_catalog_remove_instance(struct br_catalog *catalog, struct br_catalog_node *node, size_t index)
+/* The caller has advanced the index. */
+static void unlist_instance(struct br_catalog *catalog, struct br_catalog_node *node, size_t index)
 {
     struct br_catalog_instance *instance = node->instances[index];
     size_t service_index, place;
@@ -149,7 +150,6 @@ void br_catalog_remove_instance(struct br_catalog *catalog, struct br_catalog_no
     BR_ASSERT(found == instance);
     br_sorted_remove(service->instances, &service->instance_count, place);
     br_sorted_remove(node->instances, &node->instance_count, index);
-    advance_index(catalog);
     touch_results(catalog, node, service, BR_CHANGED_ALL);
     if (service->instance_count == 0 && catalog->vanished != NULL)
         br_vanished_add(catalog->vanished, br_instance_name(instance));
@@ -162,6 +162,12 @@ void br_catalog_remove_instance(struct br_catalog *catalog, struct br_catalog_no
     catalog->absent_index = catalog->index;
     free(service->instances);
     free(service);
+}
+
+void br_catalog_remove_instance(struct br_catalog *catalog, struct br_catalog_node *node, size_t index)
+{
+    advance_index(catalog);
+    unlist_instance(catalog, node, index);
 }
 
 /* Puts the instance into its service, in place of an earlier version. Returns NULL without memory. */
@@ -266,11 +272,12 @@ struct br_catalog_node *br_catalog_add_node(struct br_catalog *catalog, size_t i
 void br_catalog_remove_node(struct br_catalog *catalog, size_t index)
 {
     struct br_catalog_node *node = catalog->nodes[index];
+    advance_index(catalog); /* once: no write of the cluster stands behind each instance; see consul/indexes.c */
     while (node->instance_count > 0)
-        br_catalog_remove_instance(catalog, node, node->instance_count - 1);
+        unlist_instance(catalog, node, node->instance_count - 1);
     br_sorted_remove(catalog->nodes, &catalog->node_count, index);
     report_touch(catalog, node, NULL);
-    catalog->nodes_index = catalog->checks_index = catalog->absent_index = advance_index(catalog);
+    catalog->nodes_index = catalog->checks_index = catalog->absent_index = catalog->index;
     if (node->is_external)
         catalog->external_index = catalog->index;
     if (catalog->self == node)

@@ -160,11 +160,14 @@ static bool note_delete(struct br_indexes *indexes, struct bruit_bytes key, uint
 void br_indexes_follow(struct br_indexes *indexes, struct br_agent *agent)
 {
     struct bruit_kv_change change = {.cursor = indexes->cursor};
-    while (bruit_kv_next_change(agent->engine, change.cursor, br_bytes(NULL, 0), &change)) {
-        uint64_t index = indexes->newest_key = ++agent->consul_index;
-        bool is_noted = !change.is_gap && (br_kv_shown_version(agent->engine, change.key) == 0
-                                               ? note_delete(indexes, change.key, index)
-                                               : note_key(indexes, br_kv_slot_of(agent->engine, change.key), index));
+    for (bool was_delete = false; bruit_kv_next_change(agent->engine, change.cursor, br_bytes(NULL, 0), &change);) {
+        bool is_delete = !change.is_gap && br_kv_shown_version(agent->engine, change.key) == 0;
+        /* Deletes in a row share an index, since the keys of a failed owner all go without a write. */
+        uint64_t index = indexes->newest_key = agent->consul_index += !(is_delete && was_delete);
+        was_delete = is_delete;
+        bool is_noted = is_delete
+                            ? note_delete(indexes, change.key, index)
+                            : !change.is_gap && note_key(indexes, br_kv_slot_of(agent->engine, change.key), index);
         if (!is_noted)
             indexes->key_floor = index;
     }
