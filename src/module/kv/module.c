@@ -84,7 +84,7 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
         br_kv_ephemeral_on_separation(kv);
     br_kv_flood_on_members(kv);
     if (br_kv_is_cut_off(bruit_host_engine(kv->host)))
-        br_kv_sync_note_absence(kv, node);
+        br_kv_sync_note_absence(kv);
     br_kv_sync_member(kv, node, changes);
     br_kv_health_on_member(kv, node, changes);
     br_kv_copies_review(kv);
@@ -112,7 +112,7 @@ static void kv_on_stall(void *self, bruit_time gap)
     br_kv_catchup_on_stall(self, gap);
     if (gap >= STALL_MIN && br_kv_next_peer(self, 0) != 0) {
         br_kv_ephemeral_on_separation(self);
-        br_kv_sync_note_absence(self, 0);
+        br_kv_sync_note_absence(self);
     }
     if (gap >= STALL_MIN)
         br_kv_ephemeral_on_stall(self, gap);

@@ -159,14 +159,11 @@ struct br_kv_sync {
     bruit_time fresh_since;    /* the beginning of the last complete one */
     bruit_time equal_at;       /* and its end */
     uint64_t count;            /* complete ones */
-
-    /* We have missed writes in a stall or a minority, and no comparison has brought them yet. */
-    bruit_time absent_at;   /* the end of that time; 0: there is none */
-    bruit_node absent_from; /* the peer that ended the minority; 0: any peer has what we missed */
+    bruit_time absent_at;      /* the end of a stall or a minority that no comparison has made up for; or 0 */
 };
 
 void br_kv_sync_init(struct br_kv *kv);
-void br_kv_sync_note_absence(struct br_kv *kv, bruit_node from);
+void br_kv_sync_note_absence(struct br_kv *kv);
 /* After a comparison that has seen all of the peer's keys. */
 void br_kv_sync_review_absence(struct br_kv *kv);
 /* Ends the present comparison without a result, and frees its memory. */

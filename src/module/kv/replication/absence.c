@@ -5,25 +5,16 @@
 #include "module/kv/core.h"
 #include "module/kv_hidden.h"
 
-void br_kv_sync_note_absence(struct br_kv *kv, bruit_node from)
+void br_kv_sync_note_absence(struct br_kv *kv)
 {
     kv->sync.absent_at = br_time_max(br_kv_now(kv), 1);
-    kv->sync.absent_from = from;
 }
 
-/* A peer from our own side of a partition has missed the same writes. Returns 0 if any peer will do. */
-static bruit_node peer_to_ask(const struct br_kv *kv)
-{
-    bruit_node node = kv->sync.absent_from;
-    return node != 0 && bruit_host_is_peer(kv->host, node) ? node : 0;
-}
-
+/* Any peer will do: after a minority the schedule meets those that have returned before it draws one of our side. */
 void br_kv_sync_review_absence(struct br_kv *kv)
 {
-    struct br_kv_sync *sync = &kv->sync;
-    if (sync->absent_at != 0 && sync->began_at >= sync->absent_at && !br_kv_is_cut_off(bruit_host_engine(kv->host)) &&
-        (peer_to_ask(kv) == 0 || peer_to_ask(kv) == sync->node))
-        sync->absent_at = 0;
+    if (kv->sync.began_at >= kv->sync.absent_at && !br_kv_is_cut_off(bruit_host_engine(kv->host)))
+        kv->sync.absent_at = 0;
 }
 
 bool br_kv_make_up_for_absence(struct bruit_engine *engine, bruit_time now)
@@ -36,6 +27,7 @@ bool br_kv_make_up_for_absence(struct bruit_engine *engine, bruit_time now)
     if (kv->sync.absent_at == 0 || kv->options.sync_interval == 0 || br_kv_next_peer(kv, 0) == 0 ||
         br_kv_is_cut_off(engine))
         return true;
-    br_kv_sync_soon(kv, peer_to_ask(kv), 0);
+    if (kv->sync.state == BR_KV_SYNC_IDLE)
+        br_kv_sync_soon(kv, 0, 0);
     return false;
 }
