@@ -104,3 +104,12 @@ a$ echo 10.82.0.1 >> seeds && bruit wait -synced > /dev/null
 b$ ! bruit wait -synced -timeout=1s > /dev/null 2>&1 && : > seeds
 b$ bruit wait -synced -timeout=55s > /dev/null
 """)
+
+
+@discovery()
+def test_a_bound_server_whose_seed_is_its_own_name_on_loopback_founds(lab: Any) -> None:
+    Site(lab, lab.binaries["ours"]).play("""
+a& consul agent -server -bootstrap-expect=1 -data-dir=d -bind=10.82.0.1 -retry-join=127.0.1.1
+a$ curl -s localhost:8500/v1/status/leader && echo
+"10.82.0.1:8300"
+""")
