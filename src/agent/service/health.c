@@ -22,6 +22,9 @@
 /* While a check has a deadline, the timer fires this often. Only a timer that is late shows a pause. */
 #define TICK BRUIT_SECOND
 
+/* The margins of one deadline, in all. Without a bound it would never come where a CPU quota makes each timer late. */
+#define MARGINS_MAX (3 * TICK)
+
 /* A busy loop is this late without a pause. */
 #define LATENESS_MAX (20 * BRUIT_MILLISECOND)
 
@@ -394,8 +397,7 @@ static void on_local_timer(uv_timer_t *timer)
 
 /*
  * The pause may have begun up to a tick before the timer was due. That margin also lets the agent read the reports in
- * its sockets, which the loop does only after the timers. A deadline gets one tick of margin in all, or it would never
- * come in an agent whose CPU quota makes each timer late.
+ * its sockets, which the loop does only after the timers.
  */
 void br_local_forgive_pause(struct br_local *local)
 {
@@ -405,7 +407,7 @@ void br_local_forgive_pause(struct br_local *local)
     local->awake_by = now;
     for (size_t i = 0; i < local->check_count; i++) {
         struct br_local_check *check = local->checks[i];
-        bruit_time margin = br_time_min(lateness, TICK - check->pause_margin);
+        bruit_time margin = br_time_min(br_time_min(lateness, TICK), MARGINS_MAX - check->pause_margin);
         check->pause_margin += margin;
         check->expires_at = br_time_add(check->expires_at, lateness + margin);
         check->deregister_at = br_time_add(check->deregister_at, lateness + margin);
