@@ -273,9 +273,9 @@ def test_the_command_line_reads_and_writes(lab):
     kv("delete", "color", code=1, says=r"^Error deleting key: there is no such key")
     kv("get", "-format=json", "color", code=1, says=r'^{"error":"Error reading key: there is no such key"}')
     kv("watch", "-cursor=x", code=1, says=r"^Invalid cursor")
-    kv("get", code=1, says=r"^One key must be specified")
+    kv("get", code=2, says=r"^One key must be specified")
     described("stat", keys=6, values=6, store="memory", sync="alone")
-    kv("get", "color", code=1, at=real, says=r"^Error reading key: this is a Serf agent or an older bruit")
+    kv("get", "color", code=2, at=real, says=r"^Error reading key: this is a Serf agent or an older bruit")
     code, _, err = lab.command("ours", "kv", "frobnicate")
     if code != 127 or "there is no command 'kv frobnicate'" not in err:
         raise Failure("an unknown command of the group: %d, %s" % (code, err))

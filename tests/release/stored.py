@@ -251,6 +251,8 @@ class External(Stored):
     def assert_service(self, agent: Agent) -> None:
         wait_until(lambda: "managed" in agent.read("catalog/services"))
         shown, expected = agent.read("catalog/service/managed"), self.recorded("expected-external.json")
+        for each in expected:  # an empty map of a node is shown as null, as in Consul
+            each.update({field: each[field] or None for field in ("TaggedAddresses", "NodeMeta")})
         self.assert_has(*({each["ServiceID"]: each for each in listed} for listed in (shown, expected)),
                         "CreateIndex", "ModifyIndex")
 
