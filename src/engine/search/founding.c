@@ -8,7 +8,7 @@
 #include "engine/engine.h"
 
 /* Debian resolves a host's own name to 127.0.1.1, where a member that is bound to another address does not listen. */
-static bool is_home(const struct bruit_addr *seed, const struct bruit_addr *home)
+static bool leads_home(const struct bruit_addr *seed, const struct bruit_addr *home)
 {
     return br_addr_equal(seed, home) ||
            (seed->port == home->port && br_addr_is_loopback(seed) && !br_addr_is_loopback(home));
@@ -20,12 +20,12 @@ bool br_founding_is_own_seed(const struct bruit_engine *engine)
     struct bruit_addr home = br_core_addr(&engine->core, engine->core.self);
     for (uint32_t i = 0; i < engine->seeds.count; i++) {
         const struct br_seed *seed = &engine->seeds.items[i];
-        if (is_home(&seed->addr, &home) || br_addr_equal(&seed->last_seen.addr, &home))
+        if (leads_home(&seed->addr, &home) || br_addr_equal(&seed->last_seen.addr, &home))
             return true;
     }
     for (uint32_t i = 0; i < engine->search.asked_count; i++) {
         const struct br_asked_seed *seed = &engine->search.asked[i];
-        if (is_home(&seed->addr, &home) || (seed->state == BR_SEED_MET && !engine->seeds.had_company))
+        if (leads_home(&seed->addr, &home) || (seed->state == BR_SEED_MET && !engine->seeds.had_company))
             return true;
     }
     return false;
