@@ -14,6 +14,8 @@
 
 /* So many connections are roomy although they have sent no long head. They hold 4.3 MiB more than others would. */
 #define ROOMY_GUESSES_MAX 64
+/* Fewer of them begin with a plain read: with 32, the zeroing outgrows the CPU's cache and slows reads by a quarter. */
+#define ROOMY_READERS_MAX 4
 
 /* Takes a whole head. */
 static bool is_blocking_query(const char *head, size_t size)
@@ -29,7 +31,8 @@ struct br_http_daemon *br_http_choose_daemon(struct br_http *http, int fd, bool 
     struct br_http_daemon *roomy = BR_HTTP_DAEMON(http, is_tls, true);
     if (size > 0 && memmem(head, (size_t)size, "\r\n\r\n", 4) == NULL)
         return roomy;
-    /* Any client may later send a report with a stack trace as its ?note. But blocking queries come by the hundred. */
-    bool may_need_room = size <= 0 || !is_blocking_query(head, (size_t)size);
-    return may_need_room && roomy->count < ROOMY_GUESSES_MAX ? roomy : BR_HTTP_DAEMON(http, is_tls, false);
+    /* Any client may later send a report with a stack trace as its ?note, and most likely one that registers. */
+    bool may_report = size <= 0 || memmem(head, (size_t)size, " /v1/agent/", 11) != NULL;
+    size_t most = may_report ? ROOMY_GUESSES_MAX : is_blocking_query(head, (size_t)size) ? 0 : ROOMY_READERS_MAX;
+    return roomy->count < most ? roomy : BR_HTTP_DAEMON(http, is_tls, false);
 }
