@@ -439,7 +439,7 @@ def test_a_prune_deletes_the_formerly_hidden_keys_of_an_owner_that_is_back(lab):
 # An agent waits 30 s for its seeds.
 @discovery(long=True)
 def test_an_agent_that_gave_up_on_its_seeds_needs_stale(lab):
-    node = Node(lab, flags=[f"-retry-join={Node(lab, name='seed').agent.rpc_address[0]}:1"])
+    node = Node(lab, flags=["-start-empty", f"-retry-join={Node(lab, name='seed').agent.rpc_address[0]}:1"])
     put(node, b"only", b"here", Ack=1)
     until(lambda: call(node, "readiness")["Synced"], 60, "it gives up")
     assert "-stale" in command(lab, node, "backup", "-", code=1)
@@ -457,7 +457,7 @@ def test_an_agent_that_fetches_late_says_so(lab):
     for number in range(40):
         put(seed, b"%d" % number, os.urandom(60000))
     network.cut()
-    late = Node(lab, "late", [f"-retry-join={seed.agent.gossip_address}", "-retry-interval=1s"],
+    late = Node(lab, "late", [f"-retry-join={seed.agent.gossip_address}", "-retry-interval=1s", "-start-empty"],
                 address=network.add_address(2, 2), namespace=network.sides[1], client_address="127.0.0.2")
     until(lambda: call(late, "readiness")["Synced"], 60, "it gives up")
     subprocess.run("tc qdisc add dev net root tbf rate 1mbit burst 32kb latency 50ms".split(), check=True,

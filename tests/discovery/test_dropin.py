@@ -188,7 +188,7 @@ client& {agent} -retry-join=seed > log
 silent& {agent} -retry-join=10.82.0.99
 client$ consul members > /dev/null
 silent$ consul members > /dev/null
-server& {agent} -retry-join=10.82.0.99 -server
+server& {agent} -retry-join=10.82.0.99 -retry-join=server -server
 founder& {agent} -retry-join=10.82.0.99 -hcl='start_empty = true'
 server$ bruit wait -synced -timeout=20s > /dev/null 2>&1; true
 server$ {leader} | grep -q 8300
@@ -230,7 +230,7 @@ seedless& {server} > log
 itself& {server} -retry-join=itself > log
 client& {agent} -retry-join=itself
 itself$ consul members | grep -q client
-old& {server} -retry-join=10.82.0.99
+old& {server} -retry-join=10.82.0.99 -retry-join=old
 old$ bruit wait -synced -timeout=20s > /dev/null 2>&1; true
 old$ {LEADER} | grep -q 8300
 """)
@@ -272,17 +272,18 @@ new$ grep -q 'Registered service consul' old.log && ! grep 'no leader until' old
 
 @discovery(long=True)
 def test_a_server_that_has_met_another_restarts_alone(lab: Any) -> None:
-    """The third seed never answers, so the stores stay incomplete."""
+    """The third seed never answers, so the stores stay incomplete. One of two servers serves, but names no leader."""
     server = ("consul agent -data-dir=data -pid-file=pid -server -bootstrap-expect=3 -retry-join=10.82.0.1 "
               "-retry-join=10.82.0.2 -retry-join=10.82.0.99")
     Site(lab, lab.binaries["ours"]).play(f"""
 one& {server}
 two& {server}
-one$ {LEADER} | grep -q 8300 && test ! -e data/bruit/awaits-server && {{ {STOP}; }}
+one$ {LEADER} | grep -q 8300 && test ! -e data/bruit/awaits-server
 two$ {LEADER} | grep -q 8300 && consul kv put a 1 > /dev/null && {{ {STOP}; }}
+one$ {STOP}
 two& {server}
-two$ bruit wait -synced -timeout=20s > /dev/null 2>&1; true
-two$ {LEADER} | grep -q 8300 && consul kv get a
+two$ bruit wait -synced -timeout=20s > /dev/null && {LEADER} && echo && consul kv get a
+""
 1
 """)
 
