@@ -16,7 +16,8 @@ from proxy import CUT_SHORT, HOLD, RESET, Proxy, reply
 from test_page import card, main, put_key, visit
 
 FAILED_LOADS = "Failed to load resource"
-CERTAINTIES = "are well|This agent is alone|No service is|0 services|no keys here|Nothing matches|no faults found|None\\."
+CERTAINTIES = ("are well|This agent is alone|No service is|0 services|no keys here|Nothing matches|no faults found|"
+               "None\\.")
 
 
 def shoot(page: Any, name: str) -> None:
