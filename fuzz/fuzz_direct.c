@@ -66,7 +66,8 @@ static void accept_link(struct target *t)
                                                      .nonce = br_bytes(zeros, BR_LINK_NONCE_SIZE),
                                                      .channels = br_bytes_text("\0\6direct"),
                                                      .life = BR_TRAIT_LINKS,
-                                                     .purpose = BR_LINK_DATA});
+                                                     .purpose = BR_LINK_DATA,
+                                                     .receipts = 1});
     (void)bruit_stream_accepted(t->engine, &peer_addr, &t->stream, t->now);
     (void)bruit_recv_stream(t->engine, t->stream, br_writer_bytes(&w), t->now);
     pull(t);

@@ -84,7 +84,7 @@ static void greet(struct target *t, uint32_t stream, uint8_t choice, uint8_t rec
                                                      .channels = br_bytes_text("\0\6direct\1\5topic\2\2kv"),
                                                      .life = BR_TRAIT_LINKS,
                                                      .purpose = BR_LINK_DATA,
-                                                     .receipts = (choice & 2) == 0});
+                                                     .receipts = 1});
     t->stream = stream;
     (void)bruit_recv_stream(t->engine, stream, br_writer_bytes(&w), t->now);
     pull(t);

@@ -87,7 +87,8 @@ static void accept_link(struct target *t, unsigned peer)
                                                      .nonce = br_bytes(zeros, BR_LINK_NONCE_SIZE),
                                                      .channels = br_bytes_text("\0\5topic"),
                                                      .life = BR_TRAIT_LINKS,
-                                                     .purpose = BR_LINK_DATA});
+                                                     .purpose = BR_LINK_DATA,
+                                                     .receipts = 1});
     (void)bruit_stream_accepted(t->engine, &addr, &t->streams[peer], t->now);
     (void)bruit_recv_stream(t->engine, t->streams[peer], br_writer_bytes(&w), t->now);
     pull(t);

@@ -94,7 +94,8 @@ static void greet(struct target *t, uint32_t stream, uint8_t choice)
                                                      .to = br_bytes_text("m"),
                                                      .nonce = br_bytes(nonce, sizeof nonce),
                                                      .channels = br_bytes_text("\0\1e"),
-                                                     .purpose = choice % 2});
+                                                     .purpose = choice % 2,
+                                                     .receipts = 1});
     (void)bruit_recv_stream(t->engine, stream, br_writer_bytes(&w), t->now);
     pull(t);
     (void)bruit_recv_stream(t->engine, stream, br_bytes_text("\0\0\0\5\3\0\0\1\1"), t->now);

@@ -64,24 +64,6 @@ static void on_link_writable(void *context, uint32_t slot, unsigned channel)
         engine->hosts[channel].hooks.on_link_writable(engine->hosts[channel].state, slot);
 }
 
-static bool probe_by_module(void *context, const struct br_link *link)
-{
-    const struct bruit_engine *engine = context;
-    for (unsigned i = 0; i < engine->host_count; i++) {
-        const struct bruit_host *host = &engine->hosts[i];
-        if (link->common >> i & 1 && host->hooks.probe_link != NULL) {
-            host->hooks.probe_link(host->state, link->slot);
-            return true;
-        }
-    }
-    return false;
-}
-
-static void on_older_member(void *context, uint32_t slot)
-{
-    br_hosts_told(context, slot, BRUIT_CHANGE_PEER);
-}
-
 static uint32_t give_link_number(void *context)
 {
     return br_streams_next_number(context);
@@ -97,8 +79,6 @@ const struct br_link_listener br_engine_link_listener = {
     .down = on_link_down,
     .message = on_link_message,
     .writable = on_link_writable,
-    .probe = probe_by_module,
-    .met_older = on_older_member,
     .number = give_link_number,
     .drop = on_link_drop,
 };
@@ -176,7 +156,8 @@ bruit_node bruit_host_uplink(const struct bruit_host *host)
 
 bool bruit_host_must_dial(const struct bruit_host *host)
 {
-    return host->engine->links.has_met_older && host->engine->core.stats.streams_in == 0;
+    (void)host;
+    return false;
 }
 
 int bruit_host_link_open(struct bruit_host *host, bruit_node node)

@@ -75,7 +75,6 @@ static int take_hello(struct br_links *links, struct br_link *link, const struct
     BR_ASSERT(hello->nonce.size == BR_LINK_NONCE_SIZE);
     memcpy(link->receiving.nonces, hello->nonce.data, BR_LINK_NONCE_SIZE);
     memcpy(link->sending.nonces + BR_LINK_NONCE_SIZE, hello->nonce.data, BR_LINK_NONCE_SIZE);
-    link->has_receipts = link->purpose == BR_LINK_DATA && hello->receipts != 0;
     return link->purpose == BR_LINK_DATA ? br_link_match_channels(links, link, hello->channels) : 0;
 }
 
@@ -116,16 +115,6 @@ static void take_answer(struct br_links *links, struct br_link *link, const stru
         br_link_close(links, link, BR_LINK_END_ERROR, BRUIT_ENOENT);
         return;
     }
-    if (hello.receipts == 0 && !links->has_met_older) {
-        links->has_met_older = true;
-        links->listener->met_older(links->context, link->slot);
-    }
-    /*
-     * A member of 0.3 refuses us while its own dial hangs. We redial without backoff, or we would miss the short
-     * pause between two of its dials.
-     */
-    if (hello.refusal == BR_LINK_CROSSED && hello.receipts == 0 && link->purpose == BR_LINK_DATA)
-        br_links_forgive(links, link->slot, BR_LINK_DATA);
     int status = hello.refusal == BR_LINK_WELCOME ? take_hello(links, link, &hello)
                  : hello.refusal == BR_LINK_FULL  ? BRUIT_EFULL
                                                   : BRUIT_EREMOTE;
@@ -251,7 +240,7 @@ int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_
     end_rivals(links, link);
     struct br_link *older = br_links_find_up(links, slot, link->purpose);
     /* If the older link still works, our receipt makes the dialler give up the replacement. */
-    if (older != NULL && older->has_receipts)
+    if (older != NULL && older->purpose == BR_LINK_DATA)
         br_link_owe_receipt(links, older, BR_LINK_AT_ONCE);
     return 0;
 }

@@ -94,7 +94,7 @@ struct br_link {
     bruit_time round_trip; /* from our hello to their answer */
     bruit_time heard_at;   /* when its latest bytes came */
     bruit_time receipt_at; /* when we send a receipt; this and the next three are BRUIT_NEVER if unused */
-    bruit_time stall_at;   /* when silence makes us probe, or dial a replacement */
+    bruit_time stall_at;   /* when silence makes us dial a replacement */
     bruit_time stalled_since;
     bruit_time invite_at;
     bruit_time owed_since; /* with `receipt_at`: when the first data came that has no receipt yet */
@@ -119,7 +119,6 @@ struct br_link {
     struct br_link_resume resume;       /* with `says_resume`: our first frame */
     uint16_t common;                    /* by bit: our channels that they have too */
     uint16_t resumed;                   /* by bit: those that continue from an older link */
-    uint8_t doublings;                  /* of the patience with a member that sends no receipts */
     uint8_t invitations;                /* that this dial has sent */
     uint8_t ours[BR_LINK_CHANNELS_MAX]; /* by their number of a channel: ours + 1, or 0 */
     uint8_t bye[BR_LINK_BYE_SIZE_MAX];  /* the last record; `out.bytes` then points here */
@@ -137,10 +136,8 @@ struct br_link {
     bool says_idle;
     bool says_resume;
     bool has_failed;    /* a record could not be written */
-    bool has_receipts;  /* both sides send them */
     bool owes_receipt;  /* at once */
     bool asks_receipt;  /* our next receipt asks for theirs */
-    bool is_probed;     /* a module has sent something that they answer */
     bool is_superseded; /* we have told them how far we read this link, and use it no more */
     bool is_invited;    /* we dial because they have asked us to */
     /*
@@ -179,10 +176,6 @@ struct br_link_listener {
     void (*down)(void *context, const struct br_link_report *report);
     void (*message)(void *context, uint32_t slot, unsigned channel, struct bruit_bytes message);
     void (*writable)(void *context, uint32_t slot, unsigned channel);
-    /* Lets a module send something that a member without receipts answers. False if no module can. */
-    bool (*probe)(void *context, const struct br_link *link);
-    /* The first answer of a member of 0.3 has come. */
-    void (*met_older)(void *context, uint32_t slot);
     /* Returns a stream number that is not in use. */
     uint32_t (*number)(void *context);
     /* Counts and logs what a peer did wrong. */
@@ -208,7 +201,6 @@ struct br_links {
     uint16_t resuming;     /* by bit: the channels that move to the link that replaces theirs */
     uint8_t channel_count; /* the highest number + 1 */
     bool may_owe;          /* the driver may have to be told something */
-    bool has_met_older;    /* a member of 0.3 has answered a hello of ours */
     bool may_invite;       /* an invitation may be owed */
 };
 

@@ -4,8 +4,6 @@
 
 #include "link/link.h"
 
-/* After a link has been up for this long, we forget the failures before it, and redial quickly when it ends. */
-#define BR_LINK_LASTING (30 * BRUIT_SECOND)
 /* A receiver renews the credit of a channel whenever it has consumed this many bytes. Part of the wire. */
 #define BR_LINK_CREDIT_STEP 262144
 /* 10 MB a second at a round trip of 100 ms. Part of the wire: each side starts with it. */
@@ -71,8 +69,6 @@ void br_link_drop(struct br_links *links, struct br_link *link, enum bruit_drop 
 
 /* A link or a dial for this want has ended with `error`. */
 void br_links_plan_redial(struct br_links *links, struct br_link_want *want, int error);
-/* The next pause before we dial this member is the shortest one. */
-void br_links_forgive(struct br_links *links, uint32_t slot, enum br_link_purpose purpose);
 /* Dials for each want whose pause is over. */
 void br_links_dial_wants(struct br_links *links);
 
@@ -103,8 +99,6 @@ void br_link_write_bye(struct br_link *link);
 /* Tells the listener of the channels that have room again. */
 void br_link_tell_writable(struct br_links *links, struct br_link *link);
 bool br_link_has_queued(const struct br_links *links, const struct br_link *link);
-/* The bytes that we have sent and got no credit for, at most BR_LINK_CREDIT_STEP. */
-uint32_t br_link_uncredited(const struct br_links *links, const struct br_link *link);
 /* Makes our first frame on `link` say how much of `older` we have read. */
 void br_link_offer_resume(struct br_link *link, const struct br_link *older);
 /* Moves the channels that resume from `older` to `link`, and queues again what the other side has not read. */
@@ -134,8 +128,6 @@ void br_link_check(struct br_links *links, struct br_link *link);
 void br_link_stall(struct br_links *links, struct br_link *link);
 /* They have welcomed our `link`, which will take the place of `older`. */
 void br_link_supersede(struct br_links *links, struct br_link *link, struct br_link *older);
-/* `link` takes the place of `older` now. After a stall, logs that and adjusts our patience with the member. */
-void br_link_note_replaced(struct br_links *links, struct br_link *link, const struct br_link *older);
 /* For a link that is up. */
 void br_link_tick_stall(struct br_links *links, struct br_link *link);
 

@@ -97,6 +97,7 @@ static void take_resume(struct br_links *links, struct br_link *link, struct bru
 static void take_link_frame(struct br_links *links, struct br_link *link, const struct br_link_frame *frame)
 {
     uint8_t flag = frame->payload.size > 0 ? frame->payload.data[0] : 0;
+    bool is_data = link->purpose == BR_LINK_DATA;
     if (frame->type == BR_LINK_BYE) {
         take_bye(links, link, flag);
     } else if (frame->type == BR_LINK_WANT) {
@@ -104,17 +105,16 @@ static void take_link_frame(struct br_links *links, struct br_link *link, const 
         if (link->stage == BR_LINK_CONFIRMING)
             br_link_confirm(links, link, NULL);
         br_link_stagger(links, link);
-    } else if (frame->type == BR_LINK_RESUME && link->has_receipts && link->stage == BR_LINK_CONFIRMING) {
+    } else if (frame->type == BR_LINK_RESUME && is_data && link->stage == BR_LINK_CONFIRMING) {
         take_resume(links, link, frame->payload);
-    } else if (frame->type == BR_LINK_RECEIPT && link->has_receipts && link->stage == BR_LINK_UP) {
+    } else if (frame->type == BR_LINK_RECEIPT && is_data && link->stage == BR_LINK_UP) {
         take_receipt(links, link, frame->payload);
-    } else if (frame->type > BR_LINK_BYE && !(frame->type == BR_LINK_NOTE && link->has_receipts)) {
+    } else if (frame->type > BR_LINK_BYE && !(frame->type == BR_LINK_NOTE && is_data)) {
         return;
     } else if (link->stage != BR_LINK_UP || frame->channel >= BR_LINK_CHANNELS_MAX || link->ours[frame->channel] == 0) {
         br_link_drop(links, link, BRUIT_DROP_MALFORMED);
     } else {
-        if (link->has_receipts)
-            br_link_owe_receipt(links, link, frame->type == BR_LINK_NOTE ? BR_LINK_UNHURRIED : BR_LINK_SOON);
+        br_link_owe_receipt(links, link, frame->type == BR_LINK_NOTE ? BR_LINK_UNHURRIED : BR_LINK_SOON);
         if (frame->type == BR_LINK_CREDIT)
             take_credit(links, link, link->ours[frame->channel] - 1u, frame->payload);
         else
@@ -175,7 +175,7 @@ void br_link_read_records(struct br_links *links, struct br_link *link, struct b
     if (link->stage != BR_LINK_UP)
         return;
     /* On a slow path one record can take seconds. We confirm a part too, or the sender would see a stall. */
-    if (link->has_receipts && link->in_size > 0)
+    if (link->purpose == BR_LINK_DATA && link->in_size > 0)
         br_link_owe_receipt(links, link, BR_LINK_SOON);
     br_link_heard(links, link);
     br_link_review(links, link);

@@ -8,9 +8,6 @@
  * A stalled link stays up while we dial its replacement, because the member may only be paused. Any byte on the old
  * connection ends the stall and the dial.
  *
- * Release 0.3 sends no receipts. There a module *probes* the member with a message that it answers, and any byte counts
- * as the receipt.
- *
  * The receipt for an *unhurried* message may wait much longer, and the sender allows for that.
  */
 #include "base/check.h"
@@ -37,7 +34,6 @@
 #define STALL_REDIAL BRUIT_SECOND
 /* A link that is stalled for this long, or for stream_timeout, ends without a replacement. */
 #define STALL_TIME_MAX (10 * BRUIT_SECOND)
-#define STALL_DOUBLINGS_MAX 5
 
 /* ---- what we owe ---- */
 
@@ -49,7 +45,7 @@ static bruit_time receipt_delay(enum br_link_haste haste)
 
 void br_link_owe_receipt(struct br_links *links, struct br_link *link, enum br_link_haste haste)
 {
-    BR_ASSERT(link->has_receipts);
+    BR_ASSERT(link->purpose == BR_LINK_DATA);
     if (haste == BR_LINK_AT_ONCE) {
         link->owes_receipt = links->may_owe = true;
         return;
@@ -73,10 +69,9 @@ static void wait_at_most(struct br_links *links, struct br_link *link, bruit_tim
         br_link_set_timer(links, &link->stall_at, patience);
 }
 
-/* We probe a member without receipts after this time, and probe_link() then allows for the network. */
-static bruit_time patience_for(const struct br_link *link, enum br_link_haste haste)
+static bruit_time patience_for(enum br_link_haste haste)
 {
-    return receipt_delay(haste) + (link->has_receipts ? STALL_PATIENCE : 0);
+    return receipt_delay(haste) + STALL_PATIENCE;
 }
 
 void br_link_await(struct br_links *links, struct br_link *link, enum br_link_haste haste)
@@ -84,8 +79,7 @@ void br_link_await(struct br_links *links, struct br_link *link, enum br_link_ha
     link->awaited = (uint32_t)link->sending.count;
     if (haste != BR_LINK_UNHURRIED)
         link->awaited_soon = link->awaited;
-    if (!link->is_probed)
-        wait_at_most(links, link, patience_for(link, haste));
+    wait_at_most(links, link, patience_for(haste));
 }
 
 static void cancel_replacement(struct br_links *links, const struct br_link *link)
@@ -105,36 +99,16 @@ void br_link_heard(struct br_links *links, struct br_link *link)
         cancel_replacement(links, link);
     br_link_cancel_timer(links, &link->stall_at);
     link->stalled_since = BRUIT_NEVER;
-    link->is_probed = false;
-    if (link->has_receipts ? br_link_is_later(link->awaited_soon, link->receipted)
-                           : link->is_chunk_out || br_link_has_queued(links, link))
-        wait_at_most(links, link, patience_for(link, BR_LINK_SOON));
-    else if (link->has_receipts && br_link_is_later(link->awaited, link->receipted))
-        wait_at_most(links, link, patience_for(link, BR_LINK_UNHURRIED));
-}
-
-/*
- * The answer to a probe comes only after all that we sent before. On the way 0.3 renews our credit in steps, so we
- * allow time for one step at about 1.4 Mbit/s. A slower path gets twice the time with each replacement that did not
- * last.
- */
-static void probe_link(struct br_links *links, struct br_link *link)
-{
-    BR_ASSERT(!link->has_receipts);
-    bruit_time load = STALL_PATIENCE / BR_LINK_CREDIT_STEP * br_link_uncredited(links, link);
-    link->is_probed = links->listener->probe(links->context, link);
-    link->stall_at = BRUIT_NEVER;
-    if (link->is_probed)
-        wait_at_most(links, link, STALL_PATIENCE + (load << link->doublings));
+    if (br_link_is_later(link->awaited_soon, link->receipted))
+        wait_at_most(links, link, patience_for(BR_LINK_SOON));
+    else if (br_link_is_later(link->awaited, link->receipted))
+        wait_at_most(links, link, patience_for(BR_LINK_UNHURRIED));
 }
 
 void br_link_check(struct br_links *links, struct br_link *link)
 {
     BR_ASSERT(link->stage == BR_LINK_UP);
-    if (link->has_receipts)
-        link->owes_receipt = link->asks_receipt = links->may_owe = true;
-    else if (!link->is_probed)
-        wait_at_most(links, link, 0);
+    link->owes_receipt = link->asks_receipt = links->may_owe = true;
 }
 
 void br_links_check_all(struct br_links *links)
@@ -188,23 +162,11 @@ void br_link_supersede(struct br_links *links, struct br_link *link, struct br_l
 {
     BR_ASSERT(link->is_dialled);
     BR_ASSERT(older->stage == BR_LINK_UP);
-    if (!link->has_receipts || !older->has_receipts)
-        return;
     br_link_stall(links, older); /* or `older` would stay for ever if `link` never came up */
     if (older->stage != BR_LINK_UP)
         return;
     older->is_superseded = true;
     br_link_offer_resume(link, older);
-}
-
-void br_link_note_replaced(struct br_links *links, struct br_link *link, const struct br_link *older)
-{
-    const struct br_core *core = links->core;
-    if (older->stalled_since == BRUIT_NEVER || older->is_retiring)
-        return;
-    if (br_time_since(older->since, core->now) < BR_LINK_LASTING << older->doublings)
-        link->doublings = (uint8_t)(older->doublings + (older->doublings < STALL_DOUBLINGS_MAX));
-    BR_TRACE(&core->tracer, link_replaced, .node = br_core_name(core, link->slot));
 }
 
 void br_link_tick_stall(struct br_links *links, struct br_link *link)
@@ -214,10 +176,6 @@ void br_link_tick_stall(struct br_links *links, struct br_link *link)
         link->receipt_at = BRUIT_NEVER;
         br_link_owe_receipt(links, link, BR_LINK_AT_ONCE);
     }
-    if (link->stall_at > now)
-        return;
-    if (link->has_receipts || link->is_probed || link->stalled_since != BRUIT_NEVER)
+    if (link->stall_at <= now)
         br_link_stall(links, link);
-    else
-        probe_link(links, link);
 }

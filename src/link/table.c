@@ -8,6 +8,8 @@
 /* A data link that nobody wants stays this long, so that a module with a request now and then does not dial each
  * time. */
 #define DATA_LINGER (10 * BRUIT_SECOND)
+/* After a link has been up for this long, we forget the failures before it, and redial quickly when it ends. */
+#define LINK_LASTING (30 * BRUIT_SECOND)
 
 void br_links_init(struct br_links *links, struct br_core *core, const struct br_wire *wire, struct br_scratch *scratch,
                    const struct br_link_listener *listener, void *context)
@@ -185,7 +187,7 @@ void br_link_review(struct br_links *links, struct br_link *link)
 static void replace_link(struct br_links *links, struct br_link *link, const struct br_link_resume *resume)
 {
     struct br_link *older = br_links_find(links, link->slot, link->purpose, BR_LINK_UP);
-    bool resumes = resume != NULL && older != NULL && older->has_receipts && resume->older == br_link_id(older);
+    bool resumes = resume != NULL && older != NULL && resume->older == br_link_id(older);
     if (resume != NULL && link->is_dialled && !(resumes && older->is_superseded)) {
         br_link_close(links, link, BR_LINK_END_ERROR, BRUIT_ERESET); /* they resume a link that we have given up */
         return;
@@ -197,7 +199,8 @@ static void replace_link(struct br_links *links, struct br_link *link, const str
         if (!link->is_dialled)
             br_link_offer_resume(link, older);
     }
-    br_link_note_replaced(links, link, older);
+    if (older->stalled_since != BRUIT_NEVER && !older->is_retiring)
+        BR_TRACE(&links->core->tracer, link_replaced, .node = br_core_name(links->core, link->slot));
     br_link_close(links, older, BR_LINK_END_ORDERLY, BRUIT_ERESET);
 }
 
@@ -240,7 +243,7 @@ void br_link_detach(struct br_links *links, struct br_link *link, enum br_link_s
     bool has_other = br_links_find(links, report.slot, report.purpose, BR_LINK_OWED) != NULL;
     struct br_link_want *want = has_other ? NULL : br_links_find_want(links, report.slot, report.purpose);
     if (want != NULL) {
-        if (was_up && br_time_since(link->since, core->now) >= BR_LINK_LASTING)
+        if (was_up && br_time_since(link->since, core->now) >= LINK_LASTING)
             want->failures = 0;
         br_links_plan_redial(links, want, error);
         report.channels |= want->users;

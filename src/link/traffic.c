@@ -209,8 +209,7 @@ int br_link_send(struct br_links *links, struct br_link *link, unsigned number, 
     }
     if (message.size > LINK_PIECE_MAX)
         haste = BR_LINK_SOON;
-    bool is_note = haste == BR_LINK_UNHURRIED && link->has_receipts;
-    struct br_link_frame whole = {is_note ? BR_LINK_NOTE : BR_LINK_LAST, (uint8_t)number, message};
+    struct br_link_frame whole = {haste == BR_LINK_UNHURRIED ? BR_LINK_NOTE : BR_LINK_LAST, (uint8_t)number, message};
     size_t size = BR_LINK_HEAD_SIZE + message.size;
     if (channel->last != NULL && size <= channel->last->capacity - channel->last->size) {
         append_frame(channel->last, &whole, haste);
@@ -237,14 +236,6 @@ bool br_link_has_queued(const struct br_links *links, const struct br_link *link
         if (br_link_has_channel(link, i) && link->channels[i].queued > 0)
             return true;
     return false;
-}
-
-uint32_t br_link_uncredited(const struct br_links *links, const struct br_link *link)
-{
-    size_t bytes = 0;
-    for (unsigned i = 0; i < links->channel_count; i++)
-        bytes += br_link_has_channel(link, i) ? BR_LINK_CREDIT_FIRST - link->channels[i].credit : 0;
-    return (uint32_t)br_size_min(bytes, BR_LINK_CREDIT_STEP);
 }
 
 void br_link_tell_writable(struct br_links *links, struct br_link *link)
@@ -336,7 +327,7 @@ static enum br_link_haste write_runs(struct br_links *links, struct br_link *lin
         channel->first = run->next;
         if (channel->first == NULL)
             channel->last = NULL;
-        if (link->has_receipts && links->resuming >> link->turn & 1)
+        if (links->resuming >> link->turn & 1)
             keep_sent(channel, run, (uint32_t)link->sending.count + 1);
         else
             (void)free_run(links, run);
@@ -351,7 +342,7 @@ static enum br_link_haste write_frames(struct br_links *links, struct br_link *l
     if (link->owes_want)
         write_want(links, link, w);
     bool has_credit = write_credits(links, link, w);
-    if (link->has_receipts && (has_credit || link->owes_receipt || br_link_receipt_has_waited(links, link)))
+    if (has_credit || link->owes_receipt || br_link_receipt_has_waited(links, link))
         write_receipt(links, link, w);
     enum br_link_haste haste = write_runs(links, link, w);
     return asks_receipt ? BR_LINK_AT_ONCE : has_credit ? BR_LINK_SOON : haste;

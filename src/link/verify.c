@@ -12,7 +12,7 @@ static void verify_link_timers(const struct br_links *links, const struct br_lin
     for (size_t i = 0; i < sizeof timers / sizeof timers[0]; i++)
         BR_ASSERT(links->deadline <= timers[i]);
     BR_ASSERT(link->deadline != BRUIT_NEVER || is_up || link->stage == BR_LINK_CLOSED);
-    BR_ASSERT(link->receipt_at == BRUIT_NEVER || (is_up && link->has_receipts));
+    BR_ASSERT(link->receipt_at == BRUIT_NEVER || (is_up && link->purpose == BR_LINK_DATA));
     BR_ASSERT(link->stagger_at == BRUIT_NEVER || (is_up && link->purpose == BR_LINK_WATCH));
     BR_ASSERT(link->stall_at == BRUIT_NEVER || is_up);
     BR_ASSERT(link->stall_at != BRUIT_NEVER || !is_up || link->stalled_since == BRUIT_NEVER);
@@ -34,14 +34,13 @@ static void verify_link(const struct br_links *links, const struct br_link *link
     BR_ASSERT(link->answer == NULL || link->stage == BR_LINK_GREETING || link->stage == BR_LINK_CLOSED);
     BR_ASSERT(link->in_size <= link->in.capacity);
     BR_ASSERT(link->in_size > 0 || link->in.capacity == 0 || link->stage != BR_LINK_UP);
-    BR_ASSERT(link->purpose == BR_LINK_DATA || !link->has_receipts);
     BR_ASSERT(links->may_invite || !link->owes_invitation);
     BR_ASSERT(links->may_owe || (link->stage != BR_LINK_OWED && link->stage != BR_LINK_CLOSED));
     BR_ASSERT(links->may_owe || link->is_chunk_out == (link->out.bytes.size > 0));
     BR_ASSERT(!link->owes_invitation || (link->is_dialled && !link->is_invited));
     BR_ASSERT(!link->says_resume || link->owes_want);
     BR_ASSERT(!link->asks_receipt || link->owes_receipt);
-    BR_ASSERT(link->has_receipts ? !link->is_probed : !link->owes_receipt && !link->is_superseded);
+    BR_ASSERT(link->purpose == BR_LINK_DATA || (!link->owes_receipt && !link->is_superseded));
     BR_ASSERT(!link->says_idle || !link->says_restart);
     BR_ASSERT(link->stage > BR_LINK_UP || !(link->owes_bye || link->says_idle || link->says_restart));
     verify_link_timers(links, link);

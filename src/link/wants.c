@@ -133,13 +133,6 @@ void br_links_plan_redial(struct br_links *links, struct br_link_want *want, int
     br_link_set_timer(links, &want->dial_at, pause / 2 + br_rng_time_below(&links->rng, pause));
 }
 
-void br_links_forgive(struct br_links *links, uint32_t slot, enum br_link_purpose purpose)
-{
-    struct br_link_want *want = br_links_find_want(links, slot, purpose);
-    if (want != NULL)
-        want->failures = 0;
-}
-
 uint32_t br_links_redial_all(struct br_links *links)
 {
     uint32_t slot = 0;

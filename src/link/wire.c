@@ -33,6 +33,8 @@ int br_link_hello_decode(struct br_link_hello *out, struct bruit_bytes body)
         out->nonce.size != BR_LINK_NONCE_SIZE || out->from.size == 0 || out->from.size > BRUIT_NAME_MAX ||
         out->to.size > BRUIT_NAME_MAX || out->channels.size > BR_LINK_CHANNELS_SIZE_MAX)
         return BRUIT_EFORMAT;
+    if (out->purpose == BR_LINK_DATA && out->receipts == 0) /* such a link would seem to stall after each message */
+        return BRUIT_EFORMAT;
     br_reader_init(&r, out->channels);
     while (br_link_channel_read(&r, &number, &name))
         continue;

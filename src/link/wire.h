@@ -56,7 +56,7 @@ struct br_link_hello {
     uint16_t port;
     uint8_t purpose;
     uint8_t refusal;
-    uint8_t receipts; /* 1: the sender knows the frames BR_LINK_RECEIPT and BR_LINK_RESUME */
+    uint8_t receipts; /* always 1: without it, a member of 0.7 sends no receipts */
 };
 
 /* Returns 0, or BRUIT_EFORMAT. `body` follows the type byte. */
@@ -86,7 +86,7 @@ enum br_link_frame_type {
     BR_LINK_BYE,     /* u8: 1 before a restart, 2 for an idle link. The sender closes the link on purpose */
     BR_LINK_RECEIPT, /* u32: the records that the sender has read. u8: 1 if it asks for a receipt at once */
     BR_LINK_RESUME,  /* u8 as in a want, and a struct br_link_resume. The first frame, in place of the want */
-    BR_LINK_NOTE,    /* a whole message whose receipt is unhurried. Only for members that send receipts */
+    BR_LINK_NOTE,    /* a whole message whose receipt is unhurried. */
 };
 
 /* The link replaces an older one. */

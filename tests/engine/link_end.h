@@ -25,7 +25,7 @@
 /* What n0's module was told. */
 static struct told {
     struct bruit_host *host;
-    unsigned ups, downs, writables, messages, probes;
+    unsigned ups, downs, writables, messages;
     size_t size;
     int error;
 } told;
@@ -75,12 +75,6 @@ static inline void on_writable(void *self, bruit_node node)
     told.writables++;
 }
 
-static inline void on_probe(void *self, bruit_node node)
-{
-    (void)self, (void)node;
-    told.probes++;
-}
-
 static inline int init(void *self, struct bruit_host *host)
 {
     (void)self;
@@ -91,7 +85,6 @@ static inline int init(void *self, struct bruit_host *host)
                                                         .on_link_up = on_up,
                                                         .on_link_down = on_down,
                                                         .on_link_writable = on_writable,
-                                                        .probe_link = on_probe,
                                                         .link_resumes = true});
 }
 

@@ -60,19 +60,19 @@ static void test_a_change_of_settings_ends_the_pauses_of_dials_and_their_doublin
     assert_int_equal(br_links_redial_all(&engine->links), 0);
 }
 
-static void test_a_check_asks_for_a_receipt_or_probes_a_member_of_0_3_once(void **state)
+static void test_a_check_asks_for_a_receipt_on_each_link(void **state)
 {
     (void)state;
     struct end e = linked();
-    become("old");
-    hello.receipts = 0;
-    struct end old = linked();
+    become("y");
+    struct end other = linked();
     for (unsigned i = 0; i < 2; i++) {
         (void)host_now();
         br_links_check_all(&engine->links);
         pass(MS);
         EXPECT(&e, BR_LINK_RECEIPT, 1);
-        assert_true(told.probes == 1 && is_open(&old));
+        EXPECT(&other, BR_LINK_RECEIPT, 1);
+        assert_true(e.payloads[BR_LINK_RECEIPT][4] == 1 && other.payloads[BR_LINK_RECEIPT][4] == 1);
     }
 }
 
@@ -93,42 +93,14 @@ static void test_a_resumed_channel_sends_the_unread_and_then_the_queued_with_a_n
     EXPECT(&e, BR_LINK_LAST, 3 + 1);
 }
 
-static void test_a_member_of_0_3_gets_no_notes(void **state)
-{
-    (void)state;
-    hello.receipts = 0;
-    struct end e = linked();
-    assert_int_equal(
-        br_link_send(&engine->links, link_up(), 0, bruit_text("x"), BR_LINK_UNHURRIED, BRUIT_LINK_QUEUE_MAX), 0);
-    pass(0);
-    EXPECT(&e, BR_LINK_LAST, 1);
-}
-
-static void test_nothing_resumes_from_a_link_of_0_3_even_if_its_replacement_has_receipts(void **state)
-{
-    (void)state;
-    hello.receipts = 0;
-    struct end older = dialled();
-    br_link_renew(&engine->links, link_up());
-    pass(0);
-    hello.receipts = 1;
-    struct end e = answered();
-    EXPECT(&e, BR_LINK_RESUME, 0);
-    say_flag(&e, BR_LINK_WANT, 0);
-    expect_down(&older, BRUIT_ERESET);
-    assert_int_equal(told.ups, 2);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_a_renewal_dials_once_and_logs_no_stall),
         TEST(test_a_retired_link_ends_with_a_bye_and_is_dialled_again),
         TEST(test_a_change_of_settings_ends_the_pauses_of_dials_and_their_doubling),
-        TEST(test_a_check_asks_for_a_receipt_or_probes_a_member_of_0_3_once),
+        TEST(test_a_check_asks_for_a_receipt_on_each_link),
         TEST(test_a_resumed_channel_sends_the_unread_and_then_the_queued_with_a_new_credit),
-        TEST(test_a_member_of_0_3_gets_no_notes),
-        TEST(test_nothing_resumes_from_a_link_of_0_3_even_if_its_replacement_has_receipts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

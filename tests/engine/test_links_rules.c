@@ -78,6 +78,19 @@ static void test_the_limits_of_a_hello(void **state)
     assert_true(!is_open(&e) && drops(BRUIT_DROP_MALFORMED) == 1);
 }
 
+static void test_a_data_link_without_receipts_is_refused_whoever_dials(void **state)
+{
+    (void)state;
+    hello.receipts = 0;
+    struct end e = connection();
+    say_hello(&e);
+    assert_false(is_open(&e));
+    want_link();
+    e = answered();
+    expect_down(&e, BRUIT_EFORMAT);
+    assert_int_equal(drops(BRUIT_DROP_MALFORMED), 2);
+}
+
 static void test_our_hello_says_who_we_are_and_what_we_know(void **state)
 {
     (void)state;
@@ -152,21 +165,6 @@ static void test_the_pause_between_dials_doubles_until_a_link_lasts(void **state
         expect_down((told.downs = 1, &e), BRUIT_ERESET);
         assert_int_equal(time_until_dial(30 * S) < 200 * MS, age == 30 * S);
     }
-}
-
-static void test_a_member_of_0_3_that_dials_too_is_tried_again_soon(void **state)
-{
-    (void)state;
-    want_link();
-    hello.refusal = BR_LINK_CROSSED;
-    hello.receipts = 0;
-    for (unsigned i = 0; i < 5; i++) {
-        (void)answered();
-        assert_true(time_until_dial(S) < 200 * MS);
-    }
-    assert_true(bruit_host_must_dial(told.host));
-    (void)greeted();
-    assert_false(bruit_host_must_dial(told.host));
 }
 
 static void test_of_two_dials_that_of_the_smaller_name_wins_unless_it_hangs(void **state)
@@ -351,18 +349,9 @@ static void test_frames_that_do_not_apply_are_skipped(void **state)
     say_flag(&e, BR_LINK_WANT, 1);
     say(&e, FRAME_TYPES, 99, filler, BR_LINK_RECORD_MAX - 2 * BR_LINK_HEAD_SIZE);
     say_resume(&e, e.id, 0, 1 << THEIR_CHANNEL);
-    become("y");
-    hello.receipts = 0;
-    struct end older = greeted();
-    say_resume(&older, e.id, 0, 0);
-    assert_int_equal(told.ups, 1);
-    say_flag(&older, BR_LINK_WANT, 1);
-    say_number(&older, BR_LINK_RECEIPT, 9, 1);
-    say_message(&older, 3);
     pass(5 * S);
-    EXPECT(&older, BR_LINK_RECEIPT, 0);
     EXPECT(&e, BR_LINK_RECEIPT, 0);
-    assert_true(told.ups == 2 && told.downs == 0 && world_drops(w, 0) == 0);
+    assert_true(told.ups == 1 && told.downs == 0 && world_drops(w, 0) == 0);
 }
 
 static void test_nothing_behind_a_bye_is_read(void **state)
@@ -608,31 +597,6 @@ static void test_a_channel_begins_anew_unless_both_continue_the_same_link(void *
     assert_true(!is_open(&e) && told.ups == 3);
 }
 
-static void test_a_member_of_0_3_is_probed_with_time_for_the_load(void **state)
-{
-    (void)state;
-    hello.receipts = 0;
-    struct end e = linked();
-    assert_int_equal(send_message(1), 0);
-    pass(S - 1);
-    assert_int_equal(told.probes, 0);
-    pass(1);
-    assert_int_equal(told.probes, 1);
-    say_message(&e, 0);
-    assert_true(time_until_dial(10 * S) == BRUIT_NEVER && told.probes == 1);
-    for (unsigned i = 0; i < 8; i++) {
-        for (unsigned piece = 0; piece < 8; piece++)
-            assert_int_equal(send_message(PIECE), 0);
-        bruit_time expected = 2500 * MS + (750 * MS << (i < 5 ? i : 5));
-        assert_in_range(time_until_dial(60 * S), expected - 10 * MS, expected + 10 * MS);
-        struct end newer = answered();
-        EXPECT(&newer, BR_LINK_RESUME, 0);
-        say_flag(&newer, BR_LINK_WANT, 1);
-        expect_down(&e, BRUIT_ERESET);
-        e = newer;
-    }
-}
-
 /* ---- invitations ---- */
 
 static void test_a_dial_that_hangs_invites_with_doubling_pauses(void **state)
@@ -739,10 +703,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_a_hello_is_refused_with_its_reason),
         TEST(test_the_limits_of_a_hello),
+        TEST(test_a_data_link_without_receipts_is_refused_whoever_dials),
         TEST(test_our_hello_says_who_we_are_and_what_we_know),
         TEST(test_a_bad_answer_ends_the_dial_with_its_reason),
         TEST(test_the_pause_between_dials_doubles_until_a_link_lasts),
-        TEST(test_a_member_of_0_3_that_dials_too_is_tried_again_soon),
         TEST(test_of_two_dials_that_of_the_smaller_name_wins_unless_it_hangs),
         TEST(test_a_link_that_is_never_confirmed_ends_unseen),
         TEST(test_a_full_table_gives_up_its_oldest_idle_link),
@@ -764,7 +728,6 @@ int main(void)
         TEST(test_a_channel_resumes_when_they_dial),
         TEST(test_a_channel_resumes_when_we_dial),
         TEST(test_a_channel_begins_anew_unless_both_continue_the_same_link),
-        TEST(test_a_member_of_0_3_is_probed_with_time_for_the_load),
         TEST(test_a_dial_that_hangs_invites_with_doubling_pauses),
         TEST(test_a_refused_dial_waits_for_the_guest),
         TEST(test_an_inviter_whose_dial_was_only_slow_is_not_reported),

@@ -156,7 +156,8 @@ static void test_a_hello_under_another_name_than_that_of_the_certificate_is_refu
     br_link_hello_encode(&out, &(struct br_link_hello){.from = bruit_text("n2"),
                                                        .to = bruit_text("n0"),
                                                        .nonce = {nonce, sizeof nonce},
-                                                       .purpose = BR_LINK_DATA});
+                                                       .purpose = BR_LINK_DATA,
+                                                       .receipts = 1});
     assert_int_equal(br_stream_user(liar, &w->nodes[0].addr, bruit_text("")), 0);
     struct br_stream *stream = liar->streams.items[liar->streams.count - 1];
     br_stream_enter(liar, stream, BR_STREAM_ASKING);

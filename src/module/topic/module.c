@@ -235,8 +235,7 @@ static int topic_init(void *self, struct bruit_host *host)
                                                         .on_process = br_topic_on_process,
                                                         .on_link_up = topic_on_link_up,
                                                         .on_link_down = topic_on_link_down,
-                                                        .on_link_writable = topic_on_link_writable,
-                                                        .probe_link = br_topic_probe});
+                                                        .on_link_writable = topic_on_link_writable});
 }
 
 static void topic_fini(void *self)

@@ -148,8 +148,6 @@ void br_topic_take_news(struct br_topic *t, const struct br_topic_hello *hello);
 void br_topic_take_hello(struct br_topic *t, bruit_node node, const struct br_topic_hello *hello);
 /* Returns what bruit_host_link_send() does. */
 int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer);
-/* Sends frames that a member of 0.3 answers, and that change nothing. */
-void br_topic_probe(void *self, bruit_node node);
 /* Our hello has news: sends it to all neighbours, also if we have no feed. */
 void br_topic_greet_all(struct br_topic *t);
 /* Messages of unknown feeds that were born up to `time` may be missing: tells readers and neighbours. */

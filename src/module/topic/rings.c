@@ -193,8 +193,6 @@ void br_topic_on_member(void *self, bruit_node node, uint32_t changes)
         peer->zone = br_topic_zone_of(t, node);
     if (node < t->lacks_capacity)
         t->lacks[node] = false;
-    if (!t->has_rings && bruit_host_must_dial(t->host))
-        br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, br_topic_now(t) + RINGS_RETRY);
     place_member(t, node);
 }
 
@@ -311,7 +309,7 @@ static bool needs_session(struct br_topic *t, bruit_node node)
     if (t->feeds.count > 0 || (t->stop.is_on && t->has_horizon)) /* a member that stops must pass its horizon on */
         return true;
     int64_t until = t->awake_until;
-    if (bruit_host_must_dial(t->host) || (t->has_horizon && is_unanswered(t, node)))
+    if (t->has_horizon && is_unanswered(t, node))
         until = br_topic_now(t) + (int64_t)RINGS_GREETING_TIME;
     if (t->has_horizon && bruit_member_get(bruit_host_engine(t->host), node, &member) == 0)
         until = br_topic_later(until, (int64_t)(member.since + RINGS_GREETING_TIME - t->started));

@@ -306,19 +306,3 @@ int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer)
         br_topic_peer_reset(t, peer);
     return 0;
 }
-
-/*
- * Provokes an answer. In a session we send a have for an unknown feed, and the member asks for its names. Outside
- * a session it answers only a hello that wants one, so we send that, and end the session with a second hello. If
- * the link is too full for these frames, the member's next credit serves as the answer.
- */
-void br_topic_probe(void *self, bruit_node node)
-{
-    struct br_topic *t = self;
-    const struct br_topic_peer *peer = br_topic_peer_find(t, node);
-    struct br_topic_frame frame = {.type = BR_TOPIC_HAVE};
-    if (peer == NULL || !br_topic_is_open(peer))
-        frame = (struct br_topic_frame){.type = BR_TOPIC_HELLO, .hello = {.is_first = true, .wants = true}};
-    if (br_topic_send(t, node, &frame) == 0 && peer == NULL)
-        (void)br_topic_send(t, node, &(struct br_topic_frame){.type = BR_TOPIC_HELLO});
-}

@@ -271,28 +271,6 @@ static void test_the_places_of_ended_sessions_are_used_again(void **state)
     }
 }
 
-static void test_a_probe_gets_an_answer_from_release_0_3_and_changes_nothing(void **state)
-{
-    (void)state;
-    begin_without_sessions(1);
-    struct br_topic *t = bruit_engine_module(engine, &bruit_topic_module);
-    bruit_node node = bruit_member_find(engine, bruit_text("n1"));
-    struct bruit_bytes message;
-    br_topic_probe(t, node);
-    world_settle(w, 0);
-    world_run(w, 5 * MS);
-    assert_true(puppet_hear(w, 1, &message) && br_bytes_equal(message, br_bytes("\x00\x03", 2)));
-    assert_true(puppet_hear(w, 1, &message) && br_bytes_equal(message, br_bytes("\x00\x00", 2)));
-
-    HELLO(1, .is_first = true, .wants = true);
-    forget_heard();
-    br_topic_probe(t, node);
-    world_settle(w, 0);
-    world_run(w, 5 * MS);
-    struct heard heard = hear(1);
-    assert_true(heard.haves == 1 && heard.named == 0 && heard.hellos == 0);
-}
-
 static void test_each_notice_is_reported_1010_ms_after_its_time_and_told_to_guests(void **state)
 {
     (void)state;
@@ -566,7 +544,6 @@ int main(void)
         TEST(test_a_member_whose_link_is_up_without_the_channel_is_stepped_over_at_once),
         TEST(test_a_hello_is_repeated_exactly_five_seconds_after_the_last_or_a_refusal),
         TEST(test_the_places_of_ended_sessions_are_used_again),
-        TEST(test_a_probe_gets_an_answer_from_release_0_3_and_changes_nothing),
         TEST(test_each_notice_is_reported_1010_ms_after_its_time_and_told_to_guests),
         TEST(test_frames_beyond_the_limits_of_their_fields_are_malformed),
         TEST(test_a_member_joins_a_round_within_120_ms_of_its_own_turn),

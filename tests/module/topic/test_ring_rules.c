@@ -52,23 +52,13 @@ static void test_ring_0_takes_bytes_2_to_7_of_an_ipv6_address_and_a_mapped_one_a
     assert_int_equal(w->connections, 8);
 }
 
-/* A member of 0.3 with a feed could not invite us to dial. */
-static void test_a_member_without_feeds_wants_neighbours_only_if_older_ones_may_not_reach_it(void **state)
+static void test_a_member_without_feeds_wants_no_neighbours(void **state)
 {
     (void)state;
     begin_alone();
     say_alive("a", world_addr(8, 1, 7946));
     world_run(w, 20 * S);
     assert_int_equal(w->connections, 0);
-    engine->links.has_met_older = true;
-    say_alive("b", world_addr(8, 2, 7946));
-    world_run(w, S);
-    assert_int_equal(w->connections, 2);
-    world_run(w, 60 * S);
-    assert_int_equal(stats().neighbours_due, 2);
-
-    assert_true(world_dial(w, 0, &(struct bruit_addr){.ip = {10, 8, 0, 1}, .size = 4, .port = 5}) >= 0);
-    world_run(w, 11 * S);
     assert_int_equal(stats().neighbours_due, 0);
 }
 
@@ -164,7 +154,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_ring_0_takes_bytes_2_to_7_of_an_ipv6_address_and_a_mapped_one_as_ipv4),
-        TEST(test_a_member_without_feeds_wants_neighbours_only_if_older_ones_may_not_reach_it),
+        TEST(test_a_member_without_feeds_wants_no_neighbours),
         TEST(test_behind_a_neighbour_that_has_refused_the_feed_the_next_one_is_wanted_too),
         TEST(test_a_member_that_lacks_the_module_stays_stepped_over_while_the_cluster_grows),
         TEST(test_the_rings_ignore_zones_while_an_older_member_runs),
