@@ -1,4 +1,4 @@
-"""Which tokens with scopes may move and remove an external node (docs/spec/tokens.md, P22)."""
+"""Which tokens with scopes may move and remove an external node (docs/reference/tokens.md)."""
 import os
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Only a client that may write an external service sees the credentials of its checks (docs/spec/tokens.md, P21)."""
+"""Only a client that may write an external service sees the credentials of its checks (docs/reference/tokens.md)."""
 import base64
 import json
 import os

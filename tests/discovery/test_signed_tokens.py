@@ -1,4 +1,4 @@
-"""`bruit token add`, `remove`, `list` and `sign` among real agents (docs/spec/tokens.md)."""
+"""`bruit token add`, `remove`, `list` and `sign` among real agents (docs/reference/tokens.md)."""
 import json
 import os
 import signal

@@ -1,4 +1,4 @@
-"""Tokens with scopes, and changing tokens, over HTTP, RPC and the commands (docs/spec/tokens.md).
+"""Tokens with scopes, and changing tokens, over HTTP, RPC and the commands (docs/reference/tokens.md).
 
 tests/agent/access/test_rules.c walks all routes and commands. Here the requests name real keys, topics and services.
 """

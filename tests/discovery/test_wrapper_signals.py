@@ -1,4 +1,4 @@
-"""Signals pass through `bruit service run` as if it were not there (docs/spec/processes.md)."""
+"""Signals pass through `bruit service run` as if it were not there (docs/reference/processes.md)."""
 import os
 import select
 import signal

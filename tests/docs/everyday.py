@@ -8,7 +8,7 @@ from rig.waiting import until
 from sections import SECONDS, follows, need, on_new_cluster, start_agent, start_as_consul
 
 CONFIGURE = "operating/configure.md"
-CONSUL_RULES = "spec/from-consul.md"
+CONSUL_RULES = "reference/consul-agent.md"
 FROM_CONSUL = "operating/from-consul.md"
 MONITORING = "operating/monitoring.md"
 PROCESSES = "operating/processes.md"
@@ -26,7 +26,7 @@ haproxy_options="-D -f haproxy.cfg -p $PWD/haproxy.pid"
 def change_tag_and_monitor(network: Lan) -> None:
     host = network.hosts[0]
     host.run(inline_code(CONFIGURE, "bruit tags -set") + "\nbruit members -tag role=db      # prints web1\n" +
-             inline_code("spec/installation.md", "bruit reload -pid") + '="$(cat "$HOST_ROOT/pid")"\n'
+             inline_code("reference/packages.md", "bruit reload -pid") + '="$(cat "$HOST_ROOT/pid")"\n'
              "bruit members | grep -c role=db      # prints 1")
     host.write("/etc/bruit/handler.json", '{"event_handlers": ["user:deploy=echo handled $SERF_USER_EVENT"]}')
     host.run("systemctl reload bruit")
@@ -102,7 +102,7 @@ def tie_in_each_way(network: Lan) -> None:
              inline_code(PROCESSES, "bruit service list -local") + "      # prints silent\nkill $!")
 
 
-@follows("spec/processes.md", "The other checks of the service")
+@follows("reference/processes.md", "The other checks of the service")
 def reload_haproxy(network: Lan) -> None:
     """The service follows the new process, and passes once the old one has ended."""
     need("haproxy")
@@ -112,7 +112,7 @@ def reload_haproxy(network: Lan) -> None:
 bruit service register -name=proxy -tcp=localhost:8081 -pid-file="$PWD/haproxy.pid"
 bruit service show proxy      # prints passing
 old=$(cat haproxy.pid)
-{inline_code("spec/processes.md", "haproxy -sf")} "$old" $haproxy_options
+{inline_code("reference/processes.md", "haproxy -sf")} "$old" $haproxy_options
 [ "$(cat haproxy.pid)" != "$old" ]
 ps -o stat= -p "$old" | grep -vc Z || true      # prints 0
 bruit service show proxy      # prints passing
@@ -120,7 +120,7 @@ kill "$(cat haproxy.pid)"
 bruit service show proxy || true      # prints critical""")
 
 
-@follows("spec/from-consul.md", "Settings under `consul agent`")
+@follows("reference/consul-agent.md", "Settings under `consul agent`")
 def change_key_as_consul(network: Lan) -> None:
     host = network.new_host()
     old, new = host.output_of("bruit keygen; bruit keygen").split()
@@ -137,7 +137,7 @@ def change_key_as_consul(network: Lan) -> None:
     assert set(re.findall(r"(\S+) +\[1/1\]", host.output_of(AS_CONSUL + "consul keyring -list"))) == {new}
 
 
-@follows("spec/from-consul.md", "Commands and variables")
+@follows("reference/consul-agent.md", "Commands and variables")
 def use_commands_of_consul(network: Lan) -> None:
     host = network.new_host()
     start_as_consul(host, "server = true")

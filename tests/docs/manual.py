@@ -34,8 +34,8 @@ TRIAL_SECTIONS = {
                sections_of("processes.md", "In a container"),
     "kubernetes": sections_of("kubernetes.md", "Install", "Use it", "Upgrade", "Change a secret", "Tokens",
                               "The gossip key") |
-                  sections_of("spec/mixed-releases.md", "From the manifests of release 0.3"),
-    "certificates": sections_of("spec/installation.md", "Switch certificates on", "Renew and revoke",
+                  sections_of("reference/chart.md", "From the manifests to Helm"),
+    "certificates": sections_of("reference/chart.md", "Switch certificates on", "Renew and revoke",
                                 "Invite the nodes as a group"),
 }
 sections_read: set[tuple[str, str]] = set()

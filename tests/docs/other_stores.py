@@ -7,7 +7,7 @@ from manual import inline_code
 from rig.waiting import Skip
 from sections import follows, need
 
-PAGE = "spec/from-consul.md"
+PAGE = "reference/consul-agent.md"
 # PostgreSQL refuses to run as root.
 AS_POSTGRES = "exec unshare --map-user=postgres --map-group=postgres "
 # Vault got Raft in 1.2, and conda-forge has only 1.1.3. So the keys move to its storage `file`.

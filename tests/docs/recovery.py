@@ -8,7 +8,7 @@ from sections import follows, on_new_cluster
 
 SECURITY = "operating/security.md"
 BACKUP = "operating/backup.md"
-BACKUP_RULES = "spec/backups.md"
+BACKUP_RULES = "reference/backups.md"
 HAS_KEY = "bruit wait -synced -timeout=1m\nbruit kv get colour      # prints green\n"
 
 
@@ -37,7 +37,7 @@ def change_key(network: Lan) -> None:
     change_key_in_files(network, 0, "/etc/bruit/key.json")
 
 
-@follows("spec/security.md", "Reset the store")
+@follows(BACKUP_RULES, "Reset the store")
 @on_new_cluster
 def reset_store(network: Lan, back_up: str, delete: str, start: str, restore: str, revoke: str) -> None:
     """web3 is stolen, and writes a key after the backup."""
@@ -46,7 +46,7 @@ def reset_store(network: Lan, back_up: str, delete: str, start: str, restore: st
     network.follow(back_up, "# on web3\nbruit kv put -ack=3 forged yes", "bruit revoke web3")
     stolen.kill_agent()
     network.follow(inline_code(SECURITY, "bruit restore -dry-run") + "      # prints forged",
-                   inline_code("spec/security.md", "bruit revoke -list") + "      # prints web3")
+                   inline_code(BACKUP_RULES, "bruit revoke -list") + "      # prints web3")
     for step in """sed -i 's/, "10.0.0.3"//' /etc/bruit/cluster.json""", delete, start:
         for host in kept:
             host.run(step)

@@ -1,10 +1,10 @@
-"""Follows the sections of spec/certificates.md that revoke web3 or free it again; see sections.py."""
+"""Follows the sections of reference/certificates.md that revoke web3 or free it again; see sections.py."""
 from hosts import Lan
 from manual import inline_code, section_blocks
 from sections import follows, on_new_cluster
 
 GUIDE = "operating/certificates.md"
-PAGE = "spec/certificates.md"
+PAGE = "reference/certificates.md"
 IS_OUT = "bruit wait -node=web3 -status=left"
 WARNINGS = "bruit doctor -format=json | grep -A 1 tls-outgoing"
 IS_BACK = "bruit wait -node=web3 -timeout=2m"

@@ -36,11 +36,11 @@ HERE = Path(__file__).resolve().parent
 CLIENTS = DOCS.parent / "build/clients/bin"    # tools/clients puts Prometheus, Consul and others there
 # Each page works on the cluster that the pages before it have left.
 PAGES = ["start.md", "operating/configure.md", "concepts/events.md", "operating/troubleshooting.md",
-         "operating/security.md", "operating/upgrade.md", "operating/certificates.md", "spec/certificates.md"]
-LONG_PAGES = ["operating/backup.md", "spec/backups.md"]    # each leave of an agent takes seconds
-# These pages of the specification have the operator's rare procedures, which are tested like those of the guide.
-PROCEDURE_PAGES = ["spec/backups.md", "spec/certificates.md", "spec/from-consul.md", "spec/installation.md",
-                   "spec/mixed-releases.md", "spec/security.md"]
+         "operating/security.md", "operating/upgrade.md", "operating/certificates.md", "reference/certificates.md"]
+LONG_PAGES = ["operating/backup.md", "reference/backups.md"]    # each leave of an agent takes seconds
+# These pages of the reference have the operator's rare procedures, which are tested like those of the guide.
+PROCEDURE_PAGES = ["reference/backups.md", "reference/certificates.md", "reference/chart.md",
+                   "reference/consul-agent.md", "reference/packages.md"]
 OPERATING_PAGES = sorted(str(path.relative_to(DOCS)) for path in DOCS.glob("operating/*.md")) + PROCEDURE_PAGES
 # This block shows a report about a real Consul, with which tests/discovery/test_move.py compares it.
 PREFLIGHT = ("operating/from-consul.md", "Is it for your cluster?")

@@ -188,7 +188,7 @@ def find_addresses(network: Lan, bind: str, join: str) -> None:
     seed.run(f"bruit members      # prints {host.address}:8301")
 
 
-@follows("spec/from-consul.md", "Watches")
+@follows("reference/consul-agent.md", "Watches")
 def run_watches(network: Lan, watches: str) -> None:
     host = network.new_host()
     host.write("/usr/local/bin/update-proxy", "#!/bin/sh\ncat >>instances\n")

@@ -2,7 +2,7 @@
 from lab import Host, Lab, say
 from manual import inline_code, only_block
 
-PAGE = "spec/backups.md"
+PAGE = "reference/backups.md"
 FOLDER = "/var/lib/bruit-backups"
 
 

@@ -1,4 +1,4 @@
-"""The chart with certificates for its agents, under two kubelets, as spec/installation.md describes it."""
+"""The chart with certificates for its agents, under two kubelets, as reference/chart.md describes it."""
 import re
 
 from client import asking
@@ -7,7 +7,7 @@ from lab import Lab, say
 from manual import inline_code, section_blocks
 from trial_kubernetes import CLONE, Installation
 
-PAGE = "spec/installation.md"
+PAGE = "reference/chart.md"
 IMAGE_CONTEXT = CLONE + "/build/container/root"
 PROGRAM = f'bruit() {{ {IMAGE_CONTEXT}/files/bin/bruit "$@"; }}\n'
 

@@ -107,7 +107,7 @@ def try_consuls_files(host: Host) -> None:
     host.run("install -d -o 100 -g 1000 -m 700 /srv/of-consul; docker compose up -d")
     for name in services:
         host.wait_for(f"docker compose exec -T {name} consul kv put colour green", 60)
-    default = inline_code("spec/installation.md", "consul agent -dev")
+    default = inline_code("reference/packages.md", "consul agent -dev")
     host.run(f"docker compose exec -T none xargs -0 -a /proc/1/cmdline | grep '{default}$'")
     host.expect("stat -c %u /srv/of-consul/bruit /srv/missing/bruit | xargs", "100 100")
     try_health_checks(host, image)

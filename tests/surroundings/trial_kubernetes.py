@@ -133,7 +133,7 @@ def try_manifests_without_chart(cluster: Cluster) -> None:
                 allow_failures(old.question("bruit-http"))):
         old.run("kubectl apply --validate=strict -f packaging/kubernetes.yaml")
         old.finish_rollout()
-        old.run(only_block("spec/mixed-releases.md", "From the manifests of release 0.3"))
+        old.run(only_block("reference/chart.md", "From the manifests to Helm"))
     assert old.secrets() == secrets, "the chart has not taken the existing secrets"
     old.expect_keys()
     old.register()

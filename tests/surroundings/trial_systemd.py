@@ -113,12 +113,12 @@ def try_unit(host: Host) -> None:
                 if systemctl reload bruit; then exit 1; fi
                 rm /etc/bruit/process.json
                 systemctl reload bruit""")
-    problems = inline_code("spec/installation.md", "journalctl -u bruit -p")
+    problems = inline_code("reference/packages.md", "journalctl -u bruit -p")
     host.wait_for(f"{problems} | grep 'Failed to reload configs'")
     host.run(f"! {problems} | grep -e 'agent running' -e INFO")
     host.run(inline_code(CONFIGURE, "journalctl -u bruit") + " | grep 'agent running'")
     host.run(inline_code("operating/troubleshooting.md", "systemctl status") + " | grep 'active (running)'")
-    host.run(inline_code("spec/installation.md", "systemd-analyze") + " | grep '^bruit.service  *[01][.]'")
+    host.run(inline_code("reference/packages.md", "systemd-analyze") + " | grep '^bruit.service  *[01][.]'")
     say("a restart is no failure; checks see all processes; validate and the journal tell of an unreadable file")
 
 

@@ -1,5 +1,5 @@
 /*
- * What a token may do. br_token_allows() decides for HTTP and RPC alike (docs/spec/tokens.md).
+ * What a token may do. br_token_allows() decides for HTTP and RPC alike (docs/reference/tokens.md).
  *
  * Each route and each command has a rule. A request is admitted or refused whole, so caches, indexes and streams need
  * not know who reads them. Only Consul's lists of keys are filtered (br_http_key_filter()), and the credentials of
@@ -49,7 +49,7 @@ struct br_access {
     struct br_tokens tokens;      /* of the file */
     struct br_blob signed_tokens; /* a struct br_tokens for each, in the order of their hashes */
     struct br_blob removed;       /* the hashes of signed removals, in order. If `failed`, no token counts */
-    bool awaits_signed;           /* the agent has started empty, and has not heard from its cluster (P62) */
+    bool awaits_signed;           /* the agent has started empty, and has not heard from its cluster */
     struct br_log *log;
     struct br_token_bucket refusals;  /* lines for the log */
     struct br_token_bucket strangers; /* those about unknown tokens, which must not crowd the others out */
@@ -74,7 +74,7 @@ void br_access_inherit_uses(const struct br_access *access, struct br_tokens *fr
 /* Stands for a client of whom the agent asks no token. It may do everything. */
 extern const struct br_token br_token_unasked;
 
-/* What a new rpc_auth leaves to a connected "bruit service run". It has no right at all (P29). */
+/* What a new rpc_auth leaves to a connected "bruit service run". It has no right at all. */
 extern const struct br_token br_token_retired;
 
 /* Whether the token has the right for `name`, which only some rights use. If not, `why` names what it lacks. */

@@ -1,5 +1,5 @@
 /*
- * The token file: which tokens exist, and what each is granted (docs/spec/tokens.md). rights.h judges requests.
+ * The token file: which tokens exist, and what each is granted (docs/reference/tokens.md). rights.h judges requests.
  *
  *     write TOKEN name=admin                            everything
  *     read  TOKEN                                       reads everything

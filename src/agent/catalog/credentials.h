@@ -1,6 +1,6 @@
 /*
  * The credentials in the definition of an external check: its headers, its body, and the user, password and query of
- * its target. Only a client that may write the service gets them (docs/spec/tokens.md).
+ * its target. Only a client that may write the service gets them (docs/reference/tokens.md).
  */
 #ifndef BR_AGENT_CATALOG_CREDENTIALS_H
 #define BR_AGENT_CATALOG_CREDENTIALS_H

@@ -13,7 +13,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* As fork(), but the child leads a process group in a new session, with a terminal if rule W7 gives it one. */
+/* As fork(), but the child leads a process group in a new session, with a terminal if it is a shell's job. */
 pid_t br_terminal_fork(void);
 
 /* Whether a shell could continue the wrapper after a suspension. */

@@ -82,7 +82,7 @@ static bool has_disk(const struct br_run *run, uint32_t node)
     return has_store(run, node) && bruit_member_has_trait(engine, bruit_member_self(engine), BRUIT_TRAIT_DISK);
 }
 
-/* A disk that the writer cannot have missed. Older members and heartbeats do not pass on who has one (U25, K12). */
+/* A disk that the writer cannot have missed. Serf agents and heartbeats do not pass on who has one (K12). */
 static bool is_live_disk(const struct br_run *run, const struct awaited *write, uint32_t node)
 {
     if (!has_disk(run, node) || run->scenario->older_count > 0 || run->limits.detector == BRUIT_DETECTOR_HEARTBEAT)

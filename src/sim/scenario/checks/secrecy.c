@@ -9,7 +9,7 @@
  * A member that drops an authority writes nothing more to its certificates either. Their hosts may have each key that
  * it has had, so after 3 s it neither seals nor opens a datagram with one of these.
  *
- * The exception is C132 of docs/spec/certificates.md: the rules about keys hold as long as all members trust the CA
+ * The exception is C132 of docs/spec/tls.md: the rules about keys hold as long as all members trust the CA
  * that signed the revocation record.
  */
 #include "base/time.h"
