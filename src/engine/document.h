@@ -1,6 +1,7 @@
 /*
  * Serf's push/pull document, composed of the values that modules provide by key (docs/spec/wire/serf.md, sections
- * 3.3 and 6).
+ * 3.3 and 6). A key that no module provides gets the value of a Serf agent without history. Asking each module for its
+ * keys is routing, so the engine does it, without knowing what a value means.
  */
 #ifndef BR_ENGINE_DOCUMENT_H
 #define BR_ENGINE_DOCUMENT_H

@@ -2,7 +2,11 @@
  * How far each zone is from this agent.
  *
  * Network coordinates need a minute to settle, so these are measured round trips: a few pings when a zone appears, and
- * later the probes that failure detection sends anyway.
+ * later the probes that failure detection sends anyway. Probes alone would be too rare: among 1,000 members, a zone of
+ * ten is probed once in 100 s.
+ *
+ * Zones within a margin of the nearest are equally near. Otherwise noise would choose among the availability zones of a
+ * region, and one instance could get all requests.
  */
 #ifndef BR_AGENT_CATALOG_DISTANCES_H
 #define BR_AGENT_CATALOG_DISTANCES_H

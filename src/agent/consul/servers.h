@@ -1,6 +1,10 @@
 /*
  * The members that were started as Consul's servers, as scripts and monitors expect to see them. The first live one
  * by name is the leader. That is no election: each side of a partition has its own.
+ *
+ * All agents must name the same port, so a server gossips another one than 8300 in the tag `server_at`. With the tag
+ * `port`, Consul would take it for one of its own servers. Servers also gossip `expect`, because monitors ask their
+ * local client whether autopilot is healthy, and a client has no bootstrap_expect.
  */
 #ifndef BR_AGENT_CONSUL_SERVERS_H
 #define BR_AGENT_CONSUL_SERVERS_H

@@ -1,7 +1,12 @@
 /*
- * Runs work that may wait for a disk outside the loop (docs/internals/decisions/0016-disk-jobs.md).
+ * Runs work that may wait for a disk outside the loop. If the loop waited, the other members would declare a
+ * healthy host failed, and O_NONBLOCK has no effect on regular files.
  *
  * Each run has a thread of its own. So a hung disk delays only its own file, and an idle agent has no such thread.
+ * In libuv's pool, a hung disk would take the threads that resolve names and write replicated state.
+ *
+ * A job works on a copy of the data, and each file has at most one job at a time. Its owner merges the changes that
+ * arrive meanwhile into the next job, so memory is bounded however long the disk hangs.
  */
 #ifndef BR_AGENT_DISK_JOB_H
 #define BR_AGENT_DISK_JOB_H

@@ -4,6 +4,7 @@
  * Such a member has ended its links, so nobody monitors it. Probes take one member at a time, and would need minutes
  * if most of the cluster stops for good. So each member that has heard the announcement waits as long as it would for
  * a dead host. It then suspects the member, and gives the successor the shortest suspicion to refute that.
+ * A suspicion from the announcement on would not do: Serf agents would confirm it, and fail a restart after 4 s.
  *
  * Timer: the end of the first wait. All waits are equally long, so they are a queue.
  */

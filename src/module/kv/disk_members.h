@@ -1,4 +1,9 @@
-/* The disks and zones of the live members, for writes that wait for holders. */
+/*
+ * The disks and zones of the live members, for writes that wait for holders.
+ *
+ * A write wants fewer disks when members have failed, but never fewer zones: a partitioned zone would then acknowledge
+ * its writes alone. Members without the tag count as no zone, because they may stand beside the writer.
+ */
 #ifndef BR_MODULE_KV_DISK_MEMBERS_H
 #define BR_MODULE_KV_DISK_MEMBERS_H
 

@@ -3,6 +3,8 @@
  *
  * Members refuse an event that is 512 behind the newest that they know, and gossip sends the newest first. So only a
  * *window* of our events may be in gossip at once. The others are *held*, in order and without a Lamport time.
+ * That limit is part of Serf's protocol, so only the sender can avoid it. Refusing the others at once would give an
+ * error to each program that sends a few hundred events in a loop.
  *
  * Timer: an event that gossip has not finished after BR_OUTBOX_PATIENCE leaves the window all the same, so that a flood
  * from a member without an outbox cannot hold ours for ever.

@@ -12,6 +12,9 @@
  * records after a quick restart as after a long outage. So we keep an *absence* for a member, from its failure
  * until neither row can apply.
  *
+ * No reader can know whether a record is current: an instance that has ended behind a partition passes from its
+ * member's return until the next anti-entropy. Waiting for that would take the member's healthy instances out as long.
+ *
  * Timer: `review_at`, for the end of a grace, of the wait for a member's run ID (its *life*), and of a partition.
  */
 #include "base/array.h"

@@ -1,4 +1,9 @@
-/* Finds out that the others cannot use the advertised address, and says so; see advertise.h. It changes nothing. */
+/*
+ * Finds out that the others cannot use the advertised address, and says so; see advertise.h. It changes nothing.
+ *
+ * A member that is listed at our address is usually our predecessor under another name, so only the sender of a join
+ * counts. Restarts and pauses cause accusations too, so a warning takes two without a ping between them.
+ */
 #include "driver/uv/advertise.h"
 
 #include "base/text.h"

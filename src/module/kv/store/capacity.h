@@ -1,6 +1,9 @@
 /*
  * How keys and services divide the limits of a store. Services have a sixteenth on top of each limit, which keys
- * cannot take. What services need beyond that counts like keys (docs/internals/decisions/0133-share-of-services.md).
+ * cannot take. What services need beyond that counts like keys.
+ *
+ * Otherwise one team's keys could fill the store, and another team's service would drop out when the output of its
+ * check grows. The rule looks only at what a store holds, so a peer or a restore can take the same in any order.
  */
 #ifndef BR_MODULE_KV_STORE_CAPACITY_H
 #define BR_MODULE_KV_STORE_CAPACITY_H

@@ -2,7 +2,8 @@
  * Queries: a module (docs/spec/wire/serf.md, sections 4, 7.2 to 7.5 and 8).
  *
  * This file has the module's table, options and clock. ask.c sends our queries, and answer.c answers those
- * of others. The module also carries the questions of other modules: see br_host_carry().
+ * of others. The module also carries the questions of other modules: see br_host_carry(). Name conflicts and key
+ * changes must travel as Serf's internal queries, and modules must not depend on each other.
  */
 #include "module/serf/query/core.h"
 

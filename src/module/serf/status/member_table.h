@@ -4,6 +4,9 @@
  * The engine forgets a member half a minute after its death, but the roll keeps it for a day as failed or left
  * (docs/spec/wire/serf.md, 5.1 and 13). Name, metadata and address are read from the engine as long as it knows
  * the member, and copied to the roll when it forgets it.
+ *
+ * One table would not do: probing, gossip and several formulas depend on the number of the engine's members, so an
+ * engine that kept the dead for a day would disagree with every Go peer.
  */
 #ifndef BR_MODULE_SERF_STATUS_MEMBER_TABLE_H
 #define BR_MODULE_SERF_STATUS_MEMBER_TABLE_H
