@@ -13,7 +13,7 @@ def length_warnings(root: Path) -> Iterator[str]:
         words = len(page.read_text().split())
         if words > PAGE_WORDS_MAX:
             yield (f"{page.relative_to(root)}: warning: {words:,} words, more than {PAGE_WORDS_MAX:,}. "
-                   "Move a subject to docs/spec/ or to a page of its own.")
+                   "Move a subject to docs/reference/ or to a page of its own.")
     for release in (root / "CHANGELOG.md").read_text().split("\n## ")[1:]:
         heading, _, text = release.partition("\n")
         words = len(text.split())
