@@ -17,6 +17,9 @@
 #include "text/reply.h"
 #include "text/value.h"
 
+/* For a reply that lacks a field of today's: that agent has ignored a part of the request, and reports success. */
+#define BR_SESSION_TOO_OLD "the agent is too old for this command: upgrade it, or ask another with -rpc-addr"
+
 enum br_session_state { BR_SESSION_CLOSED, BR_SESSION_OPEN, BR_SESSION_BROKEN };
 
 struct br_session {

@@ -13,7 +13,7 @@ struct br_token_records {
     struct bruit_bytes authorities; /* that the agent trusts */
 };
 
-/* An agent without TLS, or of an older release, has none. Returns 0, or an error of the session. */
+/* An agent without TLS has none. Returns 0, or an error of the session. */
 int br_token_records_fetch(struct br_token_records *records, struct br_session *session);
 void br_token_records_release(struct br_token_records *records);
 

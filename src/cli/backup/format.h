@@ -11,7 +11,7 @@
 
 #include <bruit/kv.h>
 
-/* Format 2 adds revocations, and 3 signed tokens. A backup has the lowest that will do, for older releases. */
+/* Format 2 adds revocations, and 3 signed tokens. A backup has the lowest that will do. */
 #define BR_BACKUP_VERSION 3
 
 /* The signed bytes of a revocation, of its undo, or of a token. */

@@ -43,7 +43,7 @@ static const struct br_flag flags[] = {
 
 static int check_before_writing(struct restoring *r, bruit_time patience)
 {
-    int error = br_backup_source_check(&r->source, r->cli, patience);
+    int error = br_backup_source_check(&r->source, patience);
     r->is_blind = r->source.caveat != BR_CAVEAT_NONE;
     if (error != 0 || !r->is_blind || !(r->options->prune || r->options->missing) || r->options->stale)
         return error;
@@ -188,7 +188,7 @@ static int check_after_writing(struct restoring *r)
     bool must_be_equal = r->options->prune && !r->options->stale;
     bool has_skipped_keys =
         r->planned[CHANGE_NONE] + r->kept > 0 && !r->is_blind && !br_restore_needs_write(r, CHANGE_NONE);
-    int error = br_backup_source_check(&r->source, r->cli, r->is_blind ? 0 : BR_CAVEAT_PATIENCE);
+    int error = br_backup_source_check(&r->source, r->is_blind ? 0 : BR_CAVEAT_PATIENCE);
     if (error == 0 && r->source.caveat != BR_CAVEAT_NONE && (must_be_equal || has_skipped_keys))
         return br_why(r->source.why, BRUIT_EBUSY, "the agent now %s, so it cannot know whether the keys are equal",
                       br_caveat_clause(r->source.caveat));

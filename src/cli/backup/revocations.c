@@ -48,33 +48,23 @@ static void add_in_order(struct br_blob *notes, struct br_replies signed_notes, 
         }
 }
 
-int br_backup_fetch_revocations(struct br_backup_source *source, const struct br_cli *cli, struct br_blob *notes,
+int br_backup_fetch_revocations(struct br_backup_source *source, struct br_blob *notes,
                                 struct br_backup_revocations *out)
 {
-    struct br_session session; /* an agent that does not know a command ends the connection */
     struct br_reply stats, listed, signed_notes;
-    int error = ask(source, &source->flags, "stats", NULL, &stats);
+    int error = ask(source, &source->questions, "stats", NULL, &stats);
     if (error != 0)
         return error;
     struct bruit_bytes in_force = br_reply_text(br_reply_field(stats, "tls"), "notes");
     if (in_force.size == 0 || br_bytes_equal(in_force, br_bytes_text("0")))
         return 0;
-    if ((error = ask(source, &source->flags, "tls-notes", NULL, &listed)) != 0)
+    if ((error = ask(source, &source->questions, "tls-notes", NULL, &listed)) != 0)
         return error;
-    if ((error = br_login_open(&cli->login, &session, cli->rpc_addr, BRUIT_NEVER)) != 0)
-        (void)br_backup_source_blame(source, &session, error);
-    else
-        error = ask(source, &session, "tls-note-bytes", NULL, &signed_notes);
-    if (error == 0) {
-        add_in_order(notes, br_reply_list(signed_notes, "Notes"), br_reply_list(listed, "Notes"));
-        out->count = count_notes(br_blob_bytes(notes));
-    } else if (br_session_refusal(&session, error) == BR_RPC_UNSUPPORTED) {
-        out->missed = br_reply_list(listed, "Notes").count;
-        (void)br_why(out->why_missed, error, "this agent cannot give them: upgrade it");
-        error = 0;
-    }
-    br_session_close(&session);
-    return notes->failed ? br_why(source->why, BRUIT_ENOMEM, "out of memory") : error;
+    if ((error = ask(source, &source->siblings, "tls-note-bytes", NULL, &signed_notes)) != 0)
+        return error;
+    add_in_order(notes, br_reply_list(signed_notes, "Notes"), br_reply_list(listed, "Notes"));
+    out->count = count_notes(br_blob_bytes(notes));
+    return notes->failed ? br_why(source->why, BRUIT_ENOMEM, "out of memory") : 0;
 }
 
 /* ------------------------------------------------------------------ restoring */
@@ -87,7 +77,7 @@ int br_backup_plan_revocations(struct br_backup_source *source, struct bruit_byt
     struct br_reader r;
     struct br_reply reply;
     out->count = count_notes(notes);
-    int error = out->count == 0 ? 0 : ask(source, &source->flags, "stats", NULL, &reply);
+    int error = out->count == 0 ? 0 : ask(source, &source->questions, "stats", NULL, &reply);
     if (error != 0 || out->count == 0)
         return error;
     if (br_reply_text(br_reply_field(reply, "tls"), "mode").size == 0) {
@@ -95,7 +85,7 @@ int br_backup_plan_revocations(struct br_backup_source *source, struct bruit_byt
         (void)br_why(out->why_missed, BRUIT_ENOSYS, "TLS between members is off here: restore again once it is on");
         return 0;
     }
-    if ((error = ask(source, &source->flags, "tls-notes", NULL, &reply)) != 0)
+    if ((error = ask(source, &source->questions, "tls-notes", NULL, &reply)) != 0)
         return error;
     for (br_reader_init(&r, notes); br_backup_next_note(&r, &note);)
         out->missed += br_tls_note_decode(&parts, note.bytes) == 0 &&
@@ -132,7 +122,7 @@ int br_backup_restore_revocations(struct br_backup_source *source, struct bruit_
         br_pack_map(&body, NULL, 2);
         br_pack_bin(&body, "Note", note.bytes);
         br_pack_bool(&body, "Restored", true);
-        int error = ask(source, &source->flags, "tls-note", &body, &reply);
+        int error = ask(source, &source->questions, "tls-note", &body, &reply);
         if (error != 0 && error != BRUIT_EREMOTE)
             return error;
         if (error != 0) {

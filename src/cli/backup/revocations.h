@@ -10,12 +10,12 @@
 
 struct br_backup_revocations {
     uint64_t count;              /* in the file */
-    uint64_t missed;             /* that a backup or restore has left out */
+    uint64_t missed;             /* that a restore has left out */
     char why_missed[BR_WHY_MAX]; /* of the last of those */
 };
 
 /* Adds the agent's revocations to `notes`, in the order in which a restore must give them. */
-int br_backup_fetch_revocations(struct br_backup_source *source, const struct br_cli *cli, struct br_blob *notes,
+int br_backup_fetch_revocations(struct br_backup_source *source, struct br_blob *notes,
                                 struct br_backup_revocations *out);
 
 /* Counts `notes`, and checks that the agent can take them. */

@@ -15,7 +15,7 @@ struct options {
 
 static const struct br_flag flags[] = {
     {"keys-only", BR_FLAG_SWITCH, offsetof(struct options, keys_only), NULL, NULL,
-     "Leave out the revocations and signed tokens. Older releases cannot read a backup that has some."},
+     "Leave out the revocations and signed tokens."},
     {"stale", BR_FLAG_SWITCH, offsetof(struct options, stale), NULL, NULL,
      "Accept an agent that has waited in vain for the state of its cluster, such as the last one."},
 };
@@ -61,7 +61,7 @@ static int spare_former_backup(struct saving *saving)
 static int check_agent(struct saving *saving, bruit_time patience)
 {
     const struct options *options = saving->cli->options;
-    int error = br_backup_source_check(&saving->source, saving->cli, patience);
+    int error = br_backup_source_check(&saving->source, patience);
     const char *remedy = br_caveat_refuse_copy(saving->source.caveat, options->stale);
     if (error != 0 || remedy == NULL)
         return error;
@@ -89,7 +89,7 @@ static int save_keys(struct saving *saving)
     if (error == 0)
         error = check_agent(saving, BR_CAVEAT_PATIENCE);
     if (error == 0 && !((const struct options *)saving->cli->options)->keys_only)
-        error = br_backup_fetch_revocations(source, saving->cli, &saving->backup.notes, &saving->revocations);
+        error = br_backup_fetch_revocations(source, &saving->backup.notes, &saving->revocations);
     if (error == 0 && !((const struct options *)saving->cli->options)->keys_only)
         error = br_backup_fetch_tokens(source, &saving->backup.notes, &saving->tokens);
     if (error != 0)
@@ -135,8 +135,6 @@ static int save_backup(struct br_cli *cli)
                     "the backup lacks values that are hidden while their owner is away: %" PRIu64
                     ". Take another when the owner is back, or \"restore -prune\" deletes them",
                     saving.source.hidden_count);
-    if (saving.revocations.missed > 0)
-        br_cli_warn(cli, "the backup lacks the revocations, because %s", saving.revocations.why_missed);
     if (takes_stdout)
         return 0;
     br_cli_line(cli, "Saved %" PRIu64 " key%s with %" PRIu64 " bytes in %s", saving.keys, saving.keys == 1 ? "" : "s",

@@ -4,7 +4,6 @@
 #include "agent/catalog/credentials.h"
 #include "agent/common/host.h"
 #include "agent/consul/flags.h"
-#include "agent/doctor/diagnosis.h"
 #include "text/why.h"
 
 void br_backup_tell_progress(const struct br_cli *cli, bruit_time *told_at, uint64_t done, uint64_t all)
@@ -54,14 +53,12 @@ static int refuse_hidden_credentials(struct br_backup_source *source, struct br_
     return 0;
 }
 
-static int ask_for_page(struct br_backup_source *source, struct bruit_bytes prefix, struct bruit_bytes after,
-                        uint32_t limit)
+static int ask_for_page(struct br_backup_source *source, struct bruit_bytes prefix, struct bruit_bytes after)
 {
     struct br_blob body = BR_BLOB_EMPTY;
     struct br_reply reply;
-    br_pack_map(&body, NULL, 4);
+    br_pack_map(&body, NULL, 3);
     br_pack_bin(&body, "After", after);
-    br_pack_uint(&body, "Limit", limit);
     br_pack_bin(&body, "Prefix", prefix);
     br_pack_bool(&body, "Values", true);
     int error = ask_agent(source, &source->pages, "kv-list", &body, &reply);
@@ -76,9 +73,9 @@ static int ask_for_page(struct br_backup_source *source, struct bruit_bytes pref
 }
 
 /* All values of a key, the winner first. A key that does not exist has none. */
-static int ask_for_values(struct br_backup_source *source, struct br_session *session, struct bruit_bytes key,
-                          struct br_replies *out)
+static int ask_for_values(struct br_backup_source *source, struct bruit_bytes key, struct br_replies *out)
 {
+    struct br_session *session = &source->siblings;
     struct br_blob body = BR_BLOB_EMPTY;
     struct br_reply reply;
     *out = (struct br_replies){.count = 0};
@@ -98,7 +95,7 @@ static int ask_for_values(struct br_backup_source *source, struct br_session *se
 
 int br_backup_source_open(struct br_backup_source *source, const struct br_cli *cli)
 {
-    struct br_session *sessions[] = {&source->pages, &source->siblings, &source->flags};
+    struct br_session *sessions[] = {&source->pages, &source->siblings, &source->questions};
     int error = 0;
     for (size_t i = 0; i < sizeof sessions / sizeof sessions[0] && error == 0; i++)
         error = adopt_error(source, sessions[i], br_login_open(&cli->login, sessions[i], cli->rpc_addr, BRUIT_NEVER));
@@ -109,65 +106,44 @@ void br_backup_source_close(struct br_backup_source *source)
 {
     br_session_close(&source->pages);
     br_session_close(&source->siblings);
-    br_session_close(&source->flags);
+    br_session_close(&source->questions);
 }
 
-/* Agents before 0.4 name no caveat, but show some of its signs. */
-static enum br_caveat guess_caveat(struct br_reply stat, bool is_cut_off, bool has_failed_to_join)
+/* An agent that names no caveat does not tell the flags of a value either, so a backup would lose them. */
+static int ask_for_caveat(struct br_backup_source *source, enum br_caveat *out)
 {
-    if (!br_reply_is(stat, "complete", "yes"))
-        return BR_CAVEAT_FULL;
-    if (has_failed_to_join && !is_cut_off)
-        return BR_CAVEAT_SEEDS_SILENT;
-    return is_cut_off ? BR_CAVEAT_CUT_OFF : br_store_is_fetching(stat) ? BR_CAVEAT_CATCHING_UP : BR_CAVEAT_NONE;
-}
-
-/* Releases before 0.3 do not know `readiness`, and end the connection after such a command. */
-static int ask_for_caveat(struct br_backup_source *source, const struct br_cli *cli, struct br_reply stat,
-                          enum br_caveat *out)
-{
-    struct br_session session;
     struct br_reply reply;
-    int error = adopt_error(source, &session, br_login_open(&cli->login, &session, cli->rpc_addr, BRUIT_NEVER));
-    if (error == 0)
-        error = ask_agent(source, &session, "readiness", NULL, &reply);
-    if (error == 0 && !br_reply_bool(reply, "Synced"))
-        error = br_why(source->why, BRUIT_EBUSY,
-                       "the agent is not synced, so it may lack keys: \"bruit wait -synced\" waits for that");
-    if (error == 0 && br_reply_type(reply, "Caveat") != BR_MP_INVALID) {
-        *out = br_caveat_parse(br_reply_text(reply, "Caveat"));
-    } else {
-        bool is_cut_off = error == 0 && br_reply_bool(reply, "CutOff");
-        if (error == 0)
-            error = ask_agent(source, &session, "stats", NULL, &reply);
-        *out = guess_caveat(stat, is_cut_off, error == 0 && br_reply_type(reply, "join") != BR_MP_INVALID);
-    }
-    br_session_close(&session);
-    return error == BRUIT_EREMOTE ? 0 : error;
+    int error = ask_agent(source, &source->questions, "readiness", NULL, &reply);
+    if (error != 0)
+        return error;
+    if (br_reply_type(reply, "Caveat") == BR_MP_INVALID)
+        return br_why(source->why, BRUIT_ENOSYS, BR_SESSION_TOO_OLD);
+    if (!br_reply_bool(reply, "Synced"))
+        return br_why(source->why, BRUIT_EBUSY,
+                      "the agent is not synced, so it may lack keys: \"bruit wait -synced\" waits for that");
+    *out = br_caveat_parse(br_reply_text(reply, "Caveat"));
+    return 0;
 }
 
 /* The counters are read last, so that they include a catch-up that has just ended. */
-int br_backup_source_check(struct br_backup_source *source, const struct br_cli *cli, bruit_time patience)
+int br_backup_source_check(struct br_backup_source *source, bruit_time patience)
 {
     struct br_reply stat;
     enum br_caveat caveat = BR_CAVEAT_NONE;
     int error;
     for (bruit_time begun = br_clock_now();; br_clock_sleep(BR_CAVEAT_PAUSE)) {
-        error = ask_agent(source, &source->flags, "kv-stat", NULL, &stat);
-        if (error == 0)
-            error = ask_for_caveat(source, cli, stat, &caveat);
+        error = ask_for_caveat(source, &caveat);
         bruit_time waited = br_clock_now() - begun;
         if (error != 0 || !br_caveat_may_end(caveat, waited) || waited >= patience)
             break;
     }
     if (error == 0)
-        error = ask_agent(source, &source->flags, "kv-stat", NULL, &stat);
+        error = ask_agent(source, &source->questions, "kv-stat", NULL, &stat);
     if (error != 0)
         return error;
     source->caveat = caveat > source->caveat ? caveat : source->caveat;
     source->key_count = br_reply_uint(stat, "keys");
     source->byte_count = br_reply_uint(stat, "bytes");
-    /* A field that an older agent lacks reads as 0. */
     source->bytes_max = br_reply_uint(stat, "bytes_max") + br_reply_uint(stat, "extra_bytes");
     source->keys_max = br_reply_uint(stat, "keys_max") + br_reply_uint(stat, "extra_keys");
     source->service_count = br_reply_uint(stat, "service_keys");
@@ -189,19 +165,16 @@ int br_backup_source_count_returning(struct br_backup_source *source, struct bru
     br_pack_uint(&body, "Limit", 1);
     br_pack_bin(&body, "Prefix", prefix);
     br_pack_bool(&body, "Returning", true);
-    int error = ask_agent(source, &source->flags, "kv-list", &body, &reply);
+    int error = ask_agent(source, &source->questions, "kv-list", &body, &reply);
     if (error == 0)
         *out = br_reply_uint(reply, "Returning");
-    return is_allowed_miss(source, br_session_refusal(&source->flags, error)) ? 0 : error;
+    return is_allowed_miss(source, br_session_refusal(&source->questions, error)) ? 0 : error;
 }
 
 int br_backup_source_first(struct br_backup_source *source, struct bruit_bytes prefix)
 {
-    int error = ask_for_page(source, br_bytes_text(BR_KV_FLAGS_PREFIX), br_bytes_text(""), 1);
-    source->has_flags = error == 0 && source->page.count > 0;
     source->prefix = prefix;
-    if (error == 0)
-        error = ask_for_page(source, prefix, br_bytes_text(""), 0);
+    int error = ask_for_page(source, prefix, br_bytes_text(""));
     return error != 0 ? error : br_backup_source_next(source);
 }
 
@@ -210,7 +183,7 @@ static int take_entry(struct br_backup_source *source)
 {
     int error = 0;
     if (source->next == source->page.count && !source->is_last_page)
-        error = ask_for_page(source, source->prefix, source->key, 0);
+        error = ask_for_page(source, source->prefix, source->key);
     source->key = br_bytes(NULL, 0);
     if (error != 0 || source->next == source->page.count)
         return error;
@@ -222,7 +195,7 @@ static int take_entry(struct br_backup_source *source)
     if (error != 0 || winner.count == 1)
         return error;
     source->values_ms = br_wall_ms();
-    return ask_for_values(source, &source->siblings, winner.key, &source->values);
+    return ask_for_values(source, winner.key, &source->values);
 }
 
 /* A backup has the flags with their values. */
@@ -243,18 +216,6 @@ int br_backup_source_next(struct br_backup_source *source)
     }
 }
 
-/* Agents before 0.4 do not send the flags with a value. */
-static int ask_for_flags(struct br_backup_source *source, const struct br_kv_entry *entry, uint64_t *out)
-{
-    struct br_replies records;
-    int error = ask_for_values(source, &source->flags, BR_KV_FLAGS_KEY(entry->key), &records);
-    for (size_t i = 0; i < records.count; i++)
-        if (br_kv_flags_parse(br_kv_entry_decode(records.items[i]).value, entry->actor, entry->counter, out))
-            return error;
-    *out = 0;
-    return error;
-}
-
 int br_backup_source_value(struct br_backup_source *source, size_t index, struct br_backup_record *out)
 {
     BR_ASSERT(index < source->values.count);
@@ -270,8 +231,6 @@ int br_backup_source_value(struct br_backup_source *source, size_t index, struct
     }
     if (item.decoder->is_invalid)
         return br_why(source->why, BRUIT_EFORMAT, "the agent sent an invalid answer");
-    if (br_reply_type(item, "Flags") == BR_MP_INVALID)
-        return source->has_flags ? ask_for_flags(source, &entry, &out->flags) : 0;
     out->flags = br_reply_uint(item, "Flags");
     return 0;
 }

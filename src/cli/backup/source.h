@@ -1,5 +1,5 @@
 /*
- * Reads the store of an agent of any release as records of a backup, page by page, in the order of the keys.
+ * Reads the store of an agent as records of a backup, page by page, in the order of the keys.
  *
  * Functions return 0, or an error with a sentence in `why`.
  */
@@ -18,14 +18,13 @@
 
 /* Replies are borrowed from their connection, so each kind of request has its own. */
 struct br_backup_source {
-    struct br_session pages, siblings, flags;
+    struct br_session pages, siblings, questions;
     struct bruit_bytes prefix;
     struct br_replies page, values; /* the winners of one page; all values of the current key */
     size_t next;                    /* in `page` */
     bool is_last_page;
     bool allows_full;             /* set by the caller: what a full agent does not know is read as missing */
     enum br_caveat caveat;        /* the worst at any check */
-    bool has_flags;               /* the store has a key of flags */
     uint64_t page_ms, values_ms;  /* the wall time at which each was read */
     uint64_t bytes_max, keys_max; /* the store's limits, plus what services use on top; 0 if not told */
     uint64_t service_count;       /* keys of services, which count against keys_max besides key_count */
@@ -46,9 +45,9 @@ int br_backup_source_open(struct br_backup_source *source, const struct br_cli *
 void br_backup_source_close(struct br_backup_source *source);
 
 /* Fails if the agent is not synced. Otherwise it updates `caveat`, and waits up to `patience` for a catch-up to end. */
-int br_backup_source_check(struct br_backup_source *source, const struct br_cli *cli, bruit_time patience);
+int br_backup_source_check(struct br_backup_source *source, bruit_time patience);
 
-/* Counts the values below `prefix` that are still hidden although their owner is alive. Agents before 0.4 have none. */
+/* Counts the values below `prefix` that are still hidden although their owner is alive. */
 int br_backup_source_count_returning(struct br_backup_source *source, struct bruit_bytes prefix, uint64_t *out);
 
 /* These make the first key with this prefix, or the next one, the current key. */

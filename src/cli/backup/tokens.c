@@ -6,8 +6,8 @@
 
 static struct br_session *session_of(struct br_backup_source *source)
 {
-    source->flags.deadline = br_clock_now() + BR_BACKUP_PATIENCE;
-    return &source->flags;
+    source->questions.deadline = br_clock_now() + BR_BACKUP_PATIENCE;
+    return &source->questions;
 }
 
 int br_backup_fetch_tokens(struct br_backup_source *source, struct br_blob *notes, uint64_t *count)
@@ -22,11 +22,11 @@ int br_backup_fetch_tokens(struct br_backup_source *source, struct br_blob *note
     }
     br_token_records_release(&records);
     if (error != 0)
-        return br_backup_source_blame(source, &source->flags, error);
+        return br_backup_source_blame(source, &source->questions, error);
     return notes->failed ? br_why(source->why, BRUIT_ENOMEM, "out of memory") : 0;
 }
 
-/* The CAs whose tokens the agent takes: none without TLS, or in an older release. */
+/* The CAs whose tokens the agent takes: none without TLS. */
 static int fetch_authorities(struct br_backup_source *source, struct br_blob *out)
 {
     struct br_reply reply;
@@ -59,10 +59,11 @@ int br_backup_restore_tokens(struct br_backup_source *source, struct br_cli *cli
         error = br_token_batch_give(&batch, session_of(source), true);
     br_blob_release(&authorities);
     if (error != 0 || count == 0)
-        return error != 0 ? br_backup_source_blame(source, &source->flags, error) : 0;
+        return error != 0 ? br_backup_source_blame(source, &source->questions, error) : 0;
     br_cli_line(cli, "Records of signed tokens %s: %zu of %zu.", is_dry_run ? "to restore" : "restored", taken, count);
     br_json_uint(&cli->json, "tokens", taken);
     if (taken < count)
-        br_cli_warn(cli, "signed tokens are left out: this agent has an older release, or does not trust their CA");
+        br_cli_warn(cli,
+                    "signed tokens are left out: this agent has no TLS between members, or does not trust their CA");
     return 0;
 }

@@ -97,7 +97,6 @@ static bool is_same_value(const struct br_backup_record *a, const struct br_back
  */
 struct stored_key {
     bool is_equal;                  /* to the file's current key */
-    bool has_loose_flags;           /* at an agent before 0.4, which does not remove flags with their value */
     bool shrinks;                   /* its values are larger than those of the file */
     bool is_orphaned;               /* the owner of one of its values is not alive */
     bool may_hide;                  /* it may also have such values that do not show */
@@ -125,7 +124,6 @@ static int compare_values(struct restoring *r, struct stored_key *out)
         if (is_orphan)
             continue;
         out->is_equal = out->is_equal && count < r->count && is_same_value(&stored, &r->values[count]);
-        out->has_loose_flags |= stored.flags != 0 && br_reply_type(r->source.values.items[i], "Flags") == BR_MP_INVALID;
         br_backup_source_name_value(&r->source, i, &names);
         size += stored.value.size;
         count++;
@@ -177,7 +175,6 @@ uint64_t br_restore_count_writes(const struct restoring *r)
            (br_restore_needs_write(r, CHANGE_NONE) ? r->planned[CHANGE_NONE] : 0);
 }
 
-/* Loose flags would outlast their value as a key of their own. That key also has those of spared values. */
 static int make_change(struct restoring *r, enum change change, struct bruit_bytes key, const struct stored_key *stored)
 {
     struct bruit_bytes nothing = br_bytes_text("");
@@ -188,10 +185,7 @@ static int make_change(struct restoring *r, enum change change, struct bruit_byt
     bool spares_values =
         stored->is_orphaned || stored->may_hide || (r->options->missing && (r->is_blind || r->count > 1));
     const struct bruit_bytes *seen = spares_values ? &stored->replaceable : NULL;
-    bool drops_flags = stored->has_loose_flags && seen == NULL;
-    int error = drops_flags ? br_backup_delete(&r->writer, BR_KV_FLAGS_KEY(key), NULL) : 0;
-    if (change == CHANGE_DELETE && error == 0)
-        error = br_backup_delete(&r->writer, key, seen);
+    int error = change == CHANGE_DELETE ? br_backup_delete(&r->writer, key, seen) : 0;
     for (size_t i = 0; change != CHANGE_DELETE && i < r->count && error == 0; i++) {
         uint64_t left = remaining_ms(r, &r->values[i]);
         bruit_time ttl = br_time_mul(BRUIT_MILLISECOND, left > 0 ? left : 1);

@@ -1,8 +1,6 @@
 /* Writes of a restore, in batches; see writer.h. */
 #include "cli/backup/writer.h"
 
-#include "agent/consul/flags.h"
-#include "codec/crc32.h"
 #include "text/why.h"
 
 /* Far below what an agent queues for its disk. The answers to a batch are no larger, so they never block the agent. */
@@ -21,7 +19,7 @@ int br_backup_check_ack(struct br_backup_source *source, struct br_cli_ack ack)
         return br_why(source->why, BRUIT_ENOENT, "-ack-zones is %" PRId64 ", but the agent counts %" PRIu64 ": %s",
                       ack.zones, source->zone_count,
                       source->zone_count > 0 ? "wait for members of more zones, or lower it"
-                                             : "give the members -tag zone=NAME, and ask one of release 0.6 or later");
+                                             : "give the members -tag zone=NAME");
     return 0;
 }
 
@@ -65,25 +63,6 @@ static void add_put(struct br_backup_writer *writer, const struct br_backup_reco
     br_pack_bin(&writer->requests, "Value", record->value);
 }
 
-/*
- * Notes which write a flagged value has become, unless somebody else has replaced it already.
- * An agent that tells the flags of a value has written them with it, and needs nothing more.
- */
-static void note_write(struct br_backup_writer *writer, uint64_t seq, struct br_reply reply)
-{
-    for (size_t i = 0; i < writer->flagged_count; i++) {
-        struct br_backup_flagged *flagged = &writer->flagged[i];
-        struct br_replies entries =
-            flagged->seq == seq ? br_reply_list(reply, "Entries") : (struct br_replies){.count = 0};
-        struct br_kv_entry entry = entries.count > 0 ? br_kv_entry_decode(entries.items[0]) : (struct br_kv_entry){0};
-        if (entries.count > 0 && br_reply_type(entries.items[0], "Flags") == BR_MP_INVALID &&
-            br_crc32(entry.value) == flagged->value_checksum) {
-            flagged->actor = entry.actor;
-            flagged->counter = entry.counter;
-        }
-    }
-}
-
 /* An answer with an error has no body. One without may report in its body that the write is not confirmed. */
 static int read_answer(struct br_backup_writer *writer)
 {
@@ -100,19 +79,17 @@ static int read_answer(struct br_backup_writer *writer)
         return 0;
     }
     if (refusal.size == 0 && (error = br_session_read_reply(session, &reply)) == 0) {
-        if (br_reply_type(reply, "Entries") == BR_MP_INVALID) /* else a flagged value was read back */
-            refusal = br_cli_ack_shortfall(reply, writer->ack);
+        refusal = br_cli_ack_shortfall(reply, writer->ack);
         struct bruit_bytes warning = br_reply_text(reply, "Warning");
         if (warning.size > 0)
             (void)snprintf(writer->warning, sizeof writer->warning, "%.*s", BR_PRINT_BYTES(warning));
-        note_write(writer, seq, reply);
     }
     if (error == 0 && refusal.size > 0)
         return br_why(session->why, BRUIT_EREMOTE, "%.*s", BR_PRINT_BYTES(refusal));
     return error != 0 ? error : br_session_check_replies(session);
 }
 
-static int exchange_batch(struct br_backup_writer *writer)
+int br_backup_flush(struct br_backup_writer *writer)
 {
     int error = writer->requests.failed ? br_session_fail(&writer->session, BRUIT_ENOMEM, "out of memory")
                                         : br_session_send(&writer->session, br_blob_bytes(&writer->requests));
@@ -120,23 +97,6 @@ static int exchange_batch(struct br_backup_writer *writer)
     for (; error == 0 && writer->count > 0; writer->count--)
         error = read_answer(writer);
     return error;
-}
-
-int br_backup_flush(struct br_backup_writer *writer)
-{
-    struct bruit_bytes nothing = br_bytes_text("");
-    int error = exchange_batch(writer);
-    for (size_t i = 0; error == 0 && i < writer->flagged_count; i++) {
-        const struct br_backup_flagged *flagged = &writer->flagged[i];
-        char text[BR_KV_FLAGS_TEXT_MAX];
-        struct bruit_bytes value = br_kv_flags_record(flagged->actor, flagged->counter, flagged->flags, true, text);
-        struct br_backup_record record = {.key = BR_KV_FLAGS_KEY(br_bytes(flagged->key, flagged->key_size)),
-                                          .value = value};
-        if (flagged->actor != 0)
-            add_put(writer, &record, 0, flagged->is_sibling ? &nothing : NULL);
-    }
-    writer->flagged_count = 0;
-    return error != 0 ? error : exchange_batch(writer);
 }
 
 int br_backup_confirm(struct br_backup_writer *writer)
@@ -156,19 +116,7 @@ int br_backup_put(struct br_backup_writer *writer, const struct br_backup_record
                   const struct bruit_bytes *seen)
 {
     BR_ASSERT(record->key.size <= BRUIT_KV_KEY_MAX);
-    BR_ASSERT(writer->flagged_count < BR_BACKUP_BATCH_MAX);
     add_put(writer, record, ttl, seen);
-    if (record->flags != 0) {
-        begin_request(writer, "kv-get", record->key, 1);
-        br_pack_bool(&writer->requests, "Stale", true); /* we ask for our own write */
-        struct br_backup_flagged *flagged = &writer->flagged[writer->flagged_count++];
-        *flagged = (struct br_backup_flagged){.key_size = record->key.size,
-                                              .flags = record->flags,
-                                              .seq = writer->session.seq,
-                                              .value_checksum = br_crc32(record->value),
-                                              .is_sibling = seen != NULL};
-        memcpy(flagged->key, record->key.data, record->key.size);
-    }
     return flush_if_full(writer);
 }
 

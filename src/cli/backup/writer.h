@@ -1,5 +1,5 @@
 /*
- * Writes records to an agent of any release. It sends many before it waits, so that they share the commits of a disk.
+ * Writes records to an agent. It sends many before it waits, so that they share the commits of a disk.
  *
  * Functions return 0, or an error with a sentence in `session.why`. Writes before an error remain.
  */
@@ -14,21 +14,11 @@
 
 struct br_backup_writer {
     struct br_session session;
-    struct br_cli_ack ack;   /* who must hold each write */
-    bool only_adds;          /* a put without `seen` has no effect if its key exists by then */
-    uint64_t overtaken;      /* such puts */
-    struct br_blob requests; /* not sent yet */
-    size_t count;            /* of these */
-    /* Flags name the write of their value, so for an agent before 0.4 they follow when that is known. */
-    struct br_backup_flagged {
-        uint8_t key[BRUIT_KV_KEY_MAX];
-        size_t key_size;
-        uint64_t flags, actor, counter;
-        uint64_t seq; /* of the request that reads the value back */
-        uint32_t value_checksum;
-        bool is_sibling;
-    } flagged[BR_BACKUP_BATCH_MAX];
-    size_t flagged_count;
+    struct br_cli_ack ack;    /* who must hold each write */
+    bool only_adds;           /* a put without `seen` has no effect if its key exists by then */
+    uint64_t overtaken;       /* such puts */
+    struct br_blob requests;  /* not sent yet */
+    size_t count;             /* of these */
     char warning[BR_WHY_MAX]; /* the latest that the agent gave with a write; or empty */
 };
 

@@ -57,8 +57,8 @@ static int force_out_named(struct br_cli *cli, const struct br_members *members)
 }
 
 /*
- * Only the agent knows which failures still count. For Serf and older releases, which do not tell, all do. The question
- * has a connection of its own, because Serf closes that after an unknown command.
+ * Only the agent knows which failures still count. For Serf, which does not tell, all do. The question has a
+ * connection of its own, because Serf closes that after an unknown command.
  */
 static bool has_majority(const struct br_cli *cli, const struct br_members *members)
 {

@@ -244,13 +244,13 @@ static bool check_service(struct waiter *w, const char *name)
 
 /*
  * An agent that has given up on its seeds calls itself synced, also while it fetches from members that it met later.
- * Release 0.3 does not say that it has given up, but shows that it has never finished a comparison.
+ * So does one that has started without seeds, and has never finished a comparison.
  */
 static bool check_first_fetch(struct waiter *w, bool has_caught_up)
 {
     struct br_session *session = &w->cli->session;
     struct br_reply stat;
-    if (w->has_scopes) { /* an agent that knows scopes has said in `readiness` whether it fetches */
+    if (w->has_scopes) { /* this token may not ask for `kv-stat`, so `Fetching` in `readiness` must do */
         br_blob_text(&w->seen, "; the agent is synced");
         return true;
     }
@@ -273,7 +273,7 @@ static bool write_obstacle(struct waiter *w, struct br_reply readiness, const ch
     return sentence.size > 0;
 }
 
-/* The condition of -synced. Serf and earlier releases end the connection after a command that they do not know. */
+/* The condition of -synced. Serf ends the connection after a command that it does not know. */
 static bool check_synced(struct waiter *w)
 {
     struct br_session *session = &w->cli->session;
@@ -287,7 +287,7 @@ static bool check_synced(struct waiter *w)
     if (is_synced) {
         br_blob_text(&w->seen, STILL_FETCHING);
     } else if (error == BRUIT_EREMOTE) {
-        br_blob_text(&w->seen, "; the agent cannot tell whether it is synced: that needs bruit 0.3");
+        br_blob_text(&w->seen, "; the agent cannot tell whether it is synced: ask an agent of bruit with -rpc-addr");
         w->deadline = 0;
     } else if (error != 0) {
         br_blob_printf(&w->seen, "; the agent did not answer: %s", session->why);

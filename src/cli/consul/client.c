@@ -250,7 +250,7 @@ static long perform_request(struct br_invocation *call, const char *method, cons
     SET_OPTION(LOW_SPEED_LIMIT, 1L);
     SET_OPTION(LOW_SPEED_TIME, call->silence_seconds_max);
     SET_OPTION(HTTPHEADER, &headers);
-    SET_OPTION(USERAGENT, "bruit"); /* or a new agent takes us for release 0.6, and never says "try again" */
+    SET_OPTION(USERAGENT, "bruit"); /* without one, an agent of 0.7 never says "try again" */
     SET_OPTION(USERPWD, flag_or_variable("", "CONSUL_HTTP_AUTH"));
     SET_OPTION(POSTFIELDS, br_blob_string(&call->body));
     SET_OPTION(POSTFIELDSIZE, (long)call->body.size);

@@ -83,7 +83,7 @@ int br_invoke_kv_get(struct br_invocation *call)
     return 0;
 }
 
-/* An agent without pages, such as one of 0.3, replaces the bytes of a key that are no text by U+FFFD. */
+/* An agent without pages, such as Consul's, replaces the bytes of a key that are no text by U+FFFD. */
 static bool print_export_entry(const struct br_invocation *call, const json_t *entry, bool is_first)
 {
     char number[24];

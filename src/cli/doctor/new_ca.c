@@ -245,7 +245,7 @@ static void add_commands_of(struct br_cli *cli, struct plan *plan, enum step ste
     } else if (is_here && group == NULL && is_renewal && !has_certificate(plan->issued, name)) {
         add_renewal(cli, plan, name);
     } else if (!is_here && group != NULL && is_renewal) {
-        /* Without -node, a host that 0.6 has given a chosen name would pass for an image, and lose that name. */
+        /* Without -node, a host whose member.pem does not say that its name was chosen would lose that name. */
         (void)snprintf(word, sizeof word, "%.*s", (int)(group - 1 - name), name);
         COMMAND(name, "sudo bruit accept -replace -node=@ @.invitation", word, group);
     } else if (!is_here) {
@@ -293,8 +293,7 @@ static void add_commands(struct br_doctor *doctor)
     if (plan.lacks_copy)
         br_cli_line(cli, "Where an old certificate has further names for HTTPS, add them with -dns and -ip.");
     if (plan.groups.size > 0)
-        br_cli_line(cli, "Put each group's new invitation into the template of its hosts.%s",
-                    ca->step == DROP ? "" : " A host with bruit 0.6 needs an upgrade first.");
+        br_cli_line(cli, "Put each group's new invitation into the template of its hosts.");
     br_blob_release(&plan.groups);
 }
 

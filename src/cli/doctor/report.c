@@ -12,7 +12,7 @@ bool br_doctor_report_check(struct br_doctor *doctor, const char *name, enum br_
     br_cli_line(cli, "%-8s %-8s %s", text_results[result], name, br_blob_string(&text));
     br_cli_print_progress(cli);
     br_json_object(&cli->json, NULL);
-    /* Scripts know the check of the history by the name that it had up to release 0.3. */
+    /* Scripts know the check of the history as "memory". */
     br_json_string(&cli->json, "check", strcmp(name, "history") == 0 ? "memory" : name);
     br_json_string(&cli->json, "result", json_results[result]);
     br_json_text(&cli->json, "text", br_blob_bytes(&text));

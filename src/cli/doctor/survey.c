@@ -16,7 +16,7 @@ static int reconnect(struct br_doctor *doctor)
     return error;
 }
 
-/* Serf and older agents compare no keys, but give them to every client. */
+/* Agents of Serf and of 0.7 compare no keys, but give them to every client. */
 static int list_keys(struct br_session *session, struct br_reply *reply)
 {
     /* The reply has a body even if some members failed. Any other error also fails the read. */

@@ -142,7 +142,7 @@ static void diagnose_steps(struct br_doctor *doctor, const struct br_reports *re
             continue;
         br_diagnosis_add(doctor->diagnosis, BR_FAULT_TLS_STEP, "%.*s (%s)",
                          BR_PRINT_BYTES(reports->members.items[i].name),
-                         report == NULL ? "no answer: Serf, or an older release?" : br_tls_mode_word(report->mode));
+                         report == NULL ? "no answer: Serf?" : br_tls_mode_word(report->mode));
     }
 }
 
@@ -453,7 +453,7 @@ static bool check_isolated_agent(struct br_doctor *doctor)
     return br_doctor_report_check(doctor, "tls", BR_CHECK_SKIPPED, "no other member answers");
 }
 
-/* An agent without TLS asks nobody, because Serf agents and older releases would log the question. */
+/* An agent without TLS asks nobody, because Serf agents would log the question. */
 bool br_doctor_check_tls(struct br_doctor *doctor)
 {
     struct br_reports *reports = &doctor->reports;

@@ -59,7 +59,7 @@ static int compare_by_zone(const void *first, const void *second)
     return order != 0 ? order : br_bytes_compare(a->second_key, b->second_key);
 }
 
-/* In milliseconds, or -1 if the agent has not measured it. Older releases never tell. */
+/* In milliseconds, or -1 if the agent has not measured it. */
 static double fetch_round_trip(struct br_doctor *doctor, struct bruit_bytes member)
 {
     struct br_blob body = BR_BLOB_EMPTY;

@@ -32,12 +32,10 @@ int br_cli_ack_end_series(struct br_session *session, struct br_cli_ack ack, bru
     return shortfall.size == 0 ? 0 : br_why(session->why, BRUIT_EREMOTE, "%.*s", BR_PRINT_BYTES(shortfall));
 }
 
-/* An older agent ignores the field "AckZones" and reports success, so an empty "Error" proves nothing. */
 struct bruit_bytes br_cli_ack_shortfall(struct br_reply reply, struct br_cli_ack ack)
 {
     struct bruit_bytes error = br_reply_text(reply, "Error");
     if (error.size > 0 || br_reply_uint(reply, "Zones") >= (uint64_t)ack.zones)
         return error;
-    return br_bytes_string("the agent has made the write, but has not confirmed the zones: -ack-zones needs an agent "
-                           "of release 0.6 or later");
+    return br_bytes_string("the write is made, but its zones are not confirmed, because " BR_SESSION_TOO_OLD);
 }

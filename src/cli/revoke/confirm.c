@@ -189,7 +189,7 @@ static size_t list_members(const struct outcome *outcome, member_test *test, con
     return count;
 }
 
-/* Older releases pass no tokens on, so members behind them would wait for a sync. A join has a handshake. */
+/* Members without TLS pass no tokens on, so members behind them would wait for a sync. A join has a handshake. */
 static void join_unconfirmed(const struct outcome *outcome)
 {
     struct br_cli *cli = outcome->job->cli;
@@ -472,8 +472,8 @@ static bool tell_confirmations(const struct outcome *outcome)
                                       "  \"bruit doctor\" says why they have not.") > 0;
     if (outcome->is_for_tokens)
         is_incomplete |= list_members(outcome, has_void_note, "not_covered", "Not covered: ",
-                                      "\n  They have an older release, or no TLS, and know only their token files.\n"
-                                      "  Edit those files, or upgrade these members, which then learn it.") > 0;
+                                      "\n  They have no TLS, and know only their token files.\n"
+                                      "  Edit those files, or give TLS to these members, which then learn it.") > 0;
     else
         is_incomplete |= list_members(outcome, has_void_note, "not_in_force", "Not in force on: ",
                                       "\n  They have the note, but another tls_name, or a note that overrules it.\n"

@@ -127,7 +127,7 @@ static int print_stream(struct br_cli *cli, struct progress *progress)
         bool is_gap = br_reply_text(record, "Gap").size > 0;
         progress->cursor = br_reply_uint(record, "Cursor");
         if (options->is_exact && br_reply_text(record, "Topic").size > strlen(name))
-            continue; /* An agent of 0.3 takes every name for a prefix. */
+            return br_cli_error(cli, "Error subscribing: " BR_SESSION_TOO_OLD);
         if (skips_old && br_reply_uint(record, "Age") > br_clock_now() - progress->start)
             continue;
         write_record(cli, record, is_gap);

@@ -136,7 +136,7 @@ static void test_old_faults_are_no_findings(void **state)
 {
     (void)state;
     members("alive");
-    stats("bruit 0.1.0", "false");
+    stats("bruit 0.7.0", "false");
     memory(5);
     line("b", "member_failed", "EventMemberFailed: b 10.0.0.2", 400);
     line("b", "conflict", "Conflicting address for b", 300);
@@ -158,7 +158,7 @@ static void test_a_name_that_has_moved_is_no_conflict(void **state)
 {
     (void)state;
     members("alive");
-    stats("bruit 0.1.0", "false");
+    stats("bruit 0.7.0", "false");
     memory(6);
     line("a", "conflict", "Conflicting address for a", 50);
     line("a", "name_free", "The cluster lists the name a at our address now", 42);
@@ -178,7 +178,7 @@ static void test_an_invitation_right_after_a_restart_is_no_finding(void **state)
 {
     (void)state;
     members("alive");
-    stats("bruit 0.1.0", "false");
+    stats("bruit 0.7.0", "false");
     memory(2);
     line("a", "refuting", "Refuting an alive message (from: a)", 50);
     line("a", "link_invited", "b could not dial this member, which has dialled it instead", 49);
@@ -194,7 +194,7 @@ static void test_a_later_invitation_is_a_warning(void **state)
 {
     (void)state;
     members("alive");
-    stats("bruit 0.1.0", "false");
+    stats("bruit 0.7.0", "false");
     memory(2);
     line("a", "refuting", "Refuting an alive message (from: a)", 50);
     line("a", "link_invited", "b could not dial this member, which has dialled it instead", 40);
@@ -210,7 +210,7 @@ static void test_recent_faults_are_findings(void **state)
 {
     (void)state;
     members("alive");
-    stats("bruit 0.1.0", "false");
+    stats("bruit 0.7.0", "false");
     memory(6);
     line("a", "stream_dropped", "Closed a stream with 10.0.0.9:7946: no key", 100);
     line("a", "stalled", "This process was stalled for 2 s", 90);
@@ -256,7 +256,7 @@ static void test_spare_keys_and_flaps_are_warnings(void **state)
 {
     (void)state;
     members("alive");
-    stats("bruit 0.3.0", "true");
+    stats("bruit 0.7.0", "true");
     memory(4);
     line("b", "member_failed", "EventMemberFailed: b 10.0.0.2", 90);
     line("b", "member_join", "EventMemberJoin: b 10.0.0.2", 80);
@@ -285,7 +285,7 @@ static void test_unfinished_leave_is_a_finding(void **state)
 {
     (void)state;
     members("leaving");
-    stats("bruit 0.1.0", "false");
+    stats("bruit 0.7.0", "false");
     for (int second = 0; second < 6; second++)
         members("leaving");
     memory(0);
@@ -309,7 +309,7 @@ static void test_disk_limits_and_clocks_are_findings(void **state)
 {
     (void)state;
     members("alive");
-    stats("bruit 0.2.0", "false");
+    stats("bruit 0.7.0", "false");
     memory(0);
     pings();
     views(2, 2);
@@ -331,7 +331,7 @@ static void test_a_full_store_tells_of_the_hidden_keys_of_failed_members(void **
 {
     (void)state;
     members("alive");
-    stats("bruit 0.2.0", "false");
+    stats("bruit 0.7.0", "false");
     memory(0);
     pings();
     views(2, 2);
@@ -350,7 +350,7 @@ static void test_an_incomplete_store_without_peers_is_a_finding(void **state)
 {
     (void)state;
     members("alive");
-    stats("bruit 0.2.0", "false");
+    stats("bruit 0.7.0", "false");
     memory(0);
     pings();
     views(2, 2);
@@ -373,7 +373,7 @@ static int run_doctor_at_generation(const char *generation)
     pair("name", "a");
     text("runtime");
     br_pack_map(&server.replies, NULL, 1);
-    pair("version", "bruit 0.4.0");
+    pair("version", "bruit 0.7.0");
     text("tls");
     br_pack_map(&server.replies, NULL, 3);
     pair("expires_in_seconds", "9999999");
@@ -417,7 +417,7 @@ static void test_checks_without_another_member_are_skipped(void **state)
 {
     (void)state;
     members("left");
-    stats("bruit 0.2.0", "true");
+    stats("bruit 0.7.0", "true");
     memory(0);
     pings();
     store(0);
