@@ -16,7 +16,7 @@
     RFC_1918 " 100.64.0.0/10 192.88.99.0/24 198.18.0.0/15 64:ff9b::/96 100::/64 2001::/23 2002::/16 fc00::/7"
 
 /* Linux lists its routes in this file. Elsewhere no interface counts as the default one. */
-static void find_default_interface(bool is_plain, char out[IF_NAMESIZE])
+static void find_default_interface(char out[IF_NAMESIZE])
 {
     enum { NAME, DESTINATION, GATEWAY, FLAGS, REFERENCES, USES, METRIC, MASK, COLUMN_COUNT };
     char line[256];
@@ -28,7 +28,7 @@ static void find_default_interface(bool is_plain, char out[IF_NAMESIZE])
             columns[i] = strsep(&rest, "\t");
         if (columns[MASK] == NULL || strcmp(columns[DESTINATION], "00000000") != 0)
             continue;
-        if (is_plain || (strcmp(columns[MASK], "00000000") == 0 && strcmp(columns[GATEWAY], "00000000") != 0))
+        if (strcmp(columns[MASK], "00000000") == 0 && strcmp(columns[GATEWAY], "00000000") != 0)
             (void)snprintf(out, IF_NAMESIZE, "%s", columns[NAME]);
     }
     if (routes != NULL)
@@ -49,7 +49,7 @@ static bool read_interface(const struct ifaddrs *entry, struct br_interface *out
     return true;
 }
 
-int br_interfaces_read(struct br_interfaces *out, bool is_plain, char why[BR_WHY_MAX])
+int br_interfaces_read(struct br_interfaces *out, char why[BR_WHY_MAX])
 {
     char default_name[IF_NAMESIZE];
     struct ifaddrs *list;
@@ -60,7 +60,7 @@ int br_interfaces_read(struct br_interfaces *out, bool is_plain, char why[BR_WHY
     for (const struct ifaddrs *entry = list; entry != NULL; entry = entry->ifa_next)
         count++;
     out->items = calloc(count + 1, sizeof *out->items);
-    find_default_interface(is_plain, default_name);
+    find_default_interface(default_name);
     for (const struct ifaddrs *entry = list; entry != NULL && out->items != NULL; entry = entry->ifa_next) {
         struct br_interface found;
         if (!read_interface(entry, &found))
@@ -113,14 +113,14 @@ int br_interface_has_flag(const struct br_interface *interface, const char *flag
     return BRUIT_EINVAL;
 }
 
-int br_interface_is_of_rfc(const struct br_interface *interface, const char *number, bool is_plain)
+int br_interface_is_of_rfc(const struct br_interface *interface, const char *number)
 {
     static const char *const rfcs[][2] = {
         {"1918", RFC_1918},        {"3927", "169.254.0.0/16"},          {"4193", "fc00::/7"},
         {"6598", "100.64.0.0/10"}, {"6890", SPECIAL " " NOT_FORWARDED},
     };
     /* Consul reads the RFC's 2001::/23 as a /16, so it takes many public addresses for private ones. */
-    if (!is_plain && strcmp(number, "6890") == 0 && is_in_any(interface, "2001::/16"))
+    if (strcmp(number, "6890") == 0 && is_in_any(interface, "2001::/16"))
         return 1;
     for (size_t i = 0; i < sizeof rfcs / sizeof rfcs[0]; i++)
         if (strcmp(rfcs[i][0], number) == 0)

@@ -23,15 +23,14 @@ struct br_interfaces {
 /*
  * Reads the host's addresses, in the order of their interfaces. Returns 0, or an error with a sentence in `why`.
  *
- * As in Consul, the default route is the first that leads everywhere through a gateway. With `is_plain` it is the
- * first to 0.0.0.0, such as a VPN's 0.0.0.0/1; see br_template_expand_plainly().
+ * As in Consul, the default route is the first that leads everywhere through a gateway.
  */
-int br_interfaces_read(struct br_interfaces *out, bool is_plain, char why[BR_WHY_MAX]);
+int br_interfaces_read(struct br_interfaces *out, char why[BR_WHY_MAX]);
 
 /* Returns 1 or 0 for a flag such as "up" or "forwardable"; BRUIT_EINVAL for an unknown one. */
 int br_interface_has_flag(const struct br_interface *interface, const char *flag);
 
 /* Returns 1 or 0 for an RFC such as "1918"; BRUIT_EINVAL for one that is not known here. */
-int br_interface_is_of_rfc(const struct br_interface *interface, const char *number, bool is_plain);
+int br_interface_is_of_rfc(const struct br_interface *interface, const char *number);
 
 #endif

@@ -35,25 +35,23 @@ static int matches_pattern(const char *text, const char *expression)
 }
 
 /* Consul takes an address to be in a network only if all of the address's own network is. */
-static int matches_network(const struct br_pipeline *pipeline, const struct br_interface *interface,
-                           const char *network)
+static int matches_network(const struct br_interface *interface, const char *network)
 {
     const char *slash = strchr(network, '/');
     int result = br_network_has(br_bytes_string(network), &interface->addr);
     unsigned long bits = slash == NULL ? 8ul * interface->addr.size : strtoul(slash + 1, NULL, 10);
-    return result == 1 && !pipeline->is_plain ? interface->prefix >= bits : result;
+    return result == 1 ? interface->prefix >= bits : result;
 }
 
-static int matches_choice(const struct br_pipeline *pipeline, const struct br_interface *interface,
-                          const char *selector, const char *choice)
+static int matches_choice(const struct br_interface *interface, const char *selector, const char *choice)
 {
     char *end;
     if (br_word_is_one_of(selector, "flag|flags"))
         return br_interface_has_flag(interface, choice);
     if (br_word_is_one_of(selector, "rfc|rfcs"))
-        return br_interface_is_of_rfc(interface, choice, pipeline->is_plain);
+        return br_interface_is_of_rfc(interface, choice);
     if (strcmp(selector, "network") == 0)
-        return matches_network(pipeline, interface, choice);
+        return matches_network(interface, choice);
     if (strcmp(selector, "size") == 0) {
         unsigned long bits = strtoul(choice, &end, 10);
         return end == choice || *end != 0 ? BRUIT_EINVAL : bits == interface->prefix;
@@ -64,12 +62,11 @@ static int matches_choice(const struct br_pipeline *pipeline, const struct br_in
 }
 
 /* Consul matches an address together with the size of its network, unless that has only this address. */
-static int matches_address(const struct br_pipeline *pipeline, const struct br_interface *interface,
-                           const char *expression)
+static int matches_address(const struct br_interface *interface, const char *expression)
 {
     char text[BRUIT_ADDR_TEXT_MAX + 4];
     (void)br_addr_format_ip(&interface->addr, text);
-    if (!pipeline->is_plain && interface->prefix < 8u * interface->addr.size)
+    if (interface->prefix < 8u * interface->addr.size)
         (void)snprintf(text + strlen(text), 5, "/%u", interface->prefix % 1000);
     return matches_pattern(text, expression);
 }
@@ -93,28 +90,24 @@ static bool has_flags_as_in_consul(const struct br_interface *interface, char *f
     return (names_interface && has_all) || has_any;
 }
 
-/* Returns 1, 0 or BRUIT_EINVAL. Of several choices one must hold; in the plain reading of flags, all. */
-static int matches_selector(const struct br_pipeline *pipeline, const struct br_interface *interface,
-                            const char *selector, const char *value)
+/* Returns 1, 0 or BRUIT_EINVAL. Of several choices one must hold, except of flags. */
+static int matches_selector(const struct br_interface *interface, const char *selector, const char *value)
 {
     char lower[STEP_WORD_MAX], text[STEP_WORD_MAX];
     if (strcmp(selector, "name") == 0)
         return matches_pattern(interface->name, value);
     if (strcmp(selector, "address") == 0)
-        return matches_address(pipeline, interface, value);
-    bool has_any = false, has_all = true;
+        return matches_address(interface, value);
+    bool has_any = false;
     for (size_t i = 0; i == 0 || value[i - 1] != 0; i++)
         lower[i] = text[i] = (char)tolower((unsigned char)value[i]);
     for (char *rest = text; rest != NULL;) {
-        int result = matches_choice(pipeline, interface, selector, strsep(&rest, "|"));
+        int result = matches_choice(interface, selector, strsep(&rest, "|"));
         if (result < 0)
             return result;
         has_any |= result == 1;
-        has_all &= result == 1;
     }
-    if (!br_word_is_one_of(selector, "flag|flags"))
-        return has_any;
-    return pipeline->is_plain ? has_all : has_flags_as_in_consul(interface, lower);
+    return br_word_is_one_of(selector, "flag|flags") ? has_flags_as_in_consul(interface, lower) : has_any;
 }
 
 /*
@@ -130,7 +123,7 @@ static bool keep_matches(const struct br_pipeline *pipeline, const struct templa
     for (char *rest = choices; rest != NULL;) {
         const char *choice = strsep(&rest, separator);
         for (size_t i = 0; i < items.count; i++) {
-            if (matches_selector(pipeline, &items.items[i], step->words[1], choice) != wanted)
+            if (matches_selector(&items.items[i], step->words[1], choice) != wanted)
                 continue;
             if (kept->count == br_pipeline_capacity(pipeline->host))
                 return false;
@@ -149,10 +142,10 @@ static int filter_list(struct br_pipeline *pipeline, const struct template_step 
 {
     static const struct br_interface sample = {.addr.size = 4};
     const char *selector = step->words[1];
-    const char *separator = !pipeline->is_plain && br_word_is_one_of(selector, "network|rfc|rfcs|type") ? "|" : "";
+    const char *separator = br_word_is_one_of(selector, "network|rfc|rfcs|type") ? "|" : "";
     size_t at_once = strcmp(selector, "type") == 0 ? 1 : pipeline->list.count;
     bool fits = true;
-    if (matches_selector(pipeline, &sample, selector, step->words[2]) < 0)
+    if (matches_selector(&sample, selector, step->words[2]) < 0)
         return br_why(pipeline->why, BRUIT_EINVAL,
                       "cannot %s \"%s\" \"%s\": choose by name, address, network, type, flags, rfc or size",
                       step->words[0], selector, step->words[2]);
@@ -171,7 +164,7 @@ static int filter_list(struct br_pipeline *pipeline, const struct template_step 
 
 #define NO_ORDER INT32_MIN
 
-static int compare_by(const struct br_interface *a, const struct br_interface *b, const char *key, bool is_plain)
+static int compare_by(const struct br_interface *a, const struct br_interface *b, const char *key)
 {
     if (strcmp(key, "default") == 0)
         return b->is_default - a->is_default;
@@ -180,17 +173,16 @@ static int compare_by(const struct br_interface *a, const struct br_interface *b
     if (strcmp(key, "size") == 0) /* the larger network first */
         return a->addr.size != b->addr.size ? 0 : (int)a->prefix - (int)b->prefix;
     if (strcmp(key, "private") == 0 && a->addr.size != b->addr.size) /* Consul then looks at `a` only */
-        return -br_interface_is_of_rfc(a, "6890", is_plain);
+        return -br_interface_is_of_rfc(a, "6890");
     if (strcmp(key, "private") == 0)
-        return br_interface_is_of_rfc(b, "6890", is_plain) - br_interface_is_of_rfc(a, "6890", is_plain);
+        return br_interface_is_of_rfc(b, "6890") - br_interface_is_of_rfc(a, "6890");
     if (strcmp(key, "address") == 0)
         return a->addr.size != b->addr.size ? 0 : memcmp(a->addr.ip, b->addr.ip, a->addr.size);
     return strcmp(key, "name") == 0 ? strcmp(a->name, b->name) : NO_ORDER;
 }
 
 /* `keys` is like "default,-size". Returns NO_ORDER if any of them is unknown. */
-static int compare_interfaces(const struct br_interface *a, const struct br_interface *b, const char *keys,
-                              bool is_plain)
+static int compare_interfaces(const struct br_interface *a, const struct br_interface *b, const char *keys)
 {
     char text[STEP_WORD_MAX];
     int first = 0;
@@ -198,7 +190,7 @@ static int compare_interfaces(const struct br_interface *a, const struct br_inte
     for (char *rest = text; rest != NULL;) {
         char *key = strsep(&rest, ",");
         key += strspn(key, " ");
-        int order = compare_by(a, b, key + (*key == '-' || *key == '+'), is_plain);
+        int order = compare_by(a, b, key + (*key == '-' || *key == '+'));
         if (order == NO_ORDER)
             return order;
         first = first != 0 ? first : *key == '-' ? -order : order;
@@ -214,12 +206,12 @@ static int sort_list(struct br_pipeline *pipeline, const struct template_step *s
 {
     static const struct br_interface sample = {.addr.size = 4};
     struct br_interface *items = pipeline->list.items;
-    if (compare_interfaces(&sample, &sample, step->words[1], pipeline->is_plain) == NO_ORDER)
+    if (compare_interfaces(&sample, &sample, step->words[1]) == NO_ORDER)
         return br_why(pipeline->why, BRUIT_EINVAL,
                       "cannot sort by \"%s\": write default, type, size, private, address or name", step->words[1]);
     for (size_t i = 6; pipeline->list.count <= 12 && i < pipeline->list.count; i++) {
         struct br_interface moved = items[i];
-        if (compare_interfaces(&moved, &items[i - 6], step->words[1], pipeline->is_plain) < 0) {
+        if (compare_interfaces(&moved, &items[i - 6], step->words[1]) < 0) {
             items[i] = items[i - 6];
             items[i - 6] = moved;
         }
@@ -227,8 +219,7 @@ static int sort_list(struct br_pipeline *pipeline, const struct template_step *s
     for (size_t i = 1; i < pipeline->list.count; i++) {
         struct br_interface moved = items[i];
         size_t place = i;
-        for (; place > 0 && compare_interfaces(&moved, &items[place - 1], step->words[1], pipeline->is_plain) < 0;
-             place--)
+        for (; place > 0 && compare_interfaces(&moved, &items[place - 1], step->words[1]) < 0; place--)
             items[place] = items[place - 1];
         items[place] = moved;
     }
@@ -311,14 +302,14 @@ static int list_interfaces(struct br_pipeline *pipeline, const struct template_s
 /* For all addresses, Consul takes interfaces that are down too, and does not put the default one first. */
 #define FORWARDABLE "GetAllInterfaces | sort `type,size` | include `flags` `forwardable` | "
 
-/* The name, its steps, and those of the plain reading if they differ. */
-static const char *const shorthands[][3] = {
+/* The name and its steps. */
+static const char *const shorthands[][2] = {
     {"GetPrivateInterfaces", USABLE "include `rfc` `6890` }}"},
     {"GetPublicInterfaces", USABLE "exclude `rfc` `6890` }}"},
     {"GetPrivateIP", "GetPrivateInterfaces" FIRST},
     {"GetPublicIP", "GetPublicInterfaces" FIRST},
-    {"GetPrivateIPs", FORWARDABLE "include `rfc` `6890`" EVERY, "GetPrivateInterfaces" EVERY},
-    {"GetPublicIPs", FORWARDABLE "exclude `rfc` `6890`" EVERY, "GetPublicInterfaces" EVERY},
+    {"GetPrivateIPs", FORWARDABLE "include `rfc` `6890`" EVERY},
+    {"GetPublicIPs", FORWARDABLE "exclude `rfc` `6890`" EVERY},
     {"GetInterfaceIP", "include `flags` `forwardable` | sort `type,size`" FIRST},
     {"GetInterfaceIPs", "sort `type,size`" EVERY},
 };
@@ -328,7 +319,7 @@ static int run_shorthand(struct br_pipeline *pipeline, const struct template_ste
     size_t i = 0;
     while (strcmp(shorthands[i][0], step->words[0]) != 0)
         i++;
-    const char *text = shorthands[i][pipeline->is_plain && shorthands[i][2] != NULL ? 2 : 1];
+    const char *text = shorthands[i][1];
     if (step->count == 2) {
         struct template_step by_name = {.words = {"include", "name"}, .count = 3};
         memcpy(by_name.words[2], step->words[1], STEP_WORD_MAX);
@@ -441,7 +432,7 @@ static int run_step(struct br_pipeline *pipeline, struct template_step *step)
                   name);
 }
 
-/* Reads a bare word, a "text" with Go's escapes, or a `text` without. Returns false if it is cut or too long. */
+/* Reads a bare word, a "text" with Go's escapes, or a `text` without. Returns false if it is invalid or too long. */
 static bool take_template_word(const char **at, char out[STEP_WORD_MAX])
 {
     const char quote = **at;
@@ -449,11 +440,13 @@ static bool take_template_word(const char **at, char out[STEP_WORD_MAX])
     struct br_blob word = BR_BLOB_EMPTY;
     *at += is_quoted;
     while (**at != 0 && (is_quoted ? **at != quote : strchr(BR_PIPELINE_BLANKS "|}\"`", **at) == NULL)) {
-        bool is_escape = quote == '"' && **at == '\\' && (*at)[1] != 0;
-        size_t size = is_escape ? br_hcl_escape_read(*at, &word) : 0;
-        if (size == 0) /* Go refuses an unknown escape, but release 0.3 has dropped its backslash */
-            br_blob_add(&word, br_bytes(*at + is_escape, 1));
-        *at += size > 0 ? size : 1u + is_escape;
+        bool is_escape = quote == '"' && **at == '\\';
+        size_t size = is_escape ? br_hcl_escape_read(*at, &word) : 1;
+        if (size == 0)
+            break;
+        if (!is_escape)
+            br_blob_add(&word, br_bytes(*at, 1));
+        *at += size;
     }
     bool fits = !word.failed && word.size + !is_quoted < STEP_WORD_MAX;
     (void)snprintf(out, STEP_WORD_MAX, "%s", br_blob_string(&word));
@@ -474,7 +467,9 @@ int br_pipeline_run(struct br_pipeline *pipeline, const char **at)
             char surplus[STEP_WORD_MAX], *word = step.count < STEP_WORDS_MAX ? step.words[step.count] : surplus;
             step.ends_with_text = **at == '"' || **at == '`';
             if (!take_template_word(at, word))
-                return br_why(pipeline->why, BRUIT_EINVAL, "close each quote, and each {{ with }}");
+                return br_why(pipeline->why, BRUIT_EINVAL, "%s",
+                              **at == '\\' ? "write a backslash as \\\\, or quote with ` instead of \""
+                                           : "close each quote, and each {{ with }}");
             const struct br_pipeline_variable *variable = step.ends_with_text ? NULL : find_variable(pipeline, word);
             if (variable != NULL && variable->text != NULL) {
                 step.ends_with_text = true;

@@ -17,7 +17,6 @@ struct br_pipeline {
     const struct br_interfaces *host;
     const struct br_pipeline_variable *variables; /* the innermost, or NULL */
     struct br_interfaces list;                    /* has room for br_pipeline_capacity() items */
-    bool is_plain;                                /* see br_template_expand_plainly() */
     enum { BR_PIPELINE_EMPTY, BR_PIPELINE_LIST, BR_PIPELINE_TEXT } state;
     struct br_blob *out; /* gets the text; empty at first */
     char *why;

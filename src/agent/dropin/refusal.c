@@ -106,13 +106,6 @@ static bool is_impossible(const struct br_options *options, const char *name, co
     return row->answer == BR_CONSUL_REFUSED || (row->answer == BR_CONSUL_REFUSED_IF && meets_condition(options, name));
 }
 
-/* Release 0.3 took these values for unset. Files that started with it must still start, so they get a warning. */
-static bool was_accepted_before(const json_t *setting)
-{
-    const char *text = json_string_value(json_object_get(setting, "value"));
-    return text != NULL && (text[0] == 0 || strcmp(text, "default") == 0);
-}
-
 /* Of the settings that share a row, and so a reason, the first stands for all. */
 static void refuse_settings(const struct br_settings_reader *reader, const struct br_options *options)
 {
@@ -124,7 +117,7 @@ static void refuse_settings(const struct br_settings_reader *reader, const struc
         if (row->answer != BR_CONSUL_REFUSED && row->answer != BR_CONSUL_REFUSED_IF)
             continue;
         json_object_foreach(options->consul, name, setting) {
-            if (br_setting_row(name) != row || !is_impossible(options, name, setting) || was_accepted_before(setting))
+            if (br_setting_row(name) != row || !is_impossible(options, name, setting))
                 continue;
             (void)br_setting_fail(options->consul, name, sentence, " is refused: %s", row->text);
             br_settings_refuse(reader, sentence);
@@ -191,8 +184,7 @@ void br_dropin_note_needless(struct br_options *options)
         const struct br_consul_key *row = br_setting_row(name);
         if (row->answer == BR_CONSUL_NEEDLESS || row->answer == BR_CONSUL_MISSED)
             br_blob_printf(&line, "%s%s", line.size == 0 ? "Not needed without servers: " : ", ", name);
-        if ((row->answer == BR_CONSUL_MISSED && !has_default_value(row, name, setting)) ||
-            (was_accepted_before(setting) && is_impossible(options, name, setting)))
+        if (row->answer == BR_CONSUL_MISSED && !has_default_value(row, name, setting))
             br_setting_warn_no_effect(options, name, BR_SPELLED(row->text));
         if (asks_for_peer_tls(options->consul, name) && !requires_member_tls(options))
             note_peer_tls(options, name);

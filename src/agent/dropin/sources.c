@@ -173,7 +173,7 @@ static int read_settings_text(struct br_settings_reader *reader, const char *nam
     return add_consul_file(reader, name, &file, false);
 }
 
-/* Consul 1.7.3 skips such a file, also one that -config-file names. Release 0.3 has read it, so we go on doing so. */
+/* Consul 1.7.3 skips such a file, also one that -config-file names. We read it, since it may hold the gossip key. */
 static void warn_of_suffix(const struct br_settings_reader *reader, const char *path)
 {
     const char *dot = strrchr(path, '.');

@@ -14,7 +14,6 @@ struct expansion {
     const struct br_interfaces *host;
     const char *at;
     unsigned depth, pipeline_count;
-    bool is_plain;
     bool is_at_else; /* the last body has ended with the word else, and `at` is behind it */
     char *why;
 };
@@ -132,8 +131,7 @@ static int expand_action(struct expansion *e, const struct br_pipeline_variable 
                                                  : NO_BLOCK;
     struct bruit_bytes name = block == WITH || block == RANGE ? take_declaration(e) : br_bytes(NULL, 0);
     struct br_blob text = BR_BLOB_EMPTY;
-    struct br_pipeline pipeline = {
-        .host = e->host, .variables = variables, .is_plain = e->is_plain, .out = &text, .why = e->why};
+    struct br_pipeline pipeline = {.host = e->host, .variables = variables, .out = &text, .why = e->why};
     pipeline.list.items = calloc(br_pipeline_capacity(e->host), sizeof *e->host->items);
     if (pipeline.list.items == NULL)
         return br_why(e->why, BRUIT_ENOMEM, "out of memory");
@@ -184,20 +182,9 @@ static int expand_body(struct expansion *e, const struct br_pipeline_variable *v
     return e->depth == 0 ? 0 : br_why(e->why, BRUIT_EINVAL, "close each with and range with {{ end }}");
 }
 
-static int expand_template(struct expansion *e, struct br_blob *out)
-{
-    if (strlen(e->at) > TEMPLATE_SIZE_MAX)
-        return br_why(e->why, BRUIT_EINVAL, "a template has at most %d bytes", TEMPLATE_SIZE_MAX);
-    return expand_body(e, NULL, out);
-}
-
 int br_template_expand(const char *text, const struct br_interfaces *host, struct br_blob *out, char why[BR_WHY_MAX])
 {
-    return expand_template(&(struct expansion){.host = host, .at = text, .why = why}, out);
-}
-
-int br_template_expand_plainly(const char *text, const struct br_interfaces *host, struct br_blob *out,
-                               char why[BR_WHY_MAX])
-{
-    return expand_template(&(struct expansion){.host = host, .at = text, .is_plain = true, .why = why}, out);
+    if (strlen(text) > TEMPLATE_SIZE_MAX)
+        return br_why(why, BRUIT_EINVAL, "a template has at most %d bytes", TEMPLATE_SIZE_MAX);
+    return expand_body(&(struct expansion){.host = host, .at = text, .why = why}, NULL, out);
 }

@@ -123,14 +123,13 @@ static void copy_settings(struct translation *t)
 /* ------------------------------------------------------------------ addresses */
 
 /* Gives the result in `out`, which lives as long as the settings. Returns its number of addresses, or an error. */
-static int run_template(struct translation *t, const char *name, const char *text, bool is_plain, const char **out,
-                        char *why)
+static int run_template(struct translation *t, const char *name, const char *text, const char **out, char *why)
 {
     struct br_interfaces host;
     struct br_blob result = BR_BLOB_EMPTY;
-    int count = 0, error = br_interfaces_read(&host, is_plain, why);
+    int count = 0, error = br_interfaces_read(&host, why);
     if (error == 0)
-        error = (is_plain ? br_template_expand_plainly : br_template_expand)(text, &host, &result, why);
+        error = br_template_expand(text, &host, &result, why);
     *out = derive_text(t, name, "%s", error == 0 ? br_blob_string(&result) : "");
     for (const char *at = *out; *(at += strspn(at, ADDRESS_BLANKS)) != 0; at += strcspn(at, ADDRESS_BLANKS))
         count++;
@@ -139,23 +138,14 @@ static int run_template(struct translation *t, const char *name, const char *tex
     return error != 0 ? error : count;
 }
 
-/* Returns the text with its templates replaced, or "" after an error. More than `count_max` addresses are of no use. */
-static const char *expand_address(struct translation *t, const char *name, const char *text, int count_max)
+/* Returns the text with its templates replaced, or "" after an error. */
+static const char *expand_address(struct translation *t, const char *name, const char *text)
 {
-    char why[BR_WHY_MAX], warning[BR_WHY_MAX];
-    const char *result, *plain_result;
+    char why[BR_WHY_MAX];
+    const char *result;
     if (strstr(text, "{{") == NULL)
         return text;
-    int count = run_template(t, name, text, false, &result, why);
-    if (count > 0 && count <= count_max)
-        return result;
-    int plain_count = run_template(t, name, text, true, &plain_result, warning);
-    if (plain_count > 0 && plain_count <= count_max) {
-        (void)br_setting_fail(t->settings, name, warning, " gives %.200s only in bruit: Consul would not start with it",
-                              plain_result);
-        BR_CONFIG_WARN(t->options->files, "Warning: the template of %s", warning);
-        return plain_result;
-    }
+    int count = run_template(t, name, text, &result, why);
     if (count < 0)
         FAIL_AT(t, name, ": invalid template %.200s: %s", text, why);
     else if (count == 0)
@@ -180,10 +170,10 @@ static void take_socket_path(struct translation *t, const char *name, const char
 }
 
 /* Joins each address of a setting with the port. Returns NULL for none. */
-static const char *make_endpoints(struct translation *t, const char *name, unsigned port, int count_max)
+static const char *make_endpoints(struct translation *t, const char *name, unsigned port)
 {
     struct br_blob out = BR_BLOB_EMPTY;
-    const char *at = expand_address(t, name, br_setting_text(t->settings, name), count_max);
+    const char *at = expand_address(t, name, br_setting_text(t->settings, name));
     while (*(at += strspn(at, ADDRESS_BLANKS)) != 0) {
         int size = (int)strcspn(at, ADDRESS_BLANKS);
         const char *colon = memchr(at, ':', (size_t)size);
@@ -204,7 +194,7 @@ static const char *make_endpoints(struct translation *t, const char *name, unsig
 static const char *make_gossip_endpoint(struct translation *t, const char *names, unsigned port)
 {
     char name[BR_CONSUL_NAME_MAX];
-    const char *endpoint = make_endpoints(t, br_setting_among(t->settings, names, name), port, 1);
+    const char *endpoint = make_endpoints(t, br_setting_among(t->settings, names, name), port);
     if (endpoint != NULL && strchr(endpoint, ' ') != NULL)
         FAIL_AT(t, name, " gives multiple addresses (%.200s): gossip takes one", endpoint);
     return endpoint;
@@ -214,7 +204,7 @@ static const char *make_client_endpoints(struct translation *t, const char *name
 {
     char name[BR_CONSUL_NAME_MAX];
     unsigned port = read_port(t, port_name);
-    return port == 0 ? NULL : make_endpoints(t, br_setting_among(t->settings, names, name), port, INT_MAX);
+    return port == 0 ? NULL : make_endpoints(t, br_setting_among(t->settings, names, name), port);
 }
 
 /* A template may give several addresses. Other seeds stay whole, because a command has blanks. */
@@ -223,7 +213,7 @@ static void expand_list(struct translation *t, const char *name, struct br_value
     const json_t *list = br_setting(t->settings, name);
     for (size_t i = 0; i < json_array_size(list); i++) {
         const char *item = json_string_value(json_array_get(list, i));
-        const char *at = strncmp(item, "exec://", 7) == 0 ? item : expand_address(t, name, item, INT_MAX);
+        const char *at = strncmp(item, "exec://", 7) == 0 ? item : expand_address(t, name, item);
         if (at == item) {
             check_memory(t, br_values_add(out, item));
             continue;
@@ -287,18 +277,18 @@ static void note_unused_verification(struct translation *t)
             br_setting_warn_no_effect(t->options, name, "HTTPS is off, and plain HTTP asks for no certificate.");
 }
 
-/* Consul refuses such a word, but release 0.3 has started with it. */
-static void note_unknown_version(struct translation *t, const char *version)
+/* Whoever has misspelled tls13 must not get TLS 1.2. */
+static void refuse_unknown_version(struct translation *t, const char *version)
 {
     char name[BR_CONSUL_NAME_MAX];
     const char *words = "tls10 tls11 tls12 tls13 TLS_AUTO TLSv1_0 TLSv1_1 TLSv1_2 TLSv1_3";
     while (br_consul_next_name(&words, name))
         if (version[0] == 0 || strcasecmp(version, name) == 0)
             return;
-    br_setting_warn_no_effect(
-        t->options,
+    FAIL_AT(
+        t,
         br_setting_among(t->settings, "tls.https.tls_min_version tls.defaults.tls_min_version tls_min_version", name),
-        "HTTPS accepts TLS 1.2, because this is no version. Write tls12 or tls13.");
+        " is no version of TLS: write tls12 or tls13");
 }
 
 static void translate_https(struct translation *t)
@@ -318,7 +308,7 @@ static void translate_https(struct translation *t)
     options->https_cert_file = tls_text(t, "cert_file");
     options->https_key_file = tls_text(t, "key_file");
     options->https_needs_tls13 = strcasecmp(version, "tls13") == 0 || strcasecmp(version, "TLSv1_3") == 0;
-    note_unknown_version(t, version);
+    refuse_unknown_version(t, version);
     options->https_client_ca_file = verifies_https_clients(t->settings) ? authorities : NULL;
     if (options->https_key_file[0] == 0)
         FAIL_AT(t, "ports.https", " needs a key_file beside the cert_file");
@@ -493,7 +483,6 @@ static void translate_role(struct translation *t)
         check_memory(t, br_values_add(&options->tags, derive_text(t, "ports.server", BR_SERVER_PORT_TAG "=%u", port)));
 }
 
-/* Release 0.5 has started with any value of the next two keys, so a wrong one gets only a warning. */
 static void translate_advertised_timeout(struct translation *t)
 {
     char why[BR_WHY_MAX];

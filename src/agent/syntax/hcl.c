@@ -16,8 +16,6 @@ struct parser {
     struct br_json_file *file;
     const char *at, *end; /* there is a zero byte at `end`, and none before */
     int line;
-    bool sees_braces; /* see br_hcl_text_read() */
-    const char *failed_at;
     int error;
     char *why;
 };
@@ -30,8 +28,6 @@ struct parser {
 static json_t *fail_syntax(struct parser *p, const char *advice)
 {
     int size = 0;
-    if (p->error == 0)
-        p->failed_at = p->at;
     while (size < 30 && isprint((unsigned char)p->at[size]) && strspn(p->at + size, BASE64_LETTERS) < SECRET_RUN_MIN)
         size++;
     if (p->error == 0 && p->at == p->end)
@@ -91,11 +87,12 @@ static size_t word_size(const char *text)
 static json_t *parse_text(struct parser *p)
 {
     struct br_blob text = BR_BLOB_EMPTY;
-    size_t size = br_hcl_text_read(p->at, p->sees_braces, &text);
+    size_t size = br_hcl_text_read(p->at, &text);
     json_t *value = size == 0 || text.failed ? NULL : json_string(br_blob_string(&text));
     br_secret_release(&text); /* it may be a key */
     if (value == NULL)
-        return fail_syntax(p, "close the quote on this line, write a backslash as \\\\, and escape only UTF-8");
+        return fail_syntax(
+            p, "close the quote on this line and each ${ in it, write a backslash as \\\\, and escape only UTF-8");
     skip_bytes(p, size);
     return value;
 }
@@ -266,25 +263,6 @@ static json_t *parse_value(struct parser *p, int depth)
     return p->at[0] == '<' && p->at[1] == '<' ? parse_heredoc(p) : parse_scalar(p);
 }
 
-/* Replaces the result of an earlier attempt. */
-static struct parser parse_hcl_file(struct br_json_file *file, bool sees_braces, char *why)
-{
-    const char *text = br_blob_string(&file->text);
-    struct parser p = {.file = file,
-                       .at = text,
-                       .end = text + file->text.size,
-                       .line = 1,
-                       .sees_braces = sees_braces,
-                       .failed_at = text,
-                       .why = why};
-    json_decref(file->root);
-    json_decref(file->lines);
-    file->repeated_line = 0;
-    file->lines = json_object();
-    file->root = parse_members(&p, 0, 0);
-    return p;
-}
-
 int br_hcl_file_parse(struct br_json_file *file, char why[BR_WHY_MAX])
 {
     BR_ASSERT(file->root == NULL);
@@ -300,14 +278,8 @@ int br_hcl_file_parse(struct br_json_file *file, char why[BR_WHY_MAX])
     for (size_t i = 0; i < file->text.size; i++)
         if (text[i] == '\r' && text[i + 1] != '\n')
             file->text.data[i] = '\n';
-    struct parser p = parse_hcl_file(file, true, why);
-    if (p.error == 0 || strstr(text, "${") == NULL)
-        return p.error;
-    /* Consul refuses a ${ that is not closed, but release 0.3 took each for plain text. */
-    char plain_why[BR_WHY_MAX];
-    struct parser plain = parse_hcl_file(file, false, plain_why);
-    /* If both readings fail, the one that came further has found the real mistake. */
-    if (plain.error != 0 && plain.failed_at > p.failed_at)
-        memcpy(why, plain_why, BR_WHY_MAX);
-    return plain.error;
+    struct parser p = {.file = file, .at = text, .end = text + file->text.size, .line = 1, .why = why};
+    file->lines = json_object();
+    file->root = parse_members(&p, 0, 0);
+    return p.error;
 }

@@ -57,13 +57,13 @@ static size_t measure_braces(const char *at)
     return depth == 0 ? size : 0;
 }
 
-size_t br_hcl_text_read(const char *text, bool sees_braces, struct br_blob *out)
+size_t br_hcl_text_read(const char *text, struct br_blob *out)
 {
     BR_ASSERT(text[0] == '"');
     const char *at = text + 1;
     while (*at != '"') {
         size_t size = *at == 0 || *at == '\n' ? 0 : 1;
-        if (sees_braces && strncmp(at, "${", 2) == 0)
+        if (strncmp(at, "${", 2) == 0)
             size = measure_braces(at);
         if (*at == '\\')
             size = br_hcl_escape_read(at, out);

@@ -12,10 +12,8 @@
 /*
  * `text` begins with a quote, and ends with a zero byte. Appends the content to `out`, and returns the size with both
  * quotes. Returns 0 if the quote is not closed, or an escape is invalid or gives a zero byte.
- *
- * Without `sees_braces`, ${ is plain text.
  */
-size_t br_hcl_text_read(const char *text, bool sees_braces, struct br_blob *out);
+size_t br_hcl_text_read(const char *text, struct br_blob *out);
 
 /* `at` is at a backslash. Appends what the escape means, and returns its size, or 0 if it is invalid. */
 size_t br_hcl_escape_read(const char *at, struct br_blob *out);

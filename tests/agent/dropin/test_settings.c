@@ -162,8 +162,8 @@ static void test_https_takes_the_most_specific_keys(void **state)
     assert_string_equal(READ("-https-port=1", "-hcl=cert_file=\"a\" key_file=\"b\" ca_file=\"c\""), "");
     assert_null(options.https_client_ca_file);
     assert_null(options.ineffective);
-    assert_string_equal(READ("-https-port=1", "-hcl=cert_file=\"a\" key_file=\"b\" tls_min_version=\"tls1.3\""), "");
-    assert_has(br_blob_string(&notes), "'tls_min_version' in line 1 of '-hcl' has no effect");
+    assert_has(READ("-https-port=1", "-hcl=cert_file=\"a\" key_file=\"b\" tls_min_version=\"tls1.3\""),
+               "'tls_min_version' in line 1 of '-hcl' is no version of TLS");
     assert_has(READ("-https-port=1", "-hcl=cert_file=\"a\" key_file=\"b\" verify_incoming_https=true"),
                "needs a ca_file");
     assert_has(READ("-https-port=1", "-hcl=auto_encrypt { tls = true }"), "no servers to issue");
@@ -215,22 +215,6 @@ static void test_what_a_client_could_feel_is_warned_of_unless_it_is_the_default(
     assert_int_equal(options.check_output_max_size, 100);
 }
 
-static void test_what_release_0_3_took_for_unset_starts_with_a_warning(void **state)
-{
-    static char *const cases[][2] = {
-        {"-hcl=acl_datacenter = \"default\"", "turns ACLs on"},
-        {"-hcl=acl_datacenter = \"\"", "turns ACLs on"},
-        {"-hcl=primary_datacenter = \"default\"", "differs from datacenter"},
-        {"-hcl=segment = \"default\"", "no segments"},
-    };
-    (void)state;
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        assert_string_equal(READ(cases[i][0]), "");
-        assert_has(br_blob_string(&notes), cases[i][1]);
-        assert_int_equal(json_object_size(options.ineffective), 1);
-    }
-}
-
 static void test_what_release_0_7_did_not_read_starts_with_a_warning(void **state)
 {
     static char *const cases[] = {
@@ -255,6 +239,11 @@ static void test_each_refusal_names_its_cause(void **state)
     static char *const cases[][2] = {
         {"acl { enabled = true }", "'acl.enabled' in line 1 of '-hcl' is refused: bruit has no ACL"},
         {"acl_datacenter = \"dc1\"", "turns ACLs on"},
+        {"acl_datacenter = \"default\"", "turns ACLs on"},
+        {"acl_datacenter = \"\"", "turns ACLs on"},
+        {"primary_datacenter = \"default\"", "differs from datacenter"},
+        {"segment = \"default\"", "no segments"},
+        {"bind_addr = \"{{ GetAllInterfaces | include `address` `^127.0.0.1$` | attr `address` }}\"", "no address"},
         {"partition = \"default\" segment = \"\" primary_datacenter = \"\"", ""},
         {"acl_datacenter = \"dc1\" acl { enabled = false, default_policy = \"deny\" }", ""},
         {"connect { enabled = true }", ""},
@@ -361,23 +350,13 @@ static void test_verify_incoming_needs_a_decision_on_tls_mode(void **state)
         "");
 }
 
-static void test_a_template_of_release_3_that_consul_refuses_gets_a_warning(void **state)
-{
-    (void)state;
-    assert_string_equal(READ("-bind={{ GetAllInterfaces | include `address` `^127.0.0.1$` | attr `address` }}"), "");
-    assert_string_equal(options.bind, "127.0.0.1:8301");
-    assert_has(br_blob_string(&notes), "-bind gives 127.0.0.1 only in bruit");
-}
-
 static void test_hcl_has_the_values_that_consul_reads(void **state)
 {
     static const char *const cases[][2] = {
         {"tags = [\"a\tb\", \"\\033\\x41\\a\\U0001f600\"]", "\"tags\":[\"a\\tb\",\"\\u001BA\\u0007\xf0\x9f\x98\x80\"]"},
         {"tags = [\"${A:-\"b\\n\"}\\n\"]", "\"tags\":[\"${A:-\\\"b\\\\n\\\"}\\n\"]"},
-        {"tags = [\"${\", \"\\/\\ud83d\\ude00\"]\n",
-         "\"tags\":[\"${\",\"/\xf0\x9f\x98\x80\"]"}, /* only bruit takes these */
-        {"meta { a = \"${\" } id = \"b\"", "\"meta\":{\"a\":\"${\"}"},
-        {"tags = [\"${\"]\nport 80", "line 3: near '80'"},
+        {"tags = [\"\\/\\ud83d\\ude00\"]\n", "\"tags\":[\"/\xf0\x9f\x98\x80\"]"}, /* only bruit takes these */
+        {"tags = [\"${\"]\nport = 80", "and each ${ in it"},
         {"tags = [\"${\"a\"}\"]\nport 80", "line 3: near '80'"},
         {"port = 0x50", "\"port\":80"},
         {"port = 010", "\"port\":8"},
@@ -444,7 +423,8 @@ static void test_templates_choose_among_interfaces(void **state)
         {"127.0.0.1 {{ GetPrivateIPs }}", "127.0.0.1 10.0.0.9 172.17.0.1 192.168.1.5"},
         {"{{- GetPublicIP -}}:8301", "198.20.0.7:8301"},
         {"{{ GetInterfaceIP \"eth0\" }}", "192.168.1.5"},
-        {"{{ GetInterfaceIP \"\\u0065\\164h\\x31\" }} {{ \"\\.\\\\\\\"\" }} {{ `\\x31` }}", "198.20.0.7 .\\\" \\x31"},
+        {"{{ GetInterfaceIP \"\\u0065\\164h\\x31\" }} {{ \"\\\\\\\"\" }} {{ `\\x31` }}", "198.20.0.7 \\\" \\x31"},
+        {"{{ GetInterfaceIP \"eth\\d\" }}", "write a backslash as \\\\, or quote with ` instead of \""},
         {"{{ GetInterfaceIP `lo` }}", ""},
         {"{{ \"eth1\" | GetInterfaceIP }} {{ `10.0.0.1` }}", "198.20.0.7 10.0.0.1"},
         {"{{ GetDefaultInterfaces | attr `name` | GetInterfaceIP }}", "192.168.1.5"},
@@ -494,25 +474,17 @@ static void test_templates_choose_among_interfaces(void **state)
         assert_string_equal(error == 0 ? br_blob_string(&out) : why, cases[i][1]);
         br_blob_release(&out);
     }
-    struct br_blob plain = BR_BLOB_EMPTY;
-    assert_int_equal(br_template_expand_plainly("{{GetPrivateIPs}}", &(struct br_interfaces){items, 6}, &plain, why),
-                     0);
-    assert_string_equal(br_blob_string(&plain), "192.168.1.5 172.17.0.1");
-    br_blob_release(&plain);
 }
 
 static void test_templates_take_all_of_2001_for_private_as_consul_does(void **state)
 {
     struct br_interface item = {"eth0", {.ip = {0x20, 0x01, 0x41, 0xd0, [15] = 5}, .size = 16}, 64, IFF_UP, true};
     static const char text[] = "{{GetPrivateIP}}/{{GetPublicIP}}";
-    struct br_blob out = BR_BLOB_EMPTY, plain = BR_BLOB_EMPTY;
+    struct br_blob out = BR_BLOB_EMPTY;
     (void)state;
     assert_int_equal(br_template_expand(text, &(struct br_interfaces){&item, 1}, &out, why), 0);
     assert_string_equal(br_blob_string(&out), "2001:41d0::5/");
-    assert_int_equal(br_template_expand_plainly(text, &(struct br_interfaces){&item, 1}, &plain, why), 0);
-    assert_string_equal(br_blob_string(&plain), "/2001:41d0::5");
     br_blob_release(&out);
-    br_blob_release(&plain);
 }
 
 /* ------------------------------------------------------------------ the table and its page */
@@ -592,13 +564,11 @@ int main(int argc, char **argv)
         TEST(test_https_takes_the_most_specific_keys),
         TEST(test_one_line_names_all_that_is_not_needed),
         TEST(test_what_a_client_could_feel_is_warned_of_unless_it_is_the_default),
-        TEST(test_what_release_0_3_took_for_unset_starts_with_a_warning),
         TEST(test_what_release_0_7_did_not_read_starts_with_a_warning),
         TEST(test_each_refusal_names_its_cause),
         TEST(test_no_mistake_hides_another),
         TEST(test_certificates_between_agents_are_never_ignored_in_silence),
         TEST(test_verify_incoming_needs_a_decision_on_tls_mode),
-        TEST(test_a_template_of_release_3_that_consul_refuses_gets_a_warning),
         TEST(test_hcl_has_the_values_that_consul_reads),
         TEST(test_a_watch_becomes_a_route_and_a_command),
         TEST(test_serfs_agent_points_to_consuls),
