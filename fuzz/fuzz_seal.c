@@ -16,7 +16,7 @@
 
 #define FILE_PAGE_SIZE 8192
 #define PAGES_MAX 16
-/* With many, a fuzzer could remove the seal and a record at once, which makes it a sound file of release 0.3. */
+/* With many, a fuzzer could remove the seal and a record at once, which makes it a sound file from before seals. */
 #define CHANGES_MAX 3
 
 static const struct br_sqlite_words words = {"-data-dir", "agent"};

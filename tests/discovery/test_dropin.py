@@ -256,7 +256,7 @@ new$ consul members | grep -q client && bruit kv put -ack=1 a 1 > /dev/null
 
 @discovery({"seedless": {}, "seed-down": {"seed": "-retry-join=10.82.0.99"}, "with-a-client": {"work": WITH_A_CLIENT}})
 def test_a_new_server_still_waits_after_a_restart(lab: Any, seed: str = "", work: str = "") -> None:
-    """Without the file `awaits-server`, the disk is like that of a server which has led with release 0.6."""
+    """Without the file `awaits-server`, the disk is like that of a server which has led."""
     server = f"consul agent -data-dir=data -pid-file=pid -server -bootstrap-expect=3 {seed}"
     Site(lab, lab.binaries["ours"]).play(f"""
 new& {server}

@@ -127,7 +127,6 @@ def test_a_service_does_not_pass_on_its_old_record_after_a_reboot(lab: Any) -> N
     same(other.instances("web?passing"), [])
 
 
-# Release 0.2 saved no states.
 @discovery({"saved": {"has_states": True}, "unsaved": {"has_states": False}})
 def test_a_restart_wakes_no_watcher_with_states(lab: Any, has_states: bool) -> None:
     data, server = folder(lab), web_server(lab)

@@ -344,16 +344,13 @@ def test_a_new_host_says_try_again_until_it_has_the_tokens(lab: Any) -> None:
                 for each in (token, "wrong", "", "f1le")]
 
     same(statuses(), [503, 503, 403, 200])
-    of_0_6 = {"X-Consul-Token": token, "Content-Type": "application/octet-stream"}  # as its `consul` command asks
-    same(beta.request("GET", "agent/members", None, of_0_6).status, 403)
     code, _, error = lab.command("ours", "consul", "members", f"-http-addr={beta.address}:8500", flag)
     assert code == 1 and "try again" in error, error
     rpc = Rpc(beta.rpc_address)
     assert "try again" in error_of(rpc, "auth", {"AuthKey": token})
     same(error_of(rpc, "members"), "Authentication required")
-    # A command of 0.6 now goes through its file once more, and passes over a token only at these words.
-    same([error_of(rpc, "auth", {"AuthKey": each}) for each in (token, "other", "adm1n")],
-         ["Invalid authentication token"] * 2 + [""])
+    assert "try again" in error_of(rpc, "auth", {"AuthKey": "other"})
+    same(error_of(rpc, "auth", {"AuthKey": "adm1n"}), "")
     both = "-token-file=" + write_file(lab, "both", "write unknown\nwrite adm1n\n")
     beta.says(0, "beta", "members", both)
     same(lab.command("ours", "consul", "members", f"-http-addr={beta.address}:8500", both)[0], 0)

@@ -571,23 +571,6 @@ def test_the_state_of_a_removed_check_is_not_kept(lab: Any) -> None:
 
 
 @discovery()
-def test_a_wrapper_ties_its_service_again_after_a_rollback(lab: Any) -> None:
-    """Release 0.3 saves the file without the keys that it does not know."""
-    data = folder(lab)
-    node = Node(lab, flags=["-data-dir=" + data])
-    web = Wrapped(lab, node, "-drain=50ms")
-    web.await_log("is registered")
-    node.agent.stop(signal.SIGTERM)
-    with open(data + "/services.state", encoding="utf-8") as file:
-        saved = json.load(file)
-    write(data + "/services.state", json.dumps({key: saved[key] for key in saved if key != "processes"}))
-    node.start()
-    becomes(lambda: tie(node), ("passing", "The command runs"))
-    web.wrapper.send_signal(signal.SIGTERM)
-    same((web.wrapper.wait(SECONDS), ports(node)), (7, []))
-
-
-@discovery()
 def test_the_echo_of_a_signal_does_not_end_the_drain(lab: Any) -> None:
     """A busy machine may delay the echo until it is a second signal, so one success in five counts."""
     node = Node(lab)

@@ -57,7 +57,7 @@ static inline struct bruit_bytes br_kv_flags_record(uint64_t actor, uint64_t cou
     return br_bytes_string(text);
 }
 
-/* Is there room only for a short record, in the place of another one? Releases before 0.4 wrote those. */
+/* Is there room only for a short record, in the place of another one? */
 static inline bool br_kv_flags_must_be_short(const struct bruit_engine *engine, struct bruit_bytes key, uint64_t flags)
 {
     char text[BR_KV_FLAGS_TEXT_MAX];

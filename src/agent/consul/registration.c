@@ -465,7 +465,7 @@ bool br_registration_is_allowed(const struct br_registration *plan, const struct
     char allowed[BRUIT_SERVICE_ID_MAX + 1] = ""; /* the keys of one service follow each other */
     bool changes_node = false;
     struct bruit_kv_entry maker;
-    /* Release 0.6 stored no maker. Such a node, and a new one, needs the scope of each service that is stored on it. */
+    /* A node that was stored without a maker, and a new one, needs the scope of each service that is stored on it. */
     key = BR_EXTERNAL_KEY(plan->node, "", BR_EXTERNAL_MAKER);
     bool has_maker = has_node(plan) && bruit_kv_get(plan->engine, br_bytes_string(key), 0, &maker) == 0;
     if (has_maker && json_is_null(json_object_get(plan->changes, key))) /* the whole node goes, with others' services */

@@ -131,7 +131,7 @@ static json_t *item_at(struct br_schema_reader *reader, json_t *value, size_t in
     return json_array_get(value, index);
 }
 
-/* A check belongs to the service that it stands in. Release 0.3 took any service_id there, so none is refused. */
+/* A check belongs to the service that it stands in. Consul starts with any service_id there, so none is refused. */
 static void attach_check(json_t *set, struct br_schema_reader *reader, json_t *check, const char *service_id)
 {
     char sentence[BR_WHY_MAX];

@@ -9,7 +9,7 @@
  * renamed, or in place where it cannot be replaced.
  *
  * There are three differences from Serf. A failed member stays known through `#failed: UNIX-SECONDS NAME ADDR`, which
- * is a comment to Serf and to earlier releases; `#fate: CAUSE EVIDENCE DISCOUNTED NAME` may follow it or `alive:`,
+ * is a comment to Serf; `#fate: CAUSE EVIDENCE DISCOUNTED NAME` may follow it or `alive:`,
  * with the numbers of struct br_fate. So may `#joined: LAMPORT-TIME NAME`, `#timeout: SECONDS NAME` for rc_tm,
  * `#zone: SIZE ZONE NAME` for the tag zone, `#server: 1 NAME` for role=consul, and `#lost: UNIX-SECONDS NAME` for a
  * member that went out of reach before it failed; 0 takes each back.

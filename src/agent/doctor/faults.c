@@ -238,7 +238,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_MTU] =
         {"mtu", "the network drops large datagrams",
          "Its MTU is small and it drops fragments, as many overlays do. This agent now sends smaller datagrams; Serf "
-         "agents and older releases lose events.",
+         "agents lose events.",
          "Let IP fragments through, or start all agents with -packet-size set to the MTU less 60."},
     [BR_FAULT_NAMES] = {"name-conflict", "two agents have this name",
                         "The second agent is refused, or one of them has to stop.",

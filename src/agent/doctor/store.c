@@ -29,8 +29,6 @@ static void find_full_stores(struct br_diagnosis *diagnosis, struct br_reply sta
     if (own_limit.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_STORE_FULL, "%.*s (%.*s%s)", BR_PRINT_BYTES(diagnosis->self->name),
                          BR_PRINT_BYTES(own_limit), hidden);
-    else if (br_reply_is(stat, "complete", "no")) /* older agents do not name the limit */
-        br_diagnosis_add_peer(diagnosis, BR_FAULT_STORE_FULL, diagnosis->self);
     else if (br_reply_uint(stat, "percent_used") >= FILLING_PERCENT)
         br_diagnosis_add(diagnosis, BR_FAULT_STORE_FILLING, "%.*s (%u %%%s)", BR_PRINT_BYTES(diagnosis->self->name),
                          (unsigned)br_reply_uint(stat, "percent_used"), hidden);

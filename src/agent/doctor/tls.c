@@ -108,11 +108,7 @@ void br_diagnose_tls(struct br_diagnosis *diagnosis, struct br_reply stats)
     diagnose_https(diagnosis, br_reply_field(stats, "https"));
     if (!diagnosis->has_tls)
         return;
-    if (br_reply_text(tls, "renewal").size > 0)
-        diagnose_own_dates(diagnosis, tls, BR_FAULT_TLS_EXPIRED, BR_FAULT_TLS_EXPIRING);
-    else /* an agent of 0.4 does not judge its dates */
-        br_diagnose_expiry(diagnosis, diagnosis->self->name, number_of_text(br_reply_text(tls, "expires_in_seconds")),
-                           0);
+    diagnose_own_dates(diagnosis, tls, BR_FAULT_TLS_EXPIRED, BR_FAULT_TLS_EXPIRING);
     br_diagnose_refusal(diagnosis, stats);
     if (files_error.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_TLS_FILES, "%.*s", BR_PRINT_BYTES(files_error));

@@ -207,7 +207,7 @@ static const char *send_key_command(struct br_request *request, enum bruit_keys_
     struct tally *tally = &keyring->tally;
     uint32_t id = 0;
     int error = BRUIT_EBUSY;
-    if (command == BRUIT_KEYS_INSTALL && br_key_is_zeros(key)) /* members of Serf and older releases would take it */
+    if (command == BRUIT_KEYS_INSTALL && br_key_is_zeros(key)) /* members of Serf and of 0.7 would take it */
         return BR_KEY_OF_ZEROS;
     if (keyring->calls.count == 0)
         error = bruit_keys_ask(request->agent->engine, command, key, &id, br_agent_now(request->agent));

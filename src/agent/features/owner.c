@@ -80,7 +80,7 @@ static void write_shares(struct br_request *request, const struct br_owner_filte
     }
 }
 
-/* `owner`: lists the owners of each key. Older agents ignore tags, so the answer says that we have not. */
+/* `owner`: lists the owners of each key. The answer says that we have applied the tags: commands demand that. */
 static const char *execute_owner(struct br_request *request)
 {
     struct bruit_engine *engine = request->agent->engine;

@@ -147,7 +147,7 @@ static void note_wait(const struct br_agent *agent, bool is_waiting)
 /*
  * A server that expects others founds no cluster alone: it may replace a server of a cluster that has keys. The file
  * `awaits-server` carries that wait over a restart. The store's mark cannot: it says "incomplete" while any seed is
- * down, also for a server that has met others, or has led with release 0.6.
+ * down, also for a server that has met others.
  */
 static void hold_new_server(struct br_agent *agent)
 {

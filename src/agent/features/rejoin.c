@@ -56,7 +56,7 @@ static int add_previous_member(struct br_agent *agent, const struct br_snapshot 
 }
 
 /*
- * The index of the member that has written the file last, or the count. Releases up to 0.6 do not mark it, but it is
+ * The index of the member that has written the file last, or the count. In a file without that mark it is
  * the only live member without the time of a join. A file of -snapshot may be Serf's, which has no such times.
  */
 static size_t find_last_writer(const struct br_agent *agent, const struct br_snapshot *file)

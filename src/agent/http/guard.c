@@ -116,13 +116,6 @@ static bool is_from_browser(const struct br_http_attempt *attempt)
            (strncmp(agent, "Mozilla/", 8) == 0 && strstr(agent, "PowerShell/") == NULL);
 }
 
-/* The `consul` command of release 0.6 offers the next token of its file only after a 403. Today's has a User-Agent. */
-static bool is_from_old_command(const struct br_http_attempt *attempt)
-{
-    return attempt->user_agent == NULL && attempt->content_type != NULL &&
-           strcmp(attempt->content_type, "application/octet-stream") == 0;
-}
-
 /* Over TLS a browser takes only a name of our certificate, which no foreign site has. */
 static const char *check_host(const struct br_http_guard *guard, const struct br_http_attempt *attempt)
 {
@@ -172,7 +165,7 @@ struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard, co
         reason = "Permission denied: the request comes from a page of another origin";
     else if ((attempt->method & WRITES) != 0 && !br_http_guard_takes_writes(guard, &attempt->peer))
         reason = "Access is restricted: this agent takes no writes from your address";
-    else if (token == NULL && !attempt->is_public && is_early && !is_from_old_command(attempt))
+    else if (token == NULL && !attempt->is_public && is_early)
         return (struct br_http_refusal){.status = 503, .reason = BR_TOKEN_TOO_EARLY};
     else if (token == NULL && !attempt->is_public)
         reason = BR_HTTP_SEND_TOKEN "-token-file or -http-token-file, as X-Consul-Token or as a bearer token";

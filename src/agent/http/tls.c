@@ -148,7 +148,7 @@ static int load_authorities(struct br_tls *tls, const char *path, char why[BR_WH
 
 /*
  * Loads each file of a folder, and of the folders within it down to `depth_max`. In those, a file without a
- * certificate or CRL is skipped, because release 0.3 did not look at it.
+ * certificate or CRL is skipped, since its authority is then only not trusted.
  */
 static int load_folder(struct br_tls *tls, struct br_config_files *files, const char *path, int depth, int depth_max,
                        char why[BR_WHY_MAX])

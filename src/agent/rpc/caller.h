@@ -31,7 +31,6 @@ struct br_caller {
     char peer[BRUIT_ADDR_TEXT_MAX];
     bool is_expelled;      /* a reload has taken its token or a scope; it may come back with another token */
     bool only_reads;       /* the caller acts for an HTTP client that may not write, despite `token` */
-    bool was_too_early;    /* the agent has answered "try again" to a token of this client */
     uint64_t deleted_keys; /* for the log */
     struct br_list calls;
     void *feature_states[BR_RPC_GROUPS_MAX];

@@ -33,7 +33,8 @@ static const struct {
     [BR_RPC_INVALID_TOPIC] = {400, "the name of a topic must have 1 to 255 bytes"},
     [BR_RPC_DIRECT_UNREACHABLE] = {404, "Not delivered: no live member has this name, or it cannot be reached"},
     [BR_RPC_DIRECT_REFUSED] = {503, "Not delivered: that member does not listen for direct messages"},
-    [BR_RPC_DIRECT_UNSUPPORTED] = {501, "Not delivered: that member is not known to run bruit 0.3 or later"},
+    [BR_RPC_DIRECT_UNSUPPORTED] =
+        {501, "Not delivered: that member takes no direct messages: it runs Serf, or uses heartbeats"},
     [BR_RPC_DIRECT_FULL] = {503, "Not delivered: too many messages wait, here or at that member. Try again"},
     [BR_RPC_DIRECT_TOO_BIG] = {413, "Not delivered: the limit is 8 MiB"},
     [BR_RPC_DIRECT_STOPPING] = {503, "Not delivered: this agent is stopping"},

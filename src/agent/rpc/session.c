@@ -74,11 +74,8 @@ static const char *execute_auth(struct br_request *request)
     const struct br_token *token = find_token(client->rpc, args->token);
     struct br_sha256 hash = br_sha256_of(args->token);
     bool is_unknown = token == NULL && args->token.size > 0; /* with an empty one, a command asks if it needs any */
-    /* We say "try again" only once: a command of 0.6 tries its next token only after "Invalid authentication token". */
-    if (is_unknown && !client->caller.was_too_early && br_access_may_learn(client->rpc->options.access, &hash)) {
-        request->client->was_too_early = true;
+    if (is_unknown && br_access_may_learn(client->rpc->options.access, &hash))
         return br_rpc_error_text(BR_RPC_TOKEN_TOO_EARLY);
-    }
     if (is_unknown)
         br_access_log_stranger(client->rpc->options.access, "RPC", client->caller.peer);
     if (token == NULL)

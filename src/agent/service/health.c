@@ -379,11 +379,8 @@ static void on_local_timer(uv_timer_t *timer)
     br_local_settle_wrappers(local);
     if (local->store != NULL && local->store->due_at <= now)
         br_local_on_store_due(local);
-    if (local->store != NULL && local->store->quiet_at <= now)
-        br_local_on_store_quiet(local);
     br_local_publish(local);
     bruit_time next = br_time_min(local->aliases_at, local->store == NULL ? BRUIT_NEVER : local->store->due_at);
-    next = br_time_min(next, local->store == NULL ? BRUIT_NEVER : local->store->quiet_at);
     next = br_time_min(next, local->hold_until);
     for (size_t i = 0; i < local->service_count; i++)
         next = br_time_min(next, local->services[i]->publish_at);

@@ -4,8 +4,7 @@
  *     {"version": 1, "services": [...], "checks": [...], "processes": [...],
  *      "maintenance": {service ID or "": reason}, "dismissed": {token of a wrapper: service ID}}
  *
- * Checks of the type "process" have a list of their own, which releases before 0.4 ignore. Without any check their
- * service would pass there for ever, so "checks" then has a stand-in with the same ID.
+ * Checks of the type "process" have a list of their own. A file of 0.7 has a stand-in for each in "checks".
  *
  * While the agent runs, patches follow this text (disk/patch.h).
  *
@@ -22,9 +21,6 @@
 
 /* How long a client waits for the disk, and the pause after a failed save. */
 #define SAVE_PATIENCE (BR_JOB_PATIENCE_MS * BRUIT_MILLISECOND)
-
-/* Releases before 0.6 would miss the patches after a crash, so the agent rewrites a file that rests this long. */
-#define QUIET_TIME (30 * BRUIT_SECOND)
 
 /* Each change lists all definitions, so each is printed only once. */
 static void add_definition(struct br_blob *out, struct br_blob *text, const json_t *definition)
@@ -45,25 +41,6 @@ static void end_list(struct br_blob *out, const char *next)
     br_blob_text(out, next);
 }
 
-/* The stand-in dials the port of the service. Without a port it is a TTL that nobody renews. */
-static void add_stand_in(struct br_blob *out, const struct br_local_check *check)
-{
-    const struct bruit_service *service = &check->service->view;
-    const char *host = service->address[0] == 0 ? "localhost" : service->address;
-    for (size_t i = 0; i < service->check_count; i++)
-        if (!br_word_is_one_of(service->checks[i].type, "process|maintenance"))
-            return;
-    json_t *stand_in = json_pack("{ssss}", "id", check->id, "service_id", service->id);
-    json_t *target = json_sprintf(strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, service->port);
-    if (service->port != 0)
-        out->failed |= json_object_set(stand_in, "tcp", target) != 0;
-    out->failed |= json_object_set_new(stand_in, service->port != 0 ? "interval" : "ttl", json_string("10s")) != 0;
-    br_definitions_print(out, stand_in);
-    br_blob_text(out, ",");
-    json_decref(target);
-    json_decref(stand_in);
-}
-
 static struct br_blob print_saved_file(const struct br_local *local)
 {
     struct br_blob out = BR_BLOB_EMPTY;
@@ -79,9 +56,7 @@ static struct br_blob print_saved_file(const struct br_local *local)
         if (check->saved_text.size == 0 && strcmp(br_check_definition_type(check->definition), "maintenance") == 0)
             out.failed |=
                 json_object_set(maintenance, check->service->view.id, json_object_get(check->definition, "notes")) != 0;
-        else if (check->origin == BR_FROM_CLIENT && br_local_is_process(check))
-            add_stand_in(&out, check);
-        else if (check->origin == BR_FROM_CLIENT)
+        else if (check->origin == BR_FROM_CLIENT && !br_local_is_process(check))
             add_definition(&out, &check->saved_text, check->definition);
     }
     end_list(&out, "],\"processes\":[");
@@ -150,10 +125,6 @@ static void on_file_saved(void *context, const char *failure)
         br_patches_release(&store->patches);
         BR_LOG(local->agent, ERROR, "Cannot save the registered services: %s", failure);
     }
-    if (store->patches.count > 0 && local->agent->state != BR_AGENT_STOPPED) {
-        store->quiet_at = br_agent_now(local->agent) + QUIET_TIME;
-        br_local_wake(local, store->quiet_at);
-    }
     bool is_last = local->agent->state == BR_AGENT_STOPPED && store->saving_version == store->version;
     if (failure != NULL && is_last && store->version > store->restored_version)
         report_lost_changes(local);
@@ -171,7 +142,7 @@ void br_local_save(struct br_local *local)
         return;
     bool has_stopped = local->agent->state == BR_AGENT_STOPPED;
     if (has_stopped && store->patches.count > 0 && store->saved_version == store->version)
-        store->restored_version = ++store->version; /* releases before 0.6 would miss the patches */
+        store->restored_version = ++store->version; /* people edit the file of a stopped agent, so it has no patches */
     if (store->saving_version == store->version)
         return;
     struct br_blob content = print_saved_file(local);
@@ -196,17 +167,6 @@ void br_local_on_store_due(struct br_local *local)
     local->store->due_at = BRUIT_NEVER;
     release_waiters(local, local->store->version, "the disk of -data-dir does not respond");
     retry_save(local);
-}
-
-void br_local_on_store_quiet(struct br_local *local)
-{
-    struct br_local_store *store = local->store;
-    store->quiet_at = BRUIT_NEVER;
-    if (store->patches.count == 0 || store->saved_version != store->version)
-        return;
-    br_patches_release(&store->patches);
-    store->restored_version = ++store->version;
-    br_local_save(local);
 }
 
 bool br_local_await_save(struct br_local *local, struct br_local_waiter *waiter)
@@ -272,12 +232,8 @@ static bool restore_entries(struct br_local *local, json_t *set, const json_t *r
     json_t *value, *maintenance = json_object_get(root, "maintenance");
     bool is_complete = true;
     json_object_foreach(json_object_get(set, "services"), id, value) {
-        if (br_local_service(local, id) != NULL)
-            continue;
-        if (br_local_put_service(local, value, BR_FROM_CLIENT))
-            br_local_service(local, id)->may_have_lost_tie = !br_schema_has(root, "processes");
-        else
-            is_complete = false;
+        if (br_local_service(local, id) == NULL)
+            is_complete &= br_local_put_service(local, value, BR_FROM_CLIENT);
     }
     json_object_foreach(json_object_get(set, "checks"), id, value) {
         const struct br_local_service *service = br_local_service(local, br_schema_text(value, "service_id"));
@@ -332,7 +288,7 @@ int br_local_restore(struct br_local *local, char why[BR_WHY_MAX])
     struct br_local_store *store = local->store = calloc(1, sizeof *store + size);
     if (store == NULL)
         return br_why(why, BRUIT_ENOMEM, "out of memory");
-    store->due_at = store->quiet_at = BRUIT_NEVER;
+    store->due_at = BRUIT_NEVER;
     (void)snprintf(store->path, size, "%s/" FILE_NAME, folder);
     int error = br_json_file_read(&file, store->path, why);
     bool has_dropped = false;

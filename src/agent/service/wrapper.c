@@ -8,7 +8,7 @@
  *
  * A dismissal may be missing, so its absence proves nothing. A wrapper therefore displaces nothing any more once it has
  * heard that its claim is *settled*: it is saved, so no restart brings back what had the ID before. A disk may
- * lose even that, which must be shown by what it has instead: an older token, or a file of release 0.3.
+ * lose even that, which must be shown by what it has instead: an older token.
  */
 #include "agent/service/state.h"
 
@@ -148,18 +148,14 @@ static int validate_wrapped_set(json_t *set, const char *token, char *why)
 }
 
 /* Whether a wrapper may take an ID that does not carry its token. */
-static int validate_claim(struct br_local *local, const json_t *set, const char *id, const struct br_local_claim *claim,
-                          char *why)
+static int validate_claim(struct br_local *local, const char *id, const struct br_local_claim *claim, char *why)
 {
     const struct br_local_service *old = br_local_service(local, id);
     const struct br_local_check *rival = find_wrapper_check(local, old);
     /* The disk is an older copy, with the save of a predecessor. A token begins with the start of its wrapper. */
     bool is_outdated = rival != NULL && !rival->has_met_wrapper &&
                        strcmp(br_schema_text(rival->definition, "wrapper_token"), claim->token) < 0;
-    /* Release 0.3 has saved the wrapper's own service without its token. */
-    bool is_untied = rival == NULL && old != NULL && old->may_have_lost_tie &&
-                     json_equal(old->definition, json_object_get(json_object_get(set, "services"), id));
-    if (br_schema_has(local->dismissed, claim->token) || (claim->returns && old != NULL && !is_outdated && !is_untied))
+    if (br_schema_has(local->dismissed, claim->token) || (claim->returns && old != NULL && !is_outdated))
         return br_why(why, BRUIT_ENOENT, "%s", br_rpc_error_text(BR_RPC_SERVICE_DISMISSED));
     if (rival != NULL && rival->wrapper != NULL)
         return br_why(why, BRUIT_EBUSY,
@@ -184,7 +180,7 @@ static int register_wrapped(struct br_local *local, json_t *set, const char *ser
     if (id == NULL)
         return BRUIT_EINVAL;
     forget_first_states(set);
-    int error = validate_claim(local, set, service_id, claim, why);
+    int error = validate_claim(local, service_id, claim, why);
     if (error == 0)
         error = br_local_validate(local, set, true, why);
     if (error != 0)

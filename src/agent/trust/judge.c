@@ -89,18 +89,6 @@ static bool lists_us(const struct candidate *candidate)
     return marks_meet(self.marks, candidate->crl.marks);
 }
 
-/* Since release 0.5, each store that holds large values also filters. */
-static bool knows_member_of_0_4(const struct bruit_engine *engine)
-{
-    struct bruit_member member;
-    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
-        if (node != bruit_member_self(engine) && bruit_member_get(engine, node, &member) == 0 &&
-            member.state != BRUIT_LEFT && bruit_member_has_trait(engine, node, BRUIT_TRAIT_LARGE_VALUES) &&
-            !bruit_member_has_trait(engine, node, BRUIT_TRAIT_FILTERING))
-            return true;
-    return false;
-}
-
 /* An issuer has one CRL in force. If it splits its list, one part would replace another, and free what that lists. */
 static bool frees_another_part(const struct candidate *candidate, const struct br_tls_note *known)
 {
@@ -131,9 +119,6 @@ static const char *judge_crl(const struct candidate *candidate, bool is_restored
                "Check the clocks of the issuer and of this agent";
     if (!candidate->facts.has_scope)
         return NULL;
-    if (knows_member_of_0_4(candidate->engine))
-        return "This CRL has an issuing distribution point, and members of release 0.4 would refuse all who have it. "
-               "Upgrade them first, or revoke by name";
     for (size_t i = 0; !is_restored && br_tls_note_at(candidate->engine, i, &known); i++)
         if (is_active(&known) && frees_another_part(candidate, known.parts))
             return "This CRL may be only a part: its distribution point differs from that of its issuer's CRL in "

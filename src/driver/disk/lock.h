@@ -3,7 +3,7 @@
  *
  * SQLite takes a POSIX record lock, which a process loses when it closes any descriptor of the file, as it does when
  * it archives its data directory. This lock belongs to one open file description instead. It covers SQLite's bytes,
- * and the two kinds conflict, so it also excludes earlier releases and the sqlite3 program.
+ * and the two kinds conflict, so it also excludes the sqlite3 program.
  */
 #ifndef BR_DRIVER_DISK_LOCK_H
 #define BR_DRIVER_DISK_LOCK_H

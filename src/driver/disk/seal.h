@@ -6,10 +6,10 @@
  * old keys. The keys that it lacks would be deleted on all members. So the table `seal` has one row with totals of the
  * checksums in `state` and in `log`, and every transaction updates it.
  *
- * Release 0.3 opens a sealed file, and knows nothing of the seal. Triggers keep it right for that release, and for
- * whoever edits the file by hand. We turn them off and add the totals ourselves, which is faster.
+ * Triggers keep the seal right for whoever edits the file by hand.
+ * We turn them off and add the totals ourselves, which is faster.
  *
- * A file without a seal that lies beside a log is *unproven*. A crash of an older release leaves just that, so it must
+ * A file without a seal that lies beside a log is *unproven*. A crash before seals existed left just that, so it must
  * open. It loses its context instead, which is the one record that can make a missing key count as deleted.
  */
 #ifndef BR_DRIVER_DISK_SEAL_H

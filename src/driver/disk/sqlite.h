@@ -5,7 +5,7 @@
  * log outlasts a close.
  *
  * That is format 2. Format 1 has no log; opening such a file migrates it, and leaves a copy as state.db.format-1. A
- * third table proves that all rows are from one moment (seal.h). Release 0.3 lacks it, and opens the file all the same.
+ * third table proves that all rows are from one moment (seal.h). A file that lacks it gets it when it is opened.
  *
  * A batch is one transaction, unless the volume is nearly full. The write-ahead log (wal.h) is synced at every commit
  * (synchronous=FULL). So when br_sqlite_write() has returned 0, the batch survives kill -9 and a power failure,

@@ -213,7 +213,7 @@ static void test_a_generation_without_heartbeats_is_told(void **state)
     assert_string_equal(notes, "");
 }
 
-/* An option that the others leave without effect gets a warning, and so does a zero that 0.3 took for "not given". */
+/* An option that the others leave without effect gets a warning, and so does a zero that may have meant "not given". */
 static void test_options_without_effect_are_told(void **state)
 {
     (void)state;

@@ -326,7 +326,7 @@ static void test_defaults_are_those_of_the_agent(void **state)
     bruit_thread_free(seed.member);
 }
 
-/* Release 0.2 told programs to add the service module themselves. */
+/* A program may add the service module itself. */
 static void test_a_standard_module_may_be_added_again(void **state)
 {
     const struct bruit_module *modules[16];
