@@ -23,11 +23,10 @@ void br_abi_import_env(struct bruit_env *native, const struct bruit_env *env, si
         memcpy(native, env, size);
         native->struct_size = sizeof *native;
     } else {
-        br_abi_import(native, sizeof *native, env, BR_SIZE_0_1_env, size);
+        br_abi_import(native, sizeof *native, env, BR_SIZE_MIN_env, size);
     }
 #ifdef BRUIT_SLOW_CHECKS
-    /* A program that was compiled for release 0.1 cannot choose, so it continues. */
-    if (native->on_misuse == BRUIT_MISUSE_DEFAULT && size > BR_SIZE_0_1_env)
+    if (native->on_misuse == BRUIT_MISUSE_DEFAULT)
         native->on_misuse = BRUIT_MISUSE_ABORT;
 #endif
 }

@@ -1,10 +1,11 @@
 /*
  * Converts between the structs of a program and those of this library, which may be newer and larger
- * (docs/internals/decisions/0011-growing-abi.md). A function with such a struct has up to three symbols:
+ * (docs/internals/decisions/0011-growing-abi.md). A function with such a struct has two symbols:
  *
  *     br_native_member_get     the implementation; in src/, `bruit_member_get(...)` means this one
  *     bruit_member_get_sized   converts by the size that the macro in the public header passes
- *     bruit_member_get         converts by the size of release 0.1, or by `struct_size`
+ *
+ * A function whose struct begins with `struct_size` may have no macro. Its public symbol then has the plain name.
  *
  * Each module has its own file of wrappers, so that a static link takes only the modules in use.
  */
@@ -25,7 +26,7 @@
  */
 void *br_abi_import(void *native, size_t native_size, const void *in, size_t size_min, size_t size_max);
 #define BR_ABI_IMPORT(type, native, in) \
-    br_abi_import(native, sizeof(struct bruit_##type), in, BR_SIZE_0_1_##type, SIZE_MAX)
+    br_abi_import(native, sizeof(struct bruit_##type), in, BR_SIZE_MIN_##type, SIZE_MAX)
 
 /* `env` may be NULL, and its `struct_size` may be 0. */
 void br_abi_import_env(struct bruit_env *native, const struct bruit_env *env, size_t size);
@@ -34,7 +35,7 @@ void br_abi_import_env(struct bruit_env *native, const struct bruit_env *env, si
 static inline void br_abi_import_config(struct bruit_config *native, const struct bruit_config *config, size_t size)
 {
     bruit_config_lan(native);
-    br_abi_import(native, sizeof *native, config, BR_SIZE_0_1_config, size);
+    br_abi_import(native, sizeof *native, config, BR_SIZE_MIN_config, size);
 }
 
 /* ---- outputs ---- */
@@ -65,7 +66,7 @@ static inline size_t br_abi_min(size_t a, size_t b)
 
 #define BR_ABI_LIST(...) __VA_ARGS__
 
-/* Defines both entry points of a function that fills the struct bruit_`type` in its parameter `out`. */
+/* Defines the entry point of a function that fills the struct bruit_`type` in its parameter `out`. */
 #define BR_ABI_OUTPUT(result, name, type, out, parameters, arguments)             \
     BR_ABI_RARE static result convert_##name(BR_ABI_LIST parameters, size_t size) \
     {                                                                             \
@@ -81,10 +82,6 @@ static inline size_t br_abi_min(size_t a, size_t b)
         if (size == sizeof *(out))                                                \
             return br_native_##name arguments;                                    \
         return convert_##name(BR_ABI_LIST arguments, size);                       \
-    }                                                                             \
-    BR_ABI_PUBLIC(result, name, parameters)                                       \
-    {                                                                             \
-        return bruit_##name##_sized(BR_ABI_LIST arguments, BR_SIZE_0_1_##type);   \
     }
 
 /* The same for a function without a result, and for one that fills a struct with defaults and its `struct_size`. */
@@ -102,10 +99,6 @@ static inline size_t br_abi_min(size_t a, size_t b)
         br_native_##name arguments;                                      \
         (afterwards);                                                    \
         br_abi_output_end(target, size, out);                            \
-    }                                                                    \
-    BR_ABI_PUBLIC(void, name, parameters)                                \
-    {                                                                    \
-        bruit_##name##_sized(BR_ABI_LIST arguments, BR_SIZE_0_1_##type); \
     }
 
 #endif

@@ -17,11 +17,6 @@ const char *bruit_config_check_sized(const struct bruit_config *config, size_t c
     return bruit_config_check(&native);
 }
 
-BR_ABI_PUBLIC(const char *, config_check, (const struct bruit_config *config))
-{
-    return bruit_config_check_sized(config, BR_SIZE_0_1_config);
-}
-
 int bruit_engine_new_sized(struct bruit_engine **out, const struct bruit_config *config, const struct bruit_env *env,
                            bruit_time now, size_t config_size, size_t env_size)
 {
@@ -30,13 +25,6 @@ int bruit_engine_new_sized(struct bruit_engine **out, const struct bruit_config 
     br_abi_import_config(&native_config, config, config_size);
     br_abi_import_env(&native_env, env, env_size);
     return bruit_engine_new(out, &native_config, &native_env, now);
-}
-
-BR_ABI_PUBLIC(int, engine_new,
-              (struct bruit_engine * *out, const struct bruit_config *config, const struct bruit_env *env,
-               bruit_time now))
-{
-    return bruit_engine_new_sized(out, config, env, now, BR_SIZE_0_1_config, BR_SIZE_0_1_env);
 }
 
 BR_ABI_OUTPUT(bool, next_datagram, datagram, out,
@@ -67,8 +55,6 @@ BR_ABI_OUTPUT(bool, heartbeat_next, heartbeat_item, out,
 BR_ABI_OUTPUT(int, member_get, member, out,
               (const struct bruit_engine *engine, bruit_node node, struct bruit_member *out), (engine, node, out))
 
-/* New in 0.3. The plain symbol keeps the size of that release. */
-#define BR_SIZE_0_1_link BR_SIZE_UP_TO(link, bytes_out, uint64_t)
 BR_ABI_OUTPUT(bool, link_get, link, out, (const struct bruit_engine *engine, size_t index, struct bruit_link *out),
               (engine, index, out))
 
@@ -77,9 +63,4 @@ int bruit_host_emit_sized(struct bruit_host *host, const struct bruit_event *eve
     struct bruit_event native = {0};
     memcpy(&native, event, br_abi_min(event_size, sizeof native));
     return bruit_host_emit(host, &native);
-}
-
-BR_ABI_PUBLIC(int, host_emit, (struct bruit_host * host, const struct bruit_event *event))
-{
-    return bruit_host_emit_sized(host, event, BR_SIZE_0_1_event);
 }

@@ -3,18 +3,12 @@
 
 #include <bruit/service.h>
 
-/* New in 0.2. The plain symbol keeps the size of that release. */
-#define BR_SIZE_0_1_service BR_SIZE_UP_TO(service, enable_tag_override, size_t)
+#define BR_SIZE_MIN_service BR_SIZE_UP_TO(service, enable_tag_override, size_t)
 
 /* `struct_size` alone is not enough: a program may have copied it from an instance of the library. */
 int bruit_service_put_sized(struct bruit_engine *engine, const struct bruit_service *service, bruit_time now,
                             size_t size)
 {
     struct bruit_service native = {0};
-    return bruit_service_put(engine, br_abi_import(&native, sizeof native, service, BR_SIZE_0_1_service, size), now);
-}
-
-BR_ABI_PUBLIC(int, service_put, (struct bruit_engine * engine, const struct bruit_service *service, bruit_time now))
-{
-    return bruit_service_put_sized(engine, service, now, BR_SIZE_0_1_service);
+    return bruit_service_put(engine, br_abi_import(&native, sizeof native, service, BR_SIZE_MIN_service, size), now);
 }

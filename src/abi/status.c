@@ -29,6 +29,4 @@ BR_ABI_OUTPUT(int, status_event, status_member, out, (const struct bruit_event *
 BR_ABI_OUTPUT_VOID(status_counts, status_counts, out,
                    (const struct bruit_engine *engine, struct bruit_status_counts *out), (engine, out))
 
-/* New in 0.3. The plain symbol keeps the size of that release. */
-#define BR_SIZE_0_1_reach BR_SIZE_UP_TO(reach, since, uint64_t)
 BR_ABI_OUTPUT_VOID(reach_get, reach, out, (const struct bruit_engine *engine, struct bruit_reach *out), (engine, out))

@@ -6,16 +6,14 @@
 
 #include <string.h>
 
-/* New in 0.4. The plain symbols keep the sizes of that release. */
-#define BR_SIZE_0_1_tls_options BR_SIZE_UP_TO(tls_options, is_renewed, bruit_time)
-#define BR_SIZE_0_1_tls_status BR_SIZE_UP_TO(tls_status, refusal, bruit_time)
+#define BR_SIZE_MIN_tls_options BR_SIZE_UP_TO(tls_options, is_renewed, bruit_time)
 
 /* A larger struct may ask for a protection that this library lacks. */
 static bool import_tls_options(struct bruit_tls_options *native, const struct bruit_tls_options *options, size_t size)
 {
     *native = (struct bruit_tls_options){0};
     memcpy(native, options, br_abi_min(size, sizeof *native));
-    return size >= BR_SIZE_0_1_tls_options && size <= sizeof *native;
+    return size >= BR_SIZE_MIN_tls_options && size <= sizeof *native;
 }
 
 const char *bruit_tls_check_sized(const struct bruit_tls_options *options, struct bruit_bytes name, size_t size)
@@ -26,22 +24,11 @@ const char *bruit_tls_check_sized(const struct bruit_tls_options *options, struc
     return bruit_tls_check(&native, name);
 }
 
-BR_ABI_PUBLIC(const char *, tls_check, (const struct bruit_tls_options *options, struct bruit_bytes name))
-{
-    return bruit_tls_check_sized(options, name, BR_SIZE_0_1_tls_options);
-}
-
 int bruit_tls_configure_sized(struct bruit_engine *engine, const struct bruit_tls_options *options, bruit_time now,
                               size_t size)
 {
     struct bruit_tls_options native;
     return import_tls_options(&native, options, size) ? bruit_tls_configure(engine, &native, now) : BRUIT_EINVAL;
-}
-
-BR_ABI_PUBLIC(int, tls_configure,
-              (struct bruit_engine * engine, const struct bruit_tls_options *options, bruit_time now))
-{
-    return bruit_tls_configure_sized(engine, options, now, BR_SIZE_0_1_tls_options);
 }
 
 BR_ABI_OUTPUT_VOID(tls_status_get, tls_status, out, (const struct bruit_engine *engine, struct bruit_tls_status *out),

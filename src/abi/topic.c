@@ -3,12 +3,7 @@
 
 #include <bruit/topic.h>
 
-/* New in 0.3. The plain symbols keep the sizes of that release. */
-#define BR_SIZE_0_1_topic_feed BR_SIZE_UP_TO(topic_feed, is_refused, uint64_t)
-#define BR_SIZE_0_1_topic_info BR_SIZE_UP_TO(topic_info, is_checked, uint64_t)
-#define BR_SIZE_0_1_topic_message BR_SIZE_UP_TO(topic_message, gap, uint64_t)
-#define BR_SIZE_0_1_topic_options BR_SIZE_UP_TO(topic_options, feeds_max, uint64_t)
-#define BR_SIZE_0_1_topic_stats BR_SIZE_UP_TO(topic_stats, neighbours_due, uint64_t)
+#define BR_SIZE_MIN_topic_options BR_SIZE_UP_TO(topic_options, feeds_max, uint64_t)
 
 BR_ABI_DEFAULTS(topic_options_default, topic_options, options, (struct bruit_topic_options * options), (options))
 

@@ -22,11 +22,4 @@ int bruit_uv_new_sized(struct bruit_uv **out, uv_loop_t *loop, const struct brui
     return bruit_uv_new(out, loop, &native, why, why_size);
 }
 
-BR_ABI_PUBLIC(int, uv_new,
-              (struct bruit_uv * *out, uv_loop_t *loop, const struct bruit_uv_options *options, char *why,
-               size_t why_size))
-{
-    return bruit_uv_new_sized(out, loop, options, why, why_size, BR_SIZE_0_1_config, BR_SIZE_0_1_env);
-}
-
 BR_ABI_OUTPUT_VOID(uv_stats_get, uv_stats, out, (const struct bruit_uv *uv, struct bruit_uv_stats *out), (uv, out))

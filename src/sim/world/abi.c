@@ -20,7 +20,7 @@ static void import_sim_config(struct bruit_sim_config *native, const struct brui
     const uint8_t *bytes = (const uint8_t *)config;
     bruit_sim_config_default(native);
     memcpy(native, bytes, HEAD_SIZE);
-    br_abi_import(&native->engine, sizeof native->engine, bytes + HEAD_SIZE, BR_SIZE_0_1_config, config_size);
+    br_abi_import(&native->engine, sizeof native->engine, bytes + HEAD_SIZE, BR_SIZE_MIN_config, config_size);
     memcpy((uint8_t *)native + TAIL_OFFSET, bytes + HEAD_SIZE + config_size,
            shared_tail_size(sim_config_size, config_size));
     bool is_valid = native->struct_size == sim_config_size && sim_config_size <= sizeof *native;
@@ -40,22 +40,12 @@ void bruit_sim_config_default_sized(struct bruit_sim_config *config, size_t sim_
            shared_tail_size(sim_config_size, config_size));
 }
 
-BR_ABI_PUBLIC(void, sim_config_default, (struct bruit_sim_config * config))
-{
-    bruit_sim_config_default_sized(config, BR_SIZE_0_1_sim_config, BR_SIZE_0_1_config);
-}
-
 const char *bruit_sim_config_check_sized(const struct bruit_sim_config *config, size_t sim_config_size,
                                          size_t config_size)
 {
     struct bruit_sim_config native;
     import_sim_config(&native, config, sim_config_size, config_size);
     return bruit_sim_config_check(&native);
-}
-
-BR_ABI_PUBLIC(const char *, sim_config_check, (const struct bruit_sim_config *config))
-{
-    return bruit_sim_config_check_sized(config, BR_SIZE_0_1_sim_config, BR_SIZE_0_1_config);
 }
 
 uint64_t bruit_sim_memory_needed_sized(const struct bruit_sim_config *config, size_t sim_config_size,
@@ -66,23 +56,12 @@ uint64_t bruit_sim_memory_needed_sized(const struct bruit_sim_config *config, si
     return bruit_sim_memory_needed(&native);
 }
 
-BR_ABI_PUBLIC(uint64_t, sim_memory_needed, (const struct bruit_sim_config *config))
-{
-    return bruit_sim_memory_needed_sized(config, BR_SIZE_0_1_sim_config, BR_SIZE_0_1_config);
-}
-
 int bruit_sim_new_sized(struct bruit_sim **out, const struct bruit_sim_config *config, char *why, size_t why_size,
                         size_t sim_config_size, size_t config_size)
 {
     struct bruit_sim_config native;
     import_sim_config(&native, config, sim_config_size, config_size);
     return bruit_sim_new(out, &native, why, why_size);
-}
-
-BR_ABI_PUBLIC(int, sim_new,
-              (struct bruit_sim * *out, const struct bruit_sim_config *config, char *why, size_t why_size))
-{
-    return bruit_sim_new_sized(out, config, why, why_size, BR_SIZE_0_1_sim_config, BR_SIZE_0_1_config);
 }
 
 BR_ABI_DEFAULTS(sim_node_default, sim_node, node, (const struct bruit_sim *sim, struct bruit_sim_node *node),
