@@ -39,7 +39,7 @@ const directTooBig = "a message or answer may have 8 MiB"
 var (
 	directStartWhys = whys{
 		ErrUnreachable: "no live member has this name",
-		ErrUnsupported: "Serf agents and releases before 0.3 take no messages, and memberlist programs no requests",
+		ErrUnsupported: "Serf agents and members with heartbeats take no messages, and memberlist programs no requests",
 		ErrTooBig:      directTooBig,
 		ErrInvalid:     "a memberlist program would ignore an empty message",
 	}

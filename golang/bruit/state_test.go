@@ -211,7 +211,7 @@ func TestAMemberThatIsLeavingOwnsNothing(t *testing.T) {
 	expect(t, <-left, nil)
 }
 
-// The lock of SQLite, which earlier releases take, must be refused after the program has closed a copy of the file.
+// The lock of SQLite, which the sqlite3 program takes, must be refused after the program has closed a copy of the file.
 func TestADataDirectoryStaysLockedAfterItWasRead(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("other systems may have only SQLite's own lock")

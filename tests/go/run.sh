@@ -1,12 +1,12 @@
 #!/bin/sh
 # Runs the Go programs of the manual as a user would: in new modules outside the checkout.
 #
-#   tests/go/run.sh BUILD [clone|git|released|worker|static|memberlist]...
+#   tests/go/run.sh BUILD [clone|git|worker|static|memberlist]...
 set -eu
 top=$(cd "$(dirname "$0")/../.." && pwd)
 agent=$(cd "${1:?usage: tests/go/run.sh BUILD [CASE...]}" && pwd)/bruit
 shift
-[ $# -gt 0 ] || set -- clone git released worker static memberlist
+[ $# -gt 0 ] || set -- clone git worker static memberlist
 work=$(mktemp -d)
 pids=
 # shellcheck disable=SC2086 # a list of numbers
@@ -90,19 +90,10 @@ try_git() (
     export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0="url.file://$work/.insteadOf" GIT_CONFIG_VALUE_0=https://git.example/
     new_module git "git.example/bruit.git@$(git -C "$work/bruit.git" rev-parse HEAD)"
     extract first.go
-    cp "$top/golang/internal/released/timeout_api_test.go" .
-    sed -i 's/^package .*/package main/' timeout_api_test.go
     go mod tidy
     go build -o first . >build.log 2>&1 || fail "the build has failed"
     [ ! -s build.log ] || fail "the build has warnings"
-    go test -skip Burst .
 )
-
-try_released() {
-    new_module released "$top/go"
-    cp "$top/golang/internal/released/timeout_api_test.go" .
-    go test -skip Burst .
-}
 
 try_worker() {
     new_module worker "$top"

@@ -18,7 +18,7 @@ import (
 const root = "../../.."
 
 func TestReleasedNamesAreKept(t *testing.T) {
-	today := append(namesOf(t, "."), namesOf(t, "golang/bruit")...)
+	today := namesOf(t, "golang/bruit")
 	records, _ := filepath.Glob(filepath.Join(root, "tests/release/*/go-names.txt"))
 	if len(records) == 0 {
 		t.Fatal("tests/release has no record of Go names")
@@ -29,7 +29,8 @@ func TestReleasedNamesAreKept(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, name := range strings.Split(strings.TrimSpace(string(text)), "\n") {
-			if !slices.Contains(today, name) {
+			// The upgrade page tells users of the package at the top, ".", to import golang/bruit.
+			if !strings.HasPrefix(name, ".: ") && !slices.Contains(today, name) {
 				t.Errorf("%s has %q, which is gone or has another type", record, name)
 			}
 		}

@@ -1,3 +1,0 @@
-module bruit
-
-go 1.21
