@@ -86,7 +86,7 @@ def test_state_owners_and_aggregates_are_those_of_the_agent():
         member.services.register("web", 80)
         wait_until(lambda: "web" in command("service list"))
 
-        member.publish("jobs", 42)
+        member.set_number("jobs", 42)
         wait_until(lambda: json.loads(command("agg sum", "-format=json", "jobs") or "{}").get("value") == 42)
 
 

@@ -163,7 +163,7 @@ async def test_a_stop_does_not_wait_for_the_threads_of_the_program():
 async def test_aggregates_cover_all_members():
     async with cluster("a", "b", tags={"role": "web"}) as (a, b):
         assert a.aggregate("jobs") is None
-        a.publish("jobs", 1)
+        a.set_number("jobs", 1)
         b.set_number("jobs", 4)
         b.set_text("version", "v2")
         await until(lambda: a.aggregate("jobs").value == 2.5 and a.top("version") == [("v2", 1)])
@@ -306,8 +306,7 @@ async def test_a_failed_start_explains_itself_and_closes_everything(options, kin
     (lambda a: a.wait(3, timeout=0), TimeoutError, "only 1 of 3"),
     (lambda a: a.wait(3, timeout=float("nan")), bruit.Invalid, "seconds"),
     (lambda a: a.owners("key", 33), bruit.Invalid, "1 to 32"),
-    (lambda a: a.publish("chat", b"hello"), TypeError, r"topic\('chat'\).publish"),
-    (lambda a: a.publish("load", float("inf")), bruit.Invalid, "cannot publish"),
+    (lambda a: a.set_number("load", float("inf")), bruit.Invalid, "cannot publish"),
     (lambda a: a.kv.put("", "v"), bruit.Invalid, "key"),
     (lambda a: a.kv.put("k", bytes(600_000)), bruit.Invalid, "524,?288"),
     (lambda a: a.start(), RuntimeError, "only once"),

@@ -7,12 +7,14 @@ import bruit
 import bruit.sim
 
 RECORDS = Path(__file__).parents[2] / "tests/release"
+# The upgrade page says what to write in their place.
+REMOVED = ["bruit.BlockingMember.publish", "bruit.Member.publish", "bruit.sim.Node.publish"]
 
 
 def is_kept(name, parameters):
     *path, last = name.split(".")[1:]
     owner = functools.reduce(getattr, path, bruit)
-    if not parameters:
+    if not parameters or not hasattr(owner, last):
         bases = getattr(owner, "__mro__", ())
         return hasattr(owner, last) or any(last in vars(base).get("__annotations__", {}) for base in bases)
     today = list(inspect.signature(getattr(owner, last)).parameters.values())
@@ -26,4 +28,4 @@ def is_kept(name, parameters):
 def test_released_names_are_kept():
     lines = [line.split() for path in RECORDS.glob("*/python-names.txt") for line in path.read_text().splitlines()]
     assert len(lines) > 100
-    assert [name for name, *parameters in lines if not is_kept(name, parameters)] == []
+    assert [name for name, *parameters in lines if not is_kept(name, parameters)] == REMOVED

@@ -13,8 +13,8 @@ from ._inbox import Inbox
 # Why a send has not begun, and why it has ended.
 NOT_BEGUN = {
     lib.BRUIT_EUNREACHABLE: "no live member has the name {to!r}",
-    lib.BRUIT_ENOSYS: "{to!r} cannot take this: a plain memberlist program takes no requests, and Serf, bruit before "
-                      "0.3 and members with heartbeats take no direct messages",
+    lib.BRUIT_ENOSYS: "{to!r} cannot take this: a plain memberlist program takes no requests, and Serf "
+                      "and members with heartbeats take no direct messages",
     lib.BRUIT_ETOOBIG: f"a direct message has at most {lib.BRUIT_DIRECT_SIZE_MAX} bytes",
     lib.BRUIT_EINVAL: "{to!r} is a plain memberlist program, which would ignore an empty message",
 }

@@ -1,5 +1,4 @@
 """What a member does without waiting for others. It is the same for asyncio, threads and the simulator."""
-import warnings
 from collections.abc import Mapping
 from dataclasses import dataclass
 from types import MappingProxyType
@@ -95,15 +94,6 @@ class LocalMember:
         wanted = encode_tags(tags) if tags else b""
         rows = self._engine.call_synced(f"the owners of {key!r} are unknown", "owners", key, wanted, number=count)
         return [Peer(*fields) for fields in rows]
-
-    def publish(self, name: str, value: float | str) -> None:
-        """The earlier name of set_number() and set_text(). It sends no message: that is topic(name).publish()."""
-        if isinstance(value, (bytes, bytearray, memoryview)):
-            raise TypeError(f"publish() sets a value for aggregates: for a message, use topic({name!r}).publish()")
-        if isinstance(value, str):  # only a text can have been meant as a message
-            warnings.warn(f"publish() sets a value for aggregates, as set_text() does: for a message, use "
-                          f"topic({name!r}).publish()", DeprecationWarning, stacklevel=2)
-        self._set_value(name, value)
 
     def set_number(self, name: str, number: float) -> None:
         """Sets our value of `name`, for aggregate() and top() on all members."""
