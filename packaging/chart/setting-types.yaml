@@ -48,4 +48,5 @@ ranges:
   topic_memory: [65536, 68719476736]
   user_event_size_limit: [1, 9216]
   watch_window: [0.1, 3600]
-units: {"": 1, b: 1, kb: 1000, mb: 1000000, gb: 1000000000, kib: 1024, mib: 1048576, gib: 1073741824}
+units: {"": 1, b: 1, kb: 1000, mb: 1000000, gb: 1000000000, kib: 1024, mib: 1048576, gib: 1073741824,
+        ki: 1024, mi: 1048576, gi: 1073741824}

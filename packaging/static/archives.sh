@@ -53,7 +53,6 @@ build_static() {
     libraries="musl libuv1 c-ares jansson sqlite3 openssl nghttp2 curl $lgpl"
     context=$work/root
     [ "$machine" = "$(uname -m)" ] || sh tools/needs "$machine"
-    ! grep -qs packaging/static/toolchain "$work/bruit/CMakeCache.txt" || rm -r "$work/bruit" # 0.6 has configured it
     # shellcheck disable=SC2086 # a list of names
     BRUIT_MACHINE=$machine packaging/static/libraries "$work/libraries" $lgpl
     cmake -S . -B "$work/bruit" -G Ninja --toolchain "$PWD/$work/libraries/toolchain.cmake" -DBRUIT_TESTS=OFF \

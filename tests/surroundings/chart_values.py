@@ -123,7 +123,7 @@ def check_group() -> None:
         objects = objects_of(f"kind: {kind}\nstorage: {{hostPath: '{path}'}}\ntls: {{mode: require, group: g}}")
         pod = objects[f"{kind}/bruit"]["spec"]["template"]["spec"]
         accept, [agent] = pod["initContainers"][-1], pod["containers"]
-        [variable] = [each["name"] for each in agent["env"] if each["valueFrom"] == accept["env"][0]["valueFrom"]]
+        [variable] = [each["name"] for each in agent["env"] if each.get("valueFrom") == accept["env"][0]["valueFrom"]]
         assert f"-node=$({variable}).g" in agent["args"] and "tls-secret" not in json.dumps(agent)
 
 
@@ -131,7 +131,7 @@ def check_zone() -> None:
     for kind in "DaemonSet", "StatefulSet":
         objects = objects_of(f"kind: {kind}\nzoneLabel: topology.kubernetes.io/region\nsettings: {{tags: {{a: b}}}}")
         [agent] = objects[f"{kind}/bruit"]["spec"]["template"]["spec"]["containers"]
-        fields = {each["valueFrom"]["fieldRef"]["fieldPath"]: each["name"] for each in agent["env"]}
+        fields = {each["valueFrom"]["fieldRef"]["fieldPath"]: each["name"] for each in agent["env"] if "valueFrom" in each}
         variable = fields["metadata.labels['topology.kubernetes.io/region']"]
         assert f"-tag=zone=$({variable})" in agent["args"]
     assert "zone" not in render("").stdout
@@ -190,7 +190,9 @@ def check_last_release(folder: Path) -> None:
     shutil.copytree(CHART, old, dirs_exist_ok=True, ignore=shutil.ignore_patterns("values.yaml"))
     for values in "", "networkPolicy: {enabled: true}\npodSecurityContext: {fsGroup: 1}":
         values += "\nsecrets: {create: false}"
-        assert objects_of(values, chart=old) == objects_of(values), "bruit.laterDefaults differs from values.yaml"
+        assert objects_of(values, chart=old) == objects_of(values), "--reuse-values gives other objects"
+    (old / "values.yaml").write_text(re.sub("(?m)^valuesVersion:.*", "", (old / "values.yaml").read_text()))
+    assert "--reset-then-reuse-values" in render("", chart=old).stderr
 
 
 def run() -> None:

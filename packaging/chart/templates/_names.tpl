@@ -14,7 +14,7 @@
 {{- end }}
 {{- end }}
 
-{{/* The name of the agents that this release runs now. The label tells aliases apart; the chart of 0.4 set none. */}}
+{{/* The name of the agents that this release runs now. The label tells aliases apart; without it, a workload counts as ours. */}}
 {{- define "bruit.installedName" }}
 {{- $name := "" }}
 {{- range (lookup "apps/v1" .Values.kind .Release.Namespace "").items }}
@@ -50,7 +50,7 @@ would get empty disks and a new gossip key. The context keeps the result, so Hel
 {{- end }}
 
 {{/*
-The selector of a workload cannot change, so this stays the one label of release 0.3's manifests. It has the full name:
+The selector of a workload cannot change, so this stays the one label that installed workloads have. It has the full name:
 with the usual "bruit", the services of a release of that name would also select the pods of each dependency.
 */}}
 {{- define "bruit.selector" -}}

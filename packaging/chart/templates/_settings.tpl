@@ -111,7 +111,7 @@ the type that the agent wants, and refuse here what would otherwise keep every p
   {{- $amount = ((dateModify $text $start).Sub $start).Seconds }}
   {{- if and (lt $amount 0.0) (not (has .name .types.signed)) }}{{ fail (print $refusal "it without the minus") }}{{ end }}
 {{- else if eq .kind "size" }}
-  {{- $result = regexReplaceAll "i$" (trim $text) "iB" }}{{/* an image before 0.6 does not know Mi */}}
+  {{- $result = trim $text }}
   {{- $digits := regexFind (print "^" $number) $result }}
   {{- $amount = mulf (float64 $digits) (get .types.units (trimPrefix $digits $result | lower) | default 0) }}
   {{- if not $amount }}{{ fail (print $refusal "a number of bytes, or a size such as 256Mi or 500kB") }}{{ end }}
