@@ -22,10 +22,10 @@ from support import HERE, ROOT, UPGRADE_STEPS, Case, from_history  # noqa: E402
 EXCUSED = HERE / "excused.txt"
 
 
-def read_excuses(text: str) -> tuple[str, list[list[str]], dict[str, set[str]]]:
-    """The commit; each file that names its release, with that name and today's; and the excused tests of each suite."""
+def read_excuses(text: str) -> tuple[str, list[list[str]], list[str], dict[str, set[str]]]:
+    """The commit; each file with a text and its replacement; the dropped files; the excused tests of each suite."""
     commit = ""
-    renames = []
+    renames, dropped = [], []
     excused: dict[str, set[str]] = {suite: set() for suite in SUITES}
     for paragraph in text.split("\n\n"):
         lines = [line for line in paragraph.splitlines() if line and not line.startswith("#")]
@@ -35,15 +35,17 @@ def read_excuses(text: str) -> tuple[str, list[list[str]], dict[str, set[str]]]:
                 commit = name
             elif word == "rename":
                 renames.append(shlex.split(name))
+            elif word == "drop":
+                dropped.append(name)
             elif word not in SUITES:
-                sys.exit(f"{EXCUSED}: '{line}' begins with none of: commit, rename, {', '.join(SUITES)}")
+                sys.exit(f"{EXCUSED}: '{line}' begins with none of: commit, rename, drop, {', '.join(SUITES)}")
             elif not lines[-1].startswith(" "):
                 sys.exit(f"{EXCUSED}: '{line}' has no reason: indent one below it")
             else:
                 excused[word].add(name)
     if not commit:
         sys.exit(f"{EXCUSED} lacks the line `commit HASH`")
-    return commit, renames, excused
+    return commit, renames, dropped, excused
 
 
 def judge(names: list[str], outcomes: dict[str, Outcome], excused: set[str]) -> dict[str, str]:
@@ -78,7 +80,7 @@ def run_suite(title: str, suite: Suite, excused: set[str], only: list[str]) -> l
     return ["failed"] * len(faults) + ["excused" if outcome == "failed" else outcome for outcome in others]
 
 
-def old_tree(commit: str, renames: list[list[str]]) -> Path:
+def old_tree(commit: str, renames: list[list[str]], dropped: list[str]) -> Path:
     Case.requires_history = True
     tree = from_history(commit)
     tree.chmod(0o755)  # some tests start programs as another user
@@ -86,6 +88,8 @@ def old_tree(commit: str, renames: list[list[str]]) -> Path:
         if old not in (text := (tree / file).read_text()):
             sys.exit(f"{EXCUSED}: the release's {file} has no '{old}': delete that line")
         (tree / file).write_text(text.replace(old, new))
+    for file in dropped:
+        (tree / file).unlink()
     (tree / "build").mkdir()
     for name in ("clients", "promtool"):  # other people's programs, which today's tools have installed
         if (ROOT / "build" / name).exists():
@@ -105,8 +109,8 @@ def main() -> int:
     for program in ("bruit", "bruit-sim"):
         if not (arguments.build / program).is_file():
             parser.error(f"{arguments.build} has no program {program}: build it first")
-    commit, renames, excused = read_excuses(EXCUSED.read_text())
-    tree = old_tree(commit, renames)
+    commit, renames, dropped, excused = read_excuses(EXCUSED.read_text())
+    tree = old_tree(commit, renames, dropped)
     os.environ.update(UPGRADE_STEPS, BRUIT_KV_ACK="1")
     words: list[str] = []
     cannot_run = []
