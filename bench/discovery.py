@@ -7,7 +7,7 @@
     large    50 nodes: the same but the last
     rate     one agent on one core: HTTP and DNS requests a second; 1,000 blocking queries
     checks   CPU of health checks of each kind
-    rest     50 agents of bruit with and without HTTP and DNS, and those of --before
+    rest     50 agents of bruit with and without HTTP and DNS
 
 It needs wrk, dnsperf, openssl, and Consul from `tools/clients consul`.
 """
@@ -182,7 +182,6 @@ def measure_large(part: Part) -> None:
 
 def measure_rest(part: Part) -> None:
     kinds = [Kind("off", part.bruit.program, 67, listens=False), Kind("on", part.bruit.program, 68)]
-    kinds += [Kind("before", part.options.before, 69, listens=False)] if part.options.before else []
     count = 6 if part.is_quick else 50
     with clusters(kinds, count) as made:
         part.sleep(SETTLING_S)
@@ -295,8 +294,6 @@ def main() -> None:
                                                   formatter_class=argparse.RawDescriptionHelpFormatter))
     parser.add_argument("parts", nargs="*", default=list(PARTS), metavar="PART", help="default: all")
     parser.add_argument("--consul", default=os.path.join(common.HERE, "..", "build", "clients", "bin", "consul"))
-    parser.add_argument("--before", default=os.environ.get("BRUIT_BEFORE"), metavar="PROGRAM",
-                        help="the bruit of release 0.1 (environment BRUIT_BEFORE)")
     options = parser.parse_args()
     for name in set(options.parts) - set(PARTS):
         parser.error("there is no part '%s': use %s" % (name, ", ".join(PARTS)))

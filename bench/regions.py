@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Two builds of bruit across three regions: the bytes between the regions, and the time until a write shows.
+"""bruit across three regions: the bytes between the regions, and the time until a write shows.
 
 The agents take turns to write 100 bytes, ten times a second. Then one agent in each region publishes messages of 1 kB
 at that rate, and another one reads them. Bytes include the headers of IP, less the rate at rest. They are given in
@@ -97,25 +97,23 @@ def measure(agents: list[Agent], lines: Lines, seconds: int) -> list[str]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("programs", nargs=2, metavar="BRUIT")
+    parser.add_argument("program", metavar="BRUIT")
     parser.add_argument("--agents", type=int, nargs="+", default=[9, 18], choices=range(6, 101), metavar="6..100")
     parser.add_argument("--seconds", type=int, default=30, choices=range(1, 601), metavar="1..600", help="of each part")
     parser.add_argument("--network", choices=NETWORKS, default="regions")
     options = parser.parse_args()
-    for program in options.programs:
-        if not shutil.which(program):
-            parser.error(f"{program} is not a program: give the path of bruit, such as build/release/bruit")
+    if not shutil.which(options.program):
+        parser.error(f"{options.program} is not a program: give the path of bruit, such as build/release/bruit")
     if os.geteuid() != 0:
         become_root_of_own_namespace()
-    print("| program | agents | kB/s at rest | copies of a write | of a message | a write shows after, s | p99 |")
-    print("|---" * 7 + "|")
+    print("| agents | kB/s at rest | copies of a write | of a message | a write shows after, s | p99 |")
+    print("|---" * 6 + "|")
     for count in options.agents:
-        for program in options.programs:
-            with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as cleanup:
-                lines = Lines(Path(folder), NETWORKS[options.network], new_namespace())
-                cleanup.callback(lines.close)
-                figures = measure(start_cluster(program, count, lines, cleanup), lines, options.seconds)
-                print(f"| {program} | {count} | {' | '.join(figures)} |", flush=True)
+        with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as cleanup:
+            lines = Lines(Path(folder), NETWORKS[options.network], new_namespace())
+            cleanup.callback(lines.close)
+            figures = measure(start_cluster(options.program, count, lines, cleanup), lines, options.seconds)
+            print(f"| {count} | {' | '.join(figures)} |", flush=True)
 
 
 if __name__ == "__main__":

@@ -16,6 +16,7 @@ import math
 import os
 
 import common
+import gaps
 import headlines
 
 ROOT = os.path.join(common.HERE, "..")
@@ -379,11 +380,8 @@ def discovery_rest(results):
     if "discovery-rest" not in results:
         return "The cost of HTTP and DNS at rest was not measured."
     rows = results["discovery-rest"]["rows"]
-    columns = {"on": "HTTP and DNS add"}
-    if "before" in rows[0]:
-        columns["before"] = "the older program adds"
-    cells = [[row["what"], *(added(row[kind], row["off"]) for kind in columns), row["on"]["n"]] for row in rows]
-    return table(["one agent", *columns.values(), "n"], cells) + source(results, "discovery-rest")
+    cells = [[row["what"], added(row["on"], row["off"]), row["on"]["n"]] for row in rows]
+    return table(["one agent", "HTTP and DNS add", "n"], cells) + source(results, "discovery-rest")
 
 
 def describe_machine(m):
@@ -421,12 +419,17 @@ def kept(results, name):
     return "\n".join(results[name]["table"]) + source(results, name) if name in results else "Not measured."
 
 
+def of_matrix(results, make):
+    return make(results["matrix"]["cells"]) if "matrix" in results else "Not measured."
+
+
 TABLES = {f.__name__: f for f in (packets, agents, limits, pushpull, converge, forming, events, topics, idle, watching,
                                   failures, groups, stopped, memory, simulator, discovery, discovery_rest, processes,
                                   machine, program, headlines.summary)}
 TABLES.update({name: functools.partial(kept, name=name)
                for name in (*IN_SIMULATED_TIME, "state", "backup", "writers", "delays", "store", "python",
-                            "tls", "changes", "costs", "regions", "memberlist")})
+                            "tls", "changes", "regions", "memberlist")})
+TABLES.update({make.__name__: functools.partial(of_matrix, make=make) for make in (gaps.ends, gaps.goals)})
 
 
 # ----------------------------------------------------------------------------------------------------------------- page

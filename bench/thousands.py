@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What the life of a large cluster costs one real agent. The other members are made up: see crowd.py.
 
-    unshare -rn sh -c 'ip link set lo up && bench/thousands.py 0.6=build/0.6/bruit bruit=build/release/bruit'
+    unshare -rn sh -c 'ip link set lo up && bench/thousands.py bruit=build/release/bruit'
 
 Each column is a new agent of one program, with the settings that --columns names. All the while 20 checks change each
 second, and a client asks DNS every 10 ms. Times are the agent's CPU time, also for the wait of a query, unless the
@@ -26,7 +26,7 @@ from crowd import Face, Member
 from rig.agent import Agent
 
 CHANGES_A_SECOND = 20
-MEETINGS = 16    # about so many members compare with a newcomer; in a cluster of 0.6 all do
+MEETINGS = 16    # about so many members compare with a newcomer
 REPEATS_S = (2, 4, 8, 16)    # a member waits so long for the answer to each attempt
 SO_TIMESTAMPNS = 35
 

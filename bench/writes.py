@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""What it costs that a plain write waits for a second member, beside release 0.7 and Consul.
+"""What it costs that a plain write waits for a second member, beside Consul.
 
-    bench/writes.py build/release/bruit OLD/bruit [--consul PATH] [--python PYTHON OLD-PYTHON]
+    bench/writes.py build/release/bruit [--consul PATH] [--python PYTHON]
 
-Prints a Markdown table of medians. The programs take turns in each run, and each gets a new cluster. The interpreters
-of --python must have the two releases of the package installed. Needs a network namespace, which it makes itself.
+Prints a Markdown table of medians. The programs take turns in each run, and each gets a new cluster. The interpreter
+of --python must have the package installed. Needs a network namespace, which it makes itself.
 """
 import argparse
 import base64
@@ -28,7 +28,6 @@ from rig.waiting import Failure, until
 
 VALUE = b"v" * 100
 SINGLE_WRITES, AT_ONCE, IMPORTED, RESTORED = 1000, 10_000, 5000, 50_000
-WINDOW_OF_0_7 = 500  # with a disk, it refuses a client that has more writes under way
 FAULT_SECONDS, FAULT_PAUSE = 6, 0.01
 ASYNCIO = """
 import asyncio, sys, time, bruit
@@ -42,8 +41,7 @@ async def main():
 asyncio.run(main())
 """
 
-Row = tuple[str, str]  # what is measured, and its limit
-Seconds = dict[Row, float]
+Seconds = dict[str, float]
 
 
 def timed(work: Callable[..., object], *arguments: object) -> float:
@@ -78,22 +76,19 @@ def await_equal_stores(agents: list[Agent]) -> None:
     time.sleep(0.5)
 
 
-def write_one(agent: Agent, key: str, ack: int = 0) -> None:
-    error = agent.rpc().call("kv-put", {"Key": key, "Value": VALUE, "Ack": ack}, has_answer=True)["Error"]
+def write_one(agent: Agent, key: str) -> None:
+    error = agent.rpc().call("kv-put", {"Key": key, "Value": VALUE}, has_answer=True)["Error"]
     if error:
         raise Failure(error)
 
 
-def write_at_once(agent: Agent, prefix: str, count: int, window: int) -> float:
+def write_at_once(agent: Agent, prefix: str, count: int) -> float:
     """The requests are encoded beforehand, and the answers only counted, so the client takes little of the time."""
     requests = [msgpack.pack({"Command": "kv-put", "Seq": i}) + msgpack.pack({"Key": f"{prefix}{i:06}", "Value": VALUE})
                 for i in range(count)]
-    line, received, unsent, sent, answered = agent.rpc().socket, bytearray(), memoryview(b""), 0, 0
+    line, received, unsent, answered = agent.rpc().socket, bytearray(), memoryview(b"".join(requests)), 0
     begun = time.monotonic()
     while answered < count:
-        if not unsent:
-            more = requests[sent:answered + window]
-            unsent, sent = memoryview(b"".join(more)), sent + len(more)
         readable, writable, _ = select.select([line], [line] if unsent else [], [], 30)
         if not readable and not writable:
             raise Failure(f"{answered} of {count} writes were answered")
@@ -135,7 +130,7 @@ def measure_bulk(agents: list[Agent], store: str) -> Seconds:
         entries = [{"key": f"import/{i}", "value": base64.b64encode(VALUE).decode()} for i in range(IMPORTED)]
         with open(f"{folder}/export", "w", encoding="ascii") as file:
             json.dump(entries, file)
-        write_at_once(first, "bulk/", RESTORED, WINDOW_OF_0_7)
+        write_at_once(first, "bulk/", RESTORED)
         await_equal_stores(agents)
         run_command(first, "backup", f"{folder}/backup")
         for name, words in [(f"`kv delete -recurse` of {RESTORED:,} keys", ["kv", "delete", "-recurse", "bulk/"]),
@@ -144,29 +139,27 @@ def measure_bulk(agents: list[Agent], store: str) -> Seconds:
                              ["consul", "kv", "delete", "-recurse", "bulk/"]),
                             (f"`consul kv import` of {IMPORTED:,} keys",
                              ["consul", "kv", "import", f"@{folder}/export"])]:
-            column[f"{name}, {store}", "1.2"] = run_command(first, *words)
+            column[f"{name}, {store}"] = run_command(first, *words)
             await_equal_stores(agents)
     return column
 
 
-def measure_three(program: str, is_old: bool, has_disks: bool) -> Seconds:
+def measure_three(program: str, has_disks: bool) -> Seconds:
     store, column = "with disks" if has_disks else "in memory", {}
     with start_cluster(program, 3, has_disks) as agents:
         if has_disks:
-            column["one write after the other by RPC, with disks; 0.7 with `-ack=2`", "1"] = statistics.median(
-                timed(write_one, agents[0], f"one/{i}", 2 * is_old) for i in range(SINGLE_WRITES))
-        if has_disks and not is_old:
-            column["one PUT after the other, with disks", "Consul"] = put_over_http(agents[0].http_address)
+            column["one write after the other by RPC, with disks"] = statistics.median(
+                timed(write_one, agents[0], f"one/{i}") for i in range(SINGLE_WRITES))
+            column["one PUT after the other, with disks"] = put_over_http(agents[0].http_address)
         await_equal_stores(agents)
-        column[f"{AT_ONCE:,} writes at once by RPC, {store}", "1.5"] = write_at_once(
-            agents[0], "many/", AT_ONCE, WINDOW_OF_0_7 if has_disks and is_old else AT_ONCE)
+        column[f"{AT_ONCE:,} writes at once by RPC, {store}"] = write_at_once(agents[0], "many/", AT_ONCE)
         return column | measure_bulk(agents, store)
 
 
 def measure_asyncio(program: str, python: str) -> Seconds:
     with start_cluster(program, 2, False):
         seconds = subprocess.run([python, "-c", ASYNCIO, str(AT_ONCE)], check=True, capture_output=True).stdout
-    return {(f"{AT_ONCE:,} writes at once by asyncio, in memory", "1.5"): float(seconds)}
+    return {f"{AT_ONCE:,} writes at once by asyncio, in memory": float(seconds)}
 
 
 def measure_fault(program: str, fault: signal.Signals, name: str) -> Seconds:
@@ -180,9 +173,8 @@ def measure_fault(program: str, fault: signal.Signals, name: str) -> Seconds:
         while time.monotonic() < end:
             times += [timed(write_one, agent, f"{agent}/{len(times)}") for agent in agents[:-1]]
             time.sleep(FAULT_PAUSE)
-    return {(f"a write while one of five members is {name}: 99th percentile", "500 ms"):
-            statistics.quantiles(times, n=100)[-1],
-            (f"a write while one of five members is {name}: the slowest", ""): max(times)}
+    return {f"a write while one of five members is {name}: 99th percentile": statistics.quantiles(times, n=100)[-1],
+            f"a write while one of five members is {name}: the slowest": max(times)}
 
 
 def measure_consul(program: str) -> Seconds:
@@ -205,29 +197,26 @@ def measure_consul(program: str) -> Seconds:
             return ""
         until(lambda: find_leader().startswith("127."), 60, "Consul has a leader")
         time.sleep(2)
-        return {("one PUT after the other, with disks", "Consul"): put_over_http((find_leader(), 8500))}
+        return {"one PUT after the other, with disks": put_over_http((find_leader(), 8500))}
 
 
-def print_table(samples: dict[Row, dict[str, list[float]]]) -> None:
-    print("| ms | this build | 0.7 | Consul | ratio | at most |\n|---|---|---|---|---|---|")
-    for (name, limit), row in samples.items():
-        medians = {column: statistics.median(values) for column, values in row.items()}
-        cells = [f"{1000 * medians[column]:.4g}" if column in medians else "" for column in ("new", "old", "consul")]
-        other = medians.get("old", medians.get("consul"))
-        print("|", " | ".join([name, *cells, f"{medians['new'] / other:.2f}" if other else "", limit]), "|")
+def print_table(samples: dict[str, dict[str, list[float]]]) -> None:
+    print("| ms | bruit | Consul |\n|---|---|---|")
+    for name, row in samples.items():
+        cells = [f"{1000 * statistics.median(row[each]):.4g}" if each in row else "" for each in ("bruit", "consul")]
+        print("|", " | ".join([name, *cells]), "|")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("new", type=os.path.abspath)
-    parser.add_argument("old", type=os.path.abspath)
+    parser.add_argument("bruit", type=os.path.abspath)
     parser.add_argument("--consul", type=os.path.abspath, help="Consul 1.7.3")
-    parser.add_argument("--python", nargs=2, metavar=("NEW", "OLD"))
+    parser.add_argument("--python")
     parser.add_argument("--runs", type=int, default=5, help="default 5; the faults are measured once")
     parser.add_argument("--only", choices=["memory", "disks", "asyncio", "faults"])
     options = parser.parse_args()
     common.enter_own_network()
-    samples: dict[Row, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
+    samples: dict[str, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
 
     def take(part: str, column: str, measure: Callable[..., Seconds], *arguments: object) -> None:
         for row, seconds in measure(*arguments).items() if options.only in (None, part) else ():
@@ -235,15 +224,14 @@ def main() -> None:
 
     for run in range(options.runs):
         common.progress(f"run {run + 1}")
-        for index, (column, program) in enumerate([("new", options.new), ("old", options.old)]):
-            take("disks", column, measure_three, program, column == "old", True)
-            take("memory", column, measure_three, program, column == "old", False)
-            if options.python:
-                take("asyncio", column, measure_asyncio, program, options.python[index])
+        take("disks", "bruit", measure_three, options.bruit, True)
+        take("memory", "bruit", measure_three, options.bruit, False)
+        if options.python:
+            take("asyncio", "bruit", measure_asyncio, options.bruit, options.python)
         if options.consul:
             take("disks", "consul", measure_consul, options.consul)
-    take("faults", "new", measure_fault, options.new, signal.SIGSTOP, "paused")
-    take("faults", "new", measure_fault, options.new, signal.SIGKILL, "dead")
+    take("faults", "bruit", measure_fault, options.bruit, signal.SIGSTOP, "paused")
+    take("faults", "bruit", measure_fault, options.bruit, signal.SIGKILL, "dead")
     print_table(samples)
 
 

@@ -1,4 +1,4 @@
-"""Many members at once, and many one after the other. bench/python.py measures the times."""
+"""Many members at once, and many one after the other."""
 import asyncio
 import ctypes
 import gc
