@@ -131,7 +131,8 @@ def check_zone() -> None:
     for kind in "DaemonSet", "StatefulSet":
         objects = objects_of(f"kind: {kind}\nzoneLabel: topology.kubernetes.io/region\nsettings: {{tags: {{a: b}}}}")
         [agent] = objects[f"{kind}/bruit"]["spec"]["template"]["spec"]["containers"]
-        fields = {each["valueFrom"]["fieldRef"]["fieldPath"]: each["name"] for each in agent["env"] if "valueFrom" in each}
+        fields = {each["valueFrom"]["fieldRef"]["fieldPath"]: each["name"]
+              for each in agent["env"] if "valueFrom" in each}
         variable = fields["metadata.labels['topology.kubernetes.io/region']"]
         assert f"-tag=zone=$({variable})" in agent["args"]
     assert "zone" not in render("").stdout
