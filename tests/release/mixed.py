@@ -1,5 +1,6 @@
 """Today's agent forms a cluster with the agent of the last release."""
 import signal
+import subprocess
 from pathlib import Path
 
 from agents import PATIENCE, Agent, address, wait_until
@@ -78,6 +79,36 @@ class Files(Case):
             wait_until(lambda: not shows_node(agents["b"]))
             output_of(last_program(), "restore", self.scratch / "backup", SERF_RPC_ADDR=agents["b"].rpc_text)
             wait_until(lambda: all(map(shows_node, agents.values())))
+
+    def test_the_commands_of_each_release_keep_flags_at_the_agent_of_the_other(self) -> None:
+        programs = [last_program(), self.build / "bruit"]
+        for port, (program, client) in enumerate([programs, programs[::-1]], 17001):
+            agent = Agent(self, program, "a", port, "-http-addr", address(port + 200))
+            agent.client = client
+            agent.put("kv/colour?flags=7", "red")
+            agent.command("backup", self.scratch / "backup")
+            agent.command("kv", "delete", "colour")
+            agent.command("restore", self.scratch / "backup")
+            self.assertEqual(agent.read("kv/colour")[0]["Flags"], 7)
+
+    def test_a_wrapper_keeps_its_check_over_crashes_there_and_back(self) -> None:
+        def start(program: Path) -> Agent:
+            return Agent(self, program, "a", 17001, "-http-addr", address(17201), "-data-dir=data")
+
+        def checks() -> list[tuple[str, str]]:
+            return [(each["Type"], each["Status"]) for each in agent.read("agent/checks").values()]
+        today = self.build / "bruit"
+        agent = start(today)
+        wrapper = self.enterContext(subprocess.Popen(
+            [today, "service", "run", "-rpc-addr=" + agent.rpc_text, "-name=web", "-drain=0s", "--", "sleep", "600"],
+            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
+        self.addCleanup(wrapper.terminate)
+        wait_until(lambda: checks() == [("process", "passing")])
+        agent.put("agent/service/register", {"Name": "db"})  # the answer says that the file is saved
+        for program in last_program(), today:
+            agent.kill()
+            agent = start(program)
+            wait_until(lambda: checks() == [("process", "passing")])
 
     def test_the_release_joins_with_the_files_of_accept(self) -> None:
         def start(program: Path, name: str, port: int, *flags: str) -> Agent:
