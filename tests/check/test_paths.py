@@ -49,8 +49,7 @@ class Paths(unittest.TestCase):
         listed = run("ctest", "--test-dir", BUILD, "-N", "-I", plan.pop("units")).stdout
         self.assertEqual({line.split()[-1] for line in listed.splitlines() if " #" in line},
                          {"base/heap", "determinism", "examples/kv", "fuzz/dns"})
-        self.assertEqual(plan, {"discovery": "^(dns|dns_recorded|dns_recursors):", "suite": "go",
-                                "long": "sim/world/churn"})
+        self.assertEqual(plan, {"discovery": "^(dns|dns_recorded|dns_recursors):", "long": "sim/world/churn"})
 
     def test_a_mistake_is_refused_before_anything_is_built(self):
         for argument, words in ("src/agent/dsn", "is no file or folder"), ("--chnged", "no argument"), ("/", "outside"):

@@ -1,6 +1,6 @@
 """Finds the commands within sentences and tables of the operating pages that no test runs.
 
-A command counts as run if a test takes it from a page with `inline_code`, or if a block that runs, or a script of
+A command counts as run if a test takes it from a page with `inline_code`, or if a block that runs, or a step of
 ./check, has it word for word. For the bare name of a command, such as `bruit doctor`, any use in a test of the pages
 is enough. Code of one word is not looked at.
 """
@@ -12,7 +12,7 @@ from manual import DOCS, blocks_of, inline_code, inline_codes
 
 ROOT = DOCS.parent
 TESTS = ("tests/docs/*.py", "tests/surroundings/trial_*.py", "tests/discovery/test_move.py")
-SCRIPTS = ("tools/check/long.sh",)
+STEPS = ROOT / "tools/check/long.cmake"
 # Code of several words that begins like a command is one, unless it is listed here. So an unknown program is noticed.
 LIKE_A_COMMAND = re.compile(r"(?:\w+=\S* )*[a-z./][\w./-]* (?!= )")
 NO_COMMANDS = (
@@ -55,7 +55,8 @@ def is_command(code: str) -> bool:
 def find_untested_commands(pages: list[str]) -> list[str]:
     """`pages` are the operating pages, all of whose blocks run."""
     run = [block.text for page in ["start.md", *pages] for block in blocks_of(page)]
-    run += [re.sub(r'\bstep "[^"]*"', ";", (ROOT / script).read_text()) for script in SCRIPTS]
+    run += [f"{command} {word}" for command, words in re.findall(r'each\(all (\S+) "?([^")]+)', STEPS.read_text())
+            for word in words.split(", ")]
     used = []
     for path in (path for pattern in TESTS for path in ROOT.glob(pattern) if path.name != "sentences.py"):
         taken, texts = read_test(path)

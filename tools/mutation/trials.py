@@ -28,7 +28,7 @@ BUILDS = {"dev": (["--preset", "dev"], "all"),
                     "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O2 -g1"], "bruit-sim-program")}
 # CI also runs the unit tests with UBSan. Of its checks, that of array indexes costs little and needs no library.
 BOUNDS = "$<$<CONFIG:Debug>:-fsanitize=bounds> $<$<CONFIG:Debug>:-fsanitize-undefined-trap-on-error>"
-# Those of part_campaigns in ./check.
+# Those of the part campaigns in tools/check/steps.cmake.
 CAMPAIGNS = {"campaign/stories": "stories --nodes 3 --steps 2",
              "campaign/longer-stories": "stories --nodes 5 --steps 3 --every 170",
              "campaign/swarm": "swarm --seeds 200",
