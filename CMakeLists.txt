@@ -49,13 +49,6 @@ if(BRUIT_PYTHON)
     include(cmake/python-programs.cmake)
 endif()
 
-# Up to 0.5, BRUIT_WERROR was on by default, and a user's build folder remembers that. Its help text tells such an entry
-# from one that the command line or a preset has just set.
-get_property(help CACHE BRUIT_WERROR PROPERTY HELPSTRING)
-if(help STREQUAL "Warnings are errors" AND BRUIT_STANDALONE AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
-    unset(BRUIT_WERROR CACHE)
-endif()
-
 option(BRUIT_UV "Build the libuv driver (libbruit-uv)" ${BRUIT_STANDALONE})
 option(BRUIT_OPENSSL "Build the OpenSSL cipher (libbruit-openssl)" ${BRUIT_STANDALONE})
 option(BRUIT_SIM "Build the simulator (libbruit-sim)" ${BRUIT_STANDALONE})

@@ -54,13 +54,6 @@ class Warnings(Case):
         self.assertTrue(self.are_errors("--preset=dev"))
         self.assertFalse(self.are_errors("--preset=release"))
 
-    def test_an_old_default_is_forgotten_and_a_choice_is_kept(self) -> None:
-        for arguments in [], ["-DBRUIT_WERROR=ON"]:
-            with open(self.scratch / "CMakeCache.txt", "a", encoding="utf-8") as cache:
-                cache.write("//Warnings are errors\nBRUIT_WERROR:BOOL=ON\n")
-            self.assertEqual(self.are_errors(*arguments), bool(arguments))
-        self.assertTrue(self.are_errors())
-
 
 class WithoutApt(Case):
     def needs(self, group: str, *programs: str, code: int) -> str:
