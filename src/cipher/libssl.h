@@ -235,14 +235,12 @@ struct br_ssl {
 
 /* ---- tls.c ---- */
 
-/* Fills in the functions. */
-bool br_ssl_load(struct br_ssl *ssl);
+/* Fills in the functions. Returns NULL, or a sentence that says what to install. */
+const char *br_ssl_load(struct br_ssl *ssl);
 /* The first certificate of `chain` in DER, or NULL. It belongs to `ssl`, and lasts until the next call. */
 X509 *br_ssl_read_signer(struct br_ssl *ssl, struct bruit_bytes chain);
 /* A new value for `epoch`, or NULL without memory. */
 ASN1_TIME *br_ssl_new_epoch(const struct br_ssl *ssl);
-#define BR_SSL_MISSING \
-    "TLS needs OpenSSL's libssl, version 3 or 4, which was not found (on Debian: apt-get install libssl3)"
 
 /* ---- pem.c ---- */
 

@@ -8,17 +8,13 @@
  * A key has two prepared contexts, one for each direction. A packet only sets the nonce, so nothing is allocated
  * after the creation of a key.
  */
+#include "base/loader/library.h"
 #include "cipher/types.h"
 
 #include <bruit/cipher.h>
 
-#include <dlfcn.h>
 #include <limits.h>
 #include <string.h>
-
-#ifndef BRUIT_LIBCRYPTO_SONAME
-#define BRUIT_LIBCRYPTO_SONAME "libcrypto.so.3"
-#endif
 
 #define TAG_SIZE 16
 
@@ -54,7 +50,6 @@ typedef void release_fn(void *memory, const char *file, int line);
     X(release_fn, release, CRYPTO_free)
 
 struct library {
-    void *handle;
 #define MEMBER(type, member, name) type *member;
     FUNCTIONS(MEMBER)
 #undef MEMBER
@@ -65,8 +60,6 @@ struct key {
     EVP_CIPHER_CTX *opening;
 };
 
-static int load(struct library *library);
-static void unload(void *handle);
 static void *key_new(void *context, const uint8_t *key, size_t key_size);
 static void key_free(void *context, void *key);
 static int seal(void *context, void *key, const uint8_t nonce[12], struct bruit_bytes aad,
@@ -76,20 +69,21 @@ static int open_sealed(void *context, void *key, const uint8_t nonce[12], struct
 
 int bruit_cipher_openssl(struct bruit_cipher *out)
 {
-    struct library found;
-    int error = load(&found);
+    struct library found = {0};
+    struct br_library file = BR_LIBRARY_OPEN(BR_OPENSSL_FILE("crypto"));
 
-    if (error != 0)
-        return error;
+#define BIND(type, member, name) BR_LIBRARY_BIND(file, found.member, name)
+    FUNCTIONS(BIND)
+#undef BIND
+    if (file.failed)
+        return BRUIT_ENOSYS;
     /*
      * libcrypto's allocator: this file is linked beside the engine, whose accounted memory it has no part
      * in.
      */
     struct library *library = found.allocate(sizeof *library, __FILE__, __LINE__);
-    if (library == NULL) {
-        unload(found.handle);
+    if (library == NULL)
         return BRUIT_ENOMEM;
-    }
     *library = found;
     *out = (struct bruit_cipher){
         .struct_size = sizeof *out,
@@ -107,72 +101,14 @@ void bruit_cipher_openssl_close(struct bruit_cipher *cipher)
     struct library *library = cipher->context;
 
     cipher->context = NULL;
-    if (library == NULL)
-        return;
-    void *handle = library->handle;
-    library->release(library, __FILE__, __LINE__);
-    unload(handle);
+    if (library != NULL)
+        library->release(library, __FILE__, __LINE__);
 }
 
 const char *bruit_cipher_openssl_hint(void)
 {
-    return "encryption keys need OpenSSL's libcrypto, version 1.1, 3 or 4, which was not found: install it "
-           "(on Debian and Ubuntu: apt-get install libssl3), or run without keys";
+    return "encryption keys need " BR_OPENSSL_MISSING("crypto") ", or run without keys";
 }
-
-static void unload(void *handle)
-{
-    if (handle != NULL)
-        (void)dlclose(handle); /* nothing to be done about a failure, and nothing lost */
-}
-
-#ifdef BRUIT_STATIC
-/* A static program cannot load libraries, so libcrypto is linked in. */
-static int load(struct library *library)
-{
-    library->handle = NULL;
-#define LINK(type, member, name) \
-    extern type name;            \
-    library->member = name;
-    FUNCTIONS(LINK)
-#undef LINK
-    return 0;
-}
-#else
-static bool resolve(struct library *library);
-
-/* The name the build chose first, then others under which a usable libcrypto may be installed. */
-static int load(struct library *library)
-{
-    static const char *const names[] = {BRUIT_LIBCRYPTO_SONAME, "libcrypto.so.4", "libcrypto.so.3",
-                                        "libcrypto.so.1.1",     "libcrypto.so",   "libcrypto.3.dylib"};
-
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        library->handle = dlopen(names[i], RTLD_LAZY | RTLD_LOCAL);
-        if (library->handle == NULL)
-            continue;
-        if (resolve(library))
-            return 0;
-        (void)dlclose(library->handle);
-    }
-    return BRUIT_ENOSYS;
-}
-
-/* C has no cast from what dlsym returns to a function pointer; POSIX promises that the bytes are the same. */
-static bool resolve(struct library *library)
-{
-    void *address;
-
-#define RESOLVE(type, member, name)          \
-    address = dlsym(library->handle, #name); \
-    if (address == NULL)                     \
-        return false;                        \
-    memcpy(&library->member, &address, sizeof address);
-    FUNCTIONS(RESOLVE)
-#undef RESOLVE
-    return true;
-}
-#endif
 
 static void *key_new(void *context, const uint8_t *bytes, size_t size)
 {

@@ -25,8 +25,9 @@ const char *br_signer_open(struct br_signer **out)
 {
     struct br_ssl found = {0};
     *out = NULL;
-    if (!br_ssl_load(&found))
-        return BR_SSL_MISSING;
+    const char *missing = br_ssl_load(&found);
+    if (missing != NULL)
+        return missing;
     *out = found.CRYPTO_zalloc(sizeof **out, "", 0);
     if (*out == NULL)
         return "out of memory";

@@ -1,11 +1,11 @@
 /* Loads libssl, and runs its sessions on the engine's buffers; see <bruit/tls.h>. */
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/loader/library.h"
 #include "cipher/libssl.h"
 
 #include <bruit/cipher.h>
 
-#include <dlfcn.h>
 #include <limits.h>
 
 #define BIO_RETRY_READ (BR_BIO_FLAGS_READ | BR_BIO_FLAGS_SHOULD_RETRY)
@@ -301,36 +301,14 @@ static struct bruit_bytes list_authorities(void *context)
     return br_bytes(ssl->files.authorities, ssl->files.authorities_size);
 }
 
-/*
- * The library is never unloaded: it has registered a function for the exit.
- * OpenSSL initialises itself. Any option that we gave to OPENSSL_init_ssl() would hold for the host program too.
- */
-bool br_ssl_load(struct br_ssl *ssl)
+/* OpenSSL initialises itself. Any option that we gave to OPENSSL_init_ssl() would hold for the host program too. */
+const char *br_ssl_load(struct br_ssl *ssl)
 {
-#ifdef BRUIT_STATIC
-#define LINK(result, name, parameters) \
-    extern result name parameters;     \
-    ssl->name = name;
-    BR_SSL_FUNCTIONS(LINK)
-#undef LINK
-    return true;
-#else
-    static const char *const libraries[] = {"libssl.so.3", "libssl.so.4", "libssl.3.dylib"};
-#define NAME(result, name, parameters) #name "\0"
-    static const char names[] = BR_SSL_FUNCTIONS(NAME);
-#undef NAME
-    void *handle = NULL;
-    uint8_t *member = (uint8_t *)ssl; /* the functions come first, in the order of their names */
-    for (size_t i = 0; i < sizeof libraries / sizeof libraries[0] && handle == NULL; i++)
-        handle = dlopen(libraries[i], RTLD_LAZY | RTLD_LOCAL);
-    for (const char *name = names; *name != 0; name += strlen(name) + 1, member += sizeof(void *)) {
-        void *address = handle == NULL ? NULL : dlsym(handle, name);
-        if (address == NULL)
-            return false;
-        memcpy(member, (const void *)&address, sizeof address);
-    }
-    return true;
-#endif
+    struct br_library library = BR_LIBRARY_OPEN(BR_OPENSSL_FILE("ssl"));
+#define BIND(result, name, parameters) BR_LIBRARY_BIND(library, ssl->name, name)
+    BR_SSL_FUNCTIONS(BIND)
+#undef BIND
+    return library.failed ? "TLS needs " BR_OPENSSL_MISSING("ssl") : NULL;
 }
 
 /* OpenSSL 3 takes longer to parse a certificate than to verify a signature, and thousands of tokens have one signer. */
@@ -360,8 +338,8 @@ ASN1_TIME *br_ssl_new_epoch(const struct br_ssl *ssl)
 int bruit_tls_openssl(struct bruit_tls_provider *out, const struct bruit_tls_pem *pem, const char **why)
 {
     struct br_ssl found = {0};
-    *why = BR_SSL_MISSING;
-    if (!br_ssl_load(&found))
+    *why = br_ssl_load(&found);
+    if (*why != NULL)
         return BRUIT_ENOSYS;
     struct br_ssl *ssl = found.CRYPTO_zalloc(sizeof *ssl, "", 0);
     *why = "out of memory";

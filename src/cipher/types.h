@@ -6,6 +6,24 @@
 #ifndef BR_CIPHER_TYPES_H
 #define BR_CIPHER_TYPES_H
 
+/*
+ * The version in the names of OpenSSL's libraries: that of the system's headers, or 3 if the build has none.
+ * -DBRUIT_OPENSSL_VERSION=4 chooses another. Debian keeps configuration.h by processor, and opensslv.h needs it.
+ */
+#if !defined(BRUIT_OPENSSL_VERSION) && __has_include(<openssl/configuration.h>)
+#include <openssl/opensslv.h>
+#define BRUIT_OPENSSL_VERSION OPENSSL_SHLIB_VERSION
+#elif !defined(BRUIT_OPENSSL_VERSION)
+#define BRUIT_OPENSSL_VERSION 3
+#endif
+
+#define BR_OPENSSL_QUOTE(version) #version
+#define BR_OPENSSL_TEXT(version) BR_OPENSSL_QUOTE(version)
+/* `name` is "ssl" or "crypto". Both macros need base/loader/library.h. */
+#define BR_OPENSSL_FILE(name) BR_LIBRARY_FILE(name, BR_OPENSSL_TEXT(BRUIT_OPENSSL_VERSION))
+#define BR_OPENSSL_MISSING(name) \
+    "OpenSSL's " BR_LIBRARY_MISSING(BR_OPENSSL_FILE(name), "libssl" BR_OPENSSL_TEXT(BRUIT_OPENSSL_VERSION))
+
 typedef struct asn1_string_st ASN1_BIT_STRING;
 typedef struct asn1_string_st ASN1_INTEGER;
 typedef struct asn1_string_st ASN1_OCTET_STRING;

@@ -228,32 +228,27 @@ static void test_entropy_does_not_repeat(void **state)
     assert_int_equal(bruit_entropy_os(NULL, nonces[0], 0), 0);
 }
 
-static const char *only_library; /* the only name under which libcrypto is installed; NULL: as on this host */
+static bool is_missing;
+static int dlopen_count;
 void *__real_dlopen(const char *name, int flags);
 void *__wrap_dlopen(const char *name, int flags);
 
 void *__wrap_dlopen(const char *name, int flags)
 {
-    static char installed[64];
-    if (only_library != NULL)
-        return strcmp(name, only_library) == 0 ? __real_dlopen(installed, flags) : NULL;
-    (void)snprintf(installed, sizeof installed, "%s", name);
-    return __real_dlopen(name, flags);
+    dlopen_count++;
+    assert_non_null(strstr(bruit_cipher_openssl_hint(), name));
+    return is_missing ? NULL : __real_dlopen(name, flags);
 }
 
-static void test_finds_every_supported_version(void **state)
+static void test_tries_only_the_name_that_its_hint_gives(void **state)
 {
-    static const char *const names[] = {NULL, "libcrypto.so.1.1", "libcrypto.so.3", "libcrypto.so.4"};
     struct bruit_cipher found;
     (void)state;
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        only_library = names[i];
-        assert_int_equal(bruit_cipher_openssl(&found), 0);
-        bruit_cipher_openssl_close(&found);
-    }
-    only_library = "none";
+    is_missing = true;
+    dlopen_count = 0;
     assert_int_equal(bruit_cipher_openssl(&found), BRUIT_ENOSYS);
-    only_library = NULL;
+    assert_int_equal(dlopen_count, 1);
+    is_missing = false;
 }
 
 int main(void)
@@ -263,7 +258,7 @@ int main(void)
         WITH_CIPHER(test_gives_the_published_results),  WITH_CIPHER(test_refuses_every_flipped_bit),
         WITH_CIPHER(test_refuses_less_than_a_tag),      WITH_CIPHER(test_refuses_other_key_sizes),
         WITH_CIPHER(test_keys_are_independent),         cmocka_unit_test(test_can_be_closed_and_made_again),
-        cmocka_unit_test(test_entropy_does_not_repeat), cmocka_unit_test(test_finds_every_supported_version),
+        cmocka_unit_test(test_entropy_does_not_repeat), cmocka_unit_test(test_tries_only_the_name_that_its_hint_gives),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

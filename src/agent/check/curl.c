@@ -6,7 +6,9 @@
 #ifdef BR_HAS_CURL
 
 #include "agent/check/authorities.h"
-#include "driver/disk/library.h"
+#include "base/loader/library.h"
+
+#define CURL_FILE BR_LIBRARY_FILE("curl", "4")
 
 /* OpenSSL's SSL_OP_ constants; a build needs none of its headers. */
 #define OPENSSL_LEGACY_SERVER_CONNECT (1u << 2)
@@ -15,8 +17,6 @@
 struct br_curl br_curl;
 
 #ifdef BRUIT_STATIC
-uint64_t SSL_CTX_set_options(void *context, uint64_t options);
-
 /* A system's own libcurl has the path of the CA bundle built in. Ours runs on any system. */
 static CURL *init_with_system_file(void)
 {
@@ -27,50 +27,26 @@ static CURL *init_with_system_file(void)
 }
 #endif
 
-/* Fills br_curl. Returns NULL, or what is wrong with the library. */
-static const char *find_functions(void)
-{
-#ifdef BRUIT_STATIC
-#define LINK(name) br_curl.name = curl_##name;
-    BR_CURL_FUNCTIONS(LINK)
-    br_curl.easy_init = init_with_system_file;
-    br_curl.set_openssl_options = SSL_CTX_set_options;
-    return NULL;
-#else
-#define ROW(name) {"curl_" #name, offsetof(struct br_curl, name)},
-    static const struct br_library_function functions[] = {BR_CURL_FUNCTIONS(ROW){0}};
-    void *library = dlopen("libcurl.so.4", RTLD_LAZY | RTLD_LOCAL);
-    if (library == NULL)
-        library = dlopen("libcurl-gnutls.so.4", RTLD_LAZY | RTLD_LOCAL);
-    if (library == NULL)
-        return "cannot be loaded";
-    static const struct br_library_function openssl[] = {
-        {"SSL_CTX_set_options", offsetof(struct br_curl, set_openssl_options)}, {0}};
-    if (!br_library_resolve(library, functions, &br_curl))
-        return "is older than 7.62";
-    /* libldap or libssh may bring OpenSSL along, although libcurl does not use it. */
-    const char *tls = br_curl.version_info(CURLVERSION_NOW)->ssl_version;
-    if (tls != NULL && strncmp(tls, "OpenSSL/", 8) == 0)
-        (void)br_library_resolve(library, openssl, &br_curl); /* else the pointer stays NULL */
-    return NULL;
-#endif
-}
-
 int br_curl_load(char why[BR_WHY_MAX])
 {
     static bool is_loaded;
     if (is_loaded)
         return 0;
-    const char *problem = find_functions();
-    if (problem == NULL && br_curl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
-        problem = "fails to start";
-    is_loaded = problem == NULL;
-    if (is_loaded)
-        return 0;
-    return br_why(why, BRUIT_ENOSYS,
-                  "HTTP and gRPC checks need libcurl.so.4, which %s: install the package libcurl4, or use a TCP, "
-                  "script or TTL check",
-                  problem);
+    struct br_library library = BR_LIBRARY_OPEN(CURL_FILE);
+#define BIND(name) BR_LIBRARY_BIND(library, br_curl.name, curl_##name)
+    BR_CURL_FUNCTIONS(BIND)
+    if (library.failed || br_curl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
+        return br_why(why, BRUIT_ENOSYS, "HTTP and gRPC checks need %s, or use a TCP, script or TTL check",
+                      BR_LIBRARY_MISSING(CURL_FILE, "libcurl4"));
+    /* libldap or libssh may bring OpenSSL along, although libcurl does not use it. */
+    const char *tls = br_curl.version_info(CURLVERSION_NOW)->ssl_version;
+    if (tls != NULL && strncmp(tls, "OpenSSL/", 8) == 0)
+        BR_LIBRARY_BIND(library, br_curl.set_openssl_options, SSL_CTX_set_options) /* or the pointer stays NULL */
+#ifdef BRUIT_STATIC
+    br_curl.easy_init = init_with_system_file;
+#endif
+    is_loaded = true;
+    return 0;
 }
 
 CURLcode br_curl_negotiate_like_go(CURL *easy, void *context, void *unused)

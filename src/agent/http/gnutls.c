@@ -2,7 +2,7 @@
 #include "agent/http/gnutls.h"
 
 #include "agent/http/library.h"
-#include "driver/disk/library.h"
+#include "base/loader/library.h"
 #include "text/why.h"
 
 /* `strerror` is last: it marks a complete table. */
@@ -26,16 +26,14 @@ int br_gnutls_load(char why[BR_WHY_MAX])
     if (br_gnutls.strerror != NULL)
         return 0;
     int error = br_mhd_load(why);
-#ifndef BRUIT_STATIC
-#define ROW(name) {"gnutls_" #name, offsetof(struct br_gnutls, name)},
-    static const struct br_library_function functions[] = {FUNCTIONS(ROW){0}};
-    if (error == 0 && !br_library_resolve(br_mhd.library, functions, &br_gnutls))
+#ifndef BRUIT_LEAN
+    struct br_library library = BR_LIBRARY_OPEN(BR_MHD_FILE); /* whose GnuTLS it must be */
+#define BIND(name) BR_LIBRARY_BIND(library, br_gnutls.name, gnutls_##name)
+    FUNCTIONS(BIND)
+    if (error == 0 && library.failed)
         return br_why(why, BRUIT_ENOSYS,
                       "-https-addr needs a libmicrohttpd that was built with GnuTLS (%s): install your distribution's",
                       dlerror());
-#elif !defined(BRUIT_LEAN)
-#define LINK(name) BR_LIBRARY_LINK(br_gnutls.name, gnutls_##name)
-    FUNCTIONS(LINK)
 #endif
     return error;
 }

@@ -1,7 +1,7 @@
 /* Loads libmicrohttpd; see library.h. */
 #include "agent/http/library.h"
 
-#include "driver/disk/library.h"
+#include "base/loader/library.h"
 #include "text/why.h"
 
 /* clang-format off */
@@ -16,23 +16,16 @@ struct br_mhd br_mhd;
 
 int br_mhd_load(char why[BR_WHY_MAX])
 {
-#if defined(BRUIT_LEAN)
+#ifdef BRUIT_LEAN
     return br_why(why, BRUIT_ENOSYS,
                   "this lean build of bruit has no HTTP server: use the full static program or the Debian package");
-#elif defined(BRUIT_STATIC)
-    (void)why;
-#define LINK(name) BR_LIBRARY_LINK(br_mhd.name, MHD_##name)
-    FUNCTIONS(LINK)
-    return 0;
 #else
-#define ROW(name) {"MHD_" #name, offsetof(struct br_mhd, name)},
-    static const struct br_library_function functions[] = {FUNCTIONS(ROW){0}};
-    br_mhd.library = dlopen("libmicrohttpd.so.12", RTLD_NOW | RTLD_LOCAL);
-    if (!br_library_resolve(br_mhd.library, functions, &br_mhd))
-        return br_why(why, BRUIT_ENOSYS,
-                      "the HTTP server needs libmicrohttpd (%s): install it (on Debian and Ubuntu: apt-get install "
-                      "libmicrohttpd12)",
-                      dlerror());
+    struct br_library library = BR_LIBRARY_OPEN(BR_MHD_FILE);
+#define BIND(name) BR_LIBRARY_BIND(library, br_mhd.name, MHD_##name)
+    FUNCTIONS(BIND)
+    if (library.failed)
+        return br_why(why, BRUIT_ENOSYS, "the HTTP server needs %s. The loader says: %s",
+                      BR_LIBRARY_MISSING(BR_MHD_FILE, "libmicrohttpd12"), dlerror());
     return 0;
 #endif
 }

@@ -10,6 +10,8 @@
 #include <sys/socket.h>
 #include <sys/types.h>
 
+#define BR_MHD_FILE BR_LIBRARY_FILE("microhttpd", "12")
+
 #define BR_MHD_CONSTANTS(X)                    \
     X(NO, 0)                                   \
     X(YES, 1)                                  \
@@ -55,7 +57,6 @@ typedef ssize_t br_mhd_reader_fn(void *context, uint64_t position, char *buffer,
 
 /* The functions for information return the address of a value whose type depends on the question. */
 struct br_mhd {
-    void *library; /* from dlopen() */
     struct MHD_Daemon *(*start_daemon)(unsigned, uint16_t, void *, void *, br_mhd_request_fn *, void *, ...);
     void (*stop_daemon)(struct MHD_Daemon *);
     const void *(*get_daemon_info)(struct MHD_Daemon *, int, ...);

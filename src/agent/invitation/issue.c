@@ -2,8 +2,8 @@
 #include "agent/invitation/issue.h"
 
 #include "base/bytes.h"
+#include "base/loader/library.h"
 #include "cipher/types.h"
-#include "driver/disk/library.h"
 #include "text/libc.h"
 #include "text/spelling.h"
 
@@ -109,23 +109,11 @@ __attribute__((format(printf, 2, 3))) static bool refuse(struct br_issue *issue,
 
 static bool load_libcrypto(struct br_issue *issue)
 {
-#ifdef BRUIT_STATIC
-    (void)issue;
-#define LINK(result, name, parameters) BR_LIBRARY_LINK(crypto.name, name)
-    CRYPTO_FUNCTIONS(LINK)
-#undef LINK
-    return true;
-#else
-#define ROW(result, name, parameters) {#name, offsetof(struct libcrypto, name)},
-    static const struct br_library_function functions[] = {CRYPTO_FUNCTIONS(ROW){0}};
-#undef ROW
-    static const char *const libraries[] = {"libcrypto.so.3", "libcrypto.so.4", "libcrypto.3.dylib"};
-    for (size_t i = 0; i < sizeof libraries / sizeof libraries[0]; i++)
-        if (br_library_resolve(dlopen(libraries[i], RTLD_LAZY | RTLD_LOCAL), functions, &crypto))
-            return true;
-    return refuse(issue, "certificates need OpenSSL's libcrypto, version 3 or 4, which was not found "
-                         "(on Debian: apt-get install libssl3)");
-#endif
+    struct br_library library = BR_LIBRARY_OPEN(BR_OPENSSL_FILE("crypto"));
+#define BIND(result, name, parameters) BR_LIBRARY_BIND(library, crypto.name, name)
+    CRYPTO_FUNCTIONS(BIND)
+#undef BIND
+    return !library.failed || refuse(issue, "certificates need " BR_OPENSSL_MISSING("crypto"));
 }
 
 /* ---- names ---- */

@@ -26,7 +26,6 @@
 
 struct br_sqlite {
     struct br_sqlite_words words;
-    void *handle;
 #define MEMBER(name) __typeof__(sqlite3_##name) *(name);
     BR_DATABASE_FUNCTIONS(MEMBER)
 #undef MEMBER

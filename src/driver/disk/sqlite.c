@@ -5,16 +5,15 @@
 #include "driver/disk/sqlite.h"
 
 #include "base/bytes.h"
+#include "base/loader/library.h"
 #include "driver/disk/copy.h"
 #include "driver/disk/database.h"
 #include "driver/disk/folder.h"
 #include "driver/disk/frames.h"
-#include "driver/disk/library.h"
 #include "driver/disk/tables.h"
 
 #include <bruit/error.h>
 
-#include <dlfcn.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,6 +24,12 @@
 /* In the file's header: whose it is ("brui"). */
 #define APPLICATION 0x62727569
 #define ROLLBACK_SUFFIX ".format-1"
+
+#ifdef __APPLE__
+#define SQLITE_LIBRARY "libsqlite3.dylib" /* the system's has no version in its name */
+#else
+#define SQLITE_LIBRARY BR_LIBRARY_FILE("sqlite3", "0")
+#endif
 
 static int load_library(struct br_sqlite *store, char *why);
 static int explain_error(const struct br_sqlite *store, int code, char *why);
@@ -75,8 +80,6 @@ void br_sqlite_close(struct br_sqlite *store)
     }
     br_wal_end(store);
     br_lock_release(&store->lock);
-    if (store->handle != NULL)
-        (void)dlclose(store->handle);
     free(store);
 }
 
@@ -100,38 +103,18 @@ bool br_sqlite_was_unproven(const struct br_sqlite *store)
     return store->is_unproven;
 }
 
-#ifdef BRUIT_STATIC
 static int load_library(struct br_sqlite *store, char *why)
 {
-    (void)why;
-#define LINK(name) store->name = sqlite3_##name;
-    BR_DATABASE_FUNCTIONS(LINK)
-#undef LINK
-    return 0;
-}
-#else
-#define ROW(name) {"sqlite3_" #name, offsetof(struct br_sqlite, name)},
-static const struct br_library_function functions[] = {BR_DATABASE_FUNCTIONS(ROW){0}};
-
-static int load_library(struct br_sqlite *store, char *why)
-{
-    static const char *const names[] = {"libsqlite3.so.0", "libsqlite3.so", "libsqlite3.dylib"};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        store->handle = dlopen(names[i], RTLD_NOW | RTLD_LOCAL);
-        if (store->handle == NULL)
-            continue;
-        if (br_library_resolve(store->handle, functions, store))
-            return 0;
-        (void)dlclose(store->handle);
-        store->handle = NULL;
-    }
-    (void)snprintf(why, BR_WHY_MAX,
-                   "%s needs SQLite's library, which was not found: install it (on Debian and Ubuntu: "
-                   "apt-get install libsqlite3-0), or run without %s and keep the state in memory",
-                   store->words.option, store->words.option);
+    struct br_library library = BR_LIBRARY_OPEN(SQLITE_LIBRARY);
+#define BIND(name) BR_LIBRARY_BIND(library, store->name, sqlite3_##name)
+    BR_DATABASE_FUNCTIONS(BIND)
+#undef BIND
+    if (!library.failed)
+        return 0;
+    (void)snprintf(why, BR_WHY_MAX, "%s needs SQLite's %s, or run without %s and keep the state in memory",
+                   store->words.option, BR_LIBRARY_MISSING(SQLITE_LIBRARY, "libsqlite3-0"), store->words.option);
     return BRUIT_ENOSYS;
 }
-#endif
 
 /* ------------------------------------------------------------------ the file */
 

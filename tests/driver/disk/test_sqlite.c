@@ -992,14 +992,15 @@ static void test_other_defaults_of_sqlite_change_nothing(void **state)
     void (*reset)(void);
     int64_t mapped;
     (void)state;
-    struct br_sqlite *first = open_store(), *store; /* the first one keeps the library loaded */
-    if (first->handle == NULL) {                    /* a static program has its own SQLite */
+    struct br_sqlite *first = open_store(), *store;
+    void *library = dlopen("libsqlite3.so.0", RTLD_LAZY | RTLD_NOLOAD);
+    if (library == NULL) { /* a static program has its own SQLite */
         br_sqlite_close(first);
         skip();
     }
     functions = *first;
-    *(void **)&extend = dlsym(first->handle, "sqlite3_auto_extension");
-    *(void **)&reset = dlsym(first->handle, "sqlite3_reset_auto_extension");
+    *(void **)&extend = dlsym(library, "sqlite3_auto_extension");
+    *(void **)&reset = dlsym(library, "sqlite3_reset_auto_extension");
     assert_int_equal(extend((void (*)(void))set_other_defaults), SQLITE_OK);
     (void)snprintf(path, sizeof path, "%s/second", folder);
     assert_int_equal(br_sqlite_open(&store, path, words, why), 0);
