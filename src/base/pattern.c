@@ -7,6 +7,7 @@
 #include "base/pattern.h"
 
 #include "base/check.h"
+#include "base/encoding/utf8.h"
 #include "base/unicode.h"
 
 /* Brackets within brackets: the depth of the parser's recursion. Go allows 1,000 levels. */
@@ -106,24 +107,11 @@ static void write_step(struct parser *p, enum step_kind kind, uint16_t x, uint16
     pattern->steps[pattern->step_count++] = (struct step){.kind = (uint8_t)kind, .x = x, .y = y};
 }
 
-/* Go takes patterns in UTF-8 only; texts may hold anything. */
-static bool is_utf8(struct bruit_bytes text)
-{
-    struct br_reader in;
-    br_reader_init(&in, text);
-    while (br_reader_left(&in) > 0) {
-        const uint8_t *at = in.at;
-        if (next_rune(&in) == RUNE_ERROR && in.at == at + 1)
-            return false;
-    }
-    return true;
-}
-
 int br_pattern_new(struct br_pattern **out, struct br_alloc *alloc, struct bruit_bytes text)
 {
     if (text.size > BR_PATTERN_SIZE_MAX)
         return BRUIT_ETOOBIG;
-    if (!is_utf8(text))
+    if (!br_is_utf8(text)) /* Go takes patterns in UTF-8 only; texts may hold anything */
         return BRUIT_EFORMAT;
     struct parser *p = br_alloc_new(alloc, sizeof *p);
     struct br_pattern *pattern = br_alloc_new(alloc, sizeof *pattern);
@@ -179,22 +167,15 @@ static bool take_char(struct parser *p, char c)
 /* One character of UTF-8; a malformed byte is a character of its own. */
 static uint32_t next_rune(struct br_reader *r)
 {
-    static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
-    uint8_t first = br_read_u8(r);
-    unsigned size = first < 0x80 ? 1 : first >= 0xf0 && first < 0xf8 ? 4 : first >= 0xe0 ? 3 : 2;
-    if (size == 1)
-        return first;
-    if (first < 0xc0 || first >= 0xf8 || br_reader_left(r) < size - 1)
+    struct bruit_bytes rest = br_reader_rest(r);
+    uint32_t rune = br_read_u8(r);
+    if (rune < 0x80)
+        return rune;
+    size_t size = br_rune_size(rest);
+    if (size == 0)
         return RUNE_ERROR;
-    uint32_t rune = first & (0x7fu >> size);
-    for (unsigned i = 0; i + 1 < size; i++) {
-        if ((r->at[i] & 0xc0) != 0x80)
-            return RUNE_ERROR;
-        rune = rune << 6 | (r->at[i] & 0x3f);
-    }
-    if (rune < least[size] || rune > RUNE_MAX || (rune >= 0xd800 && rune < 0xe000))
-        return RUNE_ERROR;
-    r->at += size - 1;
+    for (rune &= 0x7fu >> size; size > 1; size--)
+        rune = rune << 6 | (br_read_u8(r) & 0x3fu);
     return rune;
 }
 

@@ -4,10 +4,10 @@
 #include "base/text.h"
 
 #include "base/bytes.h"
+#include "base/encoding/utf8.h"
 
 #include <string.h>
 
-static size_t utf8_size(const uint8_t *p, size_t left);
 static bool is_plain(const uint8_t *p, size_t size);
 static void text_raw(struct br_text *t, const void *data, size_t size);
 static void text_ip6(struct br_text *t, const uint8_t ip[16]);
@@ -94,7 +94,7 @@ void br_text_escaped(struct br_text *t, struct bruit_bytes bytes)
     size_t i = 0;
     while (i < bytes.size) {
         const uint8_t *p = bytes.data + i;
-        size_t size = utf8_size(p, bytes.size - i);
+        size_t size = br_rune_size(br_bytes(p, bytes.size - i));
         char escape = short_escape(*p);
         if (escape != 0) {
             br_text_char(t, '\\');
@@ -116,7 +116,7 @@ void br_text_json(struct br_text *t, struct bruit_bytes bytes)
     size_t i = 0;
     while (i < bytes.size) {
         const uint8_t *p = bytes.data + i;
-        size_t size = utf8_size(p, bytes.size - i);
+        size_t size = br_rune_size(br_bytes(p, bytes.size - i));
         char escape = *p == '"' ? '"' : short_escape(*p);
         if (escape != 0) {
             br_text_char(t, '\\');
@@ -131,24 +131,6 @@ void br_text_json(struct br_text *t, struct bruit_bytes bytes)
         }
         i += size > 0 ? size : 1;
     }
-}
-
-/* The size of the UTF-8 sequence at `p`, or 0 when there is none: RFC 3629, so without overlong forms,
- * surrogates, and what is beyond U+10FFFF. */
-static size_t utf8_size(const uint8_t *p, size_t left)
-{
-    if (p[0] < 0x80)
-        return 1;
-    size_t size = p[0] >= 0xf0 ? 4 : p[0] >= 0xe0 ? 3 : 2;
-    if (p[0] < 0xc2 || p[0] > 0xf4 || left < size)
-        return 0;
-    for (size_t i = 1; i < size; i++)
-        if ((p[i] & 0xc0) != 0x80)
-            return 0;
-    bool is_overlong = (p[0] == 0xe0 && p[1] < 0xa0) || (p[0] == 0xf0 && p[1] < 0x90);
-    bool is_surrogate = p[0] == 0xed && p[1] >= 0xa0;
-    bool is_beyond = p[0] == 0xf4 && p[1] >= 0x90;
-    return is_overlong || is_surrogate || is_beyond ? 0 : size;
 }
 
 /* Can a well-formed sequence be shown as it is? Not if it is a control character of either set, or one

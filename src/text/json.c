@@ -9,31 +9,6 @@
 
 /* ------------------------------------------------------------------ strings */
 
-size_t br_rune_size(struct bruit_bytes text)
-{
-    uint8_t first = text.data[0];
-    size_t size = first < 0x80 ? 1 : first < 0xc2 ? 0 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : first < 0xf5 ? 4 : 0;
-    if (size == 0 || size > text.size)
-        return 0;
-    for (size_t i = 1; i < size; i++)
-        if ((text.data[i] & 0xc0) != 0x80)
-            return 0;
-    bool is_overlong = (first == 0xe0 && text.data[1] < 0xa0) || (first == 0xf0 && text.data[1] < 0x90);
-    bool is_beyond = (first == 0xed && text.data[1] >= 0xa0) || (first == 0xf4 && text.data[1] >= 0x90);
-    return is_overlong || is_beyond ? 0 : size;
-}
-
-bool br_json_is_text(struct bruit_bytes text)
-{
-    while (text.size > 0) {
-        size_t size = br_rune_size(text);
-        if (size == 0)
-            return false;
-        text = br_bytes(text.data + size, text.size - size);
-    }
-    return true;
-}
-
 static void write_escape(struct br_json *json, uint8_t c)
 {
     char pair[3] = {'\\', (char)c, 0};
@@ -184,7 +159,7 @@ void br_json_bytes(struct br_json *json, const char *key, struct bruit_bytes byt
 {
     char base64_key[64];
     BR_ASSERT(key != NULL);
-    if (br_json_is_text(bytes)) {
+    if (br_is_utf8(bytes)) {
         br_json_text(json, key, bytes);
         return;
     }

@@ -7,6 +7,7 @@
 #ifndef BR_TEXT_JSON_H
 #define BR_TEXT_JSON_H
 
+#include "base/encoding/utf8.h"
 #include "text/blob.h"
 
 #define BR_JSON_DEPTH_MAX 8
@@ -52,11 +53,5 @@ void br_json_double(struct br_json *json, const char *key, double number);
 /* Writes a value without escaping it, such as "null" or "%.3f". */
 void br_json_printf(struct br_json *json, const char *key, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-
-/* Whether all of `text` is UTF-8. */
-bool br_json_is_text(struct bruit_bytes text);
-
-/* The size of the first character of `text`, which is not empty; 0 for a byte that is not UTF-8. */
-size_t br_rune_size(struct bruit_bytes text);
 
 #endif

@@ -7,6 +7,7 @@
 #ifndef BR_TEXT_VALUE_H
 #define BR_TEXT_VALUE_H
 
+#include "base/encoding/base64.h"
 #include "text/word.h"
 
 #include <bruit/error.h>
@@ -30,14 +31,8 @@ int br_duration_parse_signed(bruit_time *out, const char *text, char why[BR_WHY_
 /* As Go prints it: "30s", "1m30s", "1.5s", "300ms". Returns `out`, which has room for 32 bytes. */
 const char *br_duration_format(bruit_time duration, char out[32]);
 
-/*
- * Standard base64 with padding; line breaks are skipped. `*size` is the room in `out`, then the bytes
- * written. Returns 0, or BRUIT_EINVAL with a sentence in `why`; BRUIT_ETOOBIG when it does not fit.
- */
+/* br_base64_read(), with a sentence in `why` for an error. */
 int br_base64_decode(const char *text, uint8_t *out, size_t *size, char why[BR_WHY_MAX]);
-
-/* `out` has room for 4 * ((size + 2) / 3) + 1 bytes. */
-void br_base64_encode(struct bruit_bytes bytes, char *out);
 
 /* Splits "key=value" at the first '='. False without one, or with an empty key; an empty value is fine. */
 bool br_pair_split(const char *text, struct bruit_bytes *key, struct bruit_bytes *value);

@@ -13,6 +13,8 @@ package engine
 // #include "base/buf.c"
 // #include "base/bytes.c"
 // #include "base/check.c"
+// #include "base/encoding/base64.c"
+// #include "base/encoding/utf8.c"
 // #include "base/error.c"
 // #include "base/expiry.c"
 // #include "base/heap.c"

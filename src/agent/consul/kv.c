@@ -112,7 +112,7 @@ static void render_export_page(struct br_http_request *request, struct bruit_byt
     add_filter_header(request);
     br_json_array(&request->json, NULL);
     while (request->json.out.size < EXPORT_PAGE_SIZE && (has_more = br_listing_next(request, entry.key, &entry))) {
-        if (!br_json_is_text(entry.key) || memchr(entry.key.data, 0, entry.key.size) != NULL) {
+        if (!br_is_utf8(entry.key) || memchr(entry.key.data, 0, entry.key.size) != NULL) {
             br_http_fail(request, 400,
                          "The key \"%.300s\" is no text, so an export cannot hold it: use \"bruit backup\"",
                          BR_ESCAPED(entry.key));

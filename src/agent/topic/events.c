@@ -102,7 +102,7 @@ static void begin_event(struct br_blob *out, struct reader *reader, const struct
     br_json_uint(&json, "Number", message->number);
     br_blob_printf(out, "event: %s\ndata: %s", message->gap == BRUIT_GAP_NONE ? "message" : "gap",
                    br_blob_string(&json.out));
-    reader->is_text = br_json_is_text(message->payload);
+    reader->is_text = br_is_utf8(message->payload);
     reader->writing = message->cursor;
     reader->offset = 0;
     if (message->gap == BRUIT_GAP_NONE)

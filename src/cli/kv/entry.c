@@ -35,7 +35,7 @@ static bool has_lifetime(const struct br_kv_entry *entry, const char *name)
 
 void br_kv_quote_key(struct br_blob *out, struct bruit_bytes key)
 {
-    bool is_plain = br_json_is_text(key);
+    bool is_plain = br_is_utf8(key);
     for (size_t i = 0; i < key.size && is_plain; i++) {
         bool is_control = key.data[i] == 0x7f || (key.data[i] == 0xc2 && key.data[i + 1] < 0xa0); /* U+0080 on */
         is_plain = key.data[i] > ' ' && key.data[i] != '"' && !is_control;

@@ -3,6 +3,8 @@
  * 8.3). A change is sent as a question. Each member applies it to its own keyring, has the program save it, and
  * answers. When the primary key changes, the answer is already sealed with the new one.
  */
+#include "base/check.h"
+#include "base/encoding/base64.h"
 #include "codec/keyring.h"
 #include "codec/msgpack.h"
 #include "codec/serf.h"
@@ -225,21 +227,12 @@ int bruit_keys_saved(struct bruit_engine *engine, const char *failure, bruit_tim
 
 /* ------------------------------------------------------------------ listing */
 
-static void encode_base64(struct br_writer *w, struct bruit_bytes key)
+static void write_key_text(struct br_writer *w, struct bruit_bytes key)
 {
-    static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    uint8_t text[ENCODED_MAX];
-    size_t size = 0;
-    for (size_t at = 0; at < key.size && size + 4 <= sizeof text; at += 3) {
-        size_t left = key.size - at;
-        uint32_t three = (uint32_t)key.data[at] << 16 | (left > 1 ? (uint32_t)key.data[at + 1] << 8 : 0) |
-                         (left > 2 ? (uint32_t)key.data[at + 2] : 0);
-        text[size++] = (uint8_t)letters[three >> 18];
-        text[size++] = (uint8_t)letters[three >> 12 & 63];
-        text[size++] = left > 1 ? (uint8_t)letters[three >> 6 & 63] : '=';
-        text[size++] = left > 2 ? (uint8_t)letters[three & 63] : '=';
-    }
-    br_mp_write_str(w, br_bytes(text, size));
+    char text[ENCODED_MAX + 1];
+    BR_ASSERT(key.size <= ENCODED_MAX / 4 * 3);
+    br_base64_encode(key, text);
+    br_mp_write_str(w, br_bytes_string(text));
 }
 
 static struct bruit_bytes format_count(uint32_t value, char digits[10])
@@ -288,14 +281,14 @@ static void list(struct keys *k, const struct bruit_question *question)
     uint32_t total = 0;
     br_writer_init(&w, items, sizeof items);
     for (struct bruit_bytes key; total < RING_MAX && (key = bruit_key_get(engine, total)).size > 0;) {
-        encode_base64(&w, key);
+        write_key_text(&w, key);
         ends[++total] = br_writer_bytes(&w).size;
     }
     struct br_serf_key_response response = {.result = total > 0, .keys = {.items = br_writer_bytes(&w)}};
     if (!has_keys(k, KEYRING_EMPTY))
         response.message = br_bytes_text(KEYRING_EMPTY);
     br_writer_init(&w, primary, sizeof primary);
-    encode_base64(&w, bruit_key_get(engine, 0));
+    write_key_text(&w, bruit_key_get(engine, 0));
     struct br_reader r;
     br_reader_init(&r, br_writer_bytes(&w));
     response.primary_key = br_mp_read_bytes(&r);
