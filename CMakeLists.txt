@@ -200,7 +200,10 @@ if(BRUIT_SIM)
     bruit_layer(sim FOLDERS sim/world LINK br-engine ${CMAKE_THREAD_LIBS_INIT})
 endif()
 if(BRUIT_UV OR BRUIT_SIM OR BRUIT_AGENT)
-    bruit_layer(text FOLDERS text LINK br-codec br-base)
+    if(APPLE) # other systems have iconv() in the C library
+        set(BRUIT_ICONV -liconv)
+    endif()
+    bruit_layer(text FOLDERS text LINK br-codec br-base ${BRUIT_ICONV})
     target_compile_definitions(br-text PRIVATE _GNU_SOURCE=)
 endif()
 if(BRUIT_UV OR BRUIT_AGENT)
@@ -211,7 +214,7 @@ if(BRUIT_UV OR BRUIT_AGENT)
     elseif(CMAKE_SYSTEM_NAME MATCHES "^(Linux|Darwin)$") # macOS and glibc before 2.34 keep res_query() there
         set(BRUIT_RESOLVER -lresolv)
     endif()
-    bruit_layer(uv FOLDERS driver/uv LINK br-engine PkgConfig::LIBUV ${BRUIT_RESOLVER})
+    bruit_layer(uv FOLDERS driver/uv LINK br-text br-engine PkgConfig::LIBUV ${BRUIT_RESOLVER})
     # Batched socket calls are GNU extensions. Defined as empty, as the sources themselves write it.
     target_compile_definitions(br-uv PRIVATE _GNU_SOURCE=)
     # SQLite, like OpenSSL, is loaded at run time.
@@ -304,8 +307,8 @@ endif()
 if(BRUIT_UV OR BRUIT_AGENT)
     # The cipher comes along for the TLS of <bruit/thread.h>, so that no program has to link another library.
     bruit_library(bruit-uv EXPORTS "bruit_uv_*" "bruit_thread_*" LAYERS uv thread disk text cipher
-        LINK bruit PkgConfig::LIBUV ${BRUIT_RESOLVER} ${CMAKE_DL_LIBS} ${BRUIT_LIBSQLITE} ${BRUIT_LIBCRYPTO}
-        SHARED_ONLY_LINK br-abi br-codec br-base)
+        LINK bruit PkgConfig::LIBUV ${BRUIT_RESOLVER} ${BRUIT_ICONV} ${CMAKE_DL_LIBS} ${BRUIT_LIBSQLITE}
+        ${BRUIT_LIBCRYPTO} SHARED_ONLY_LINK br-abi br-codec br-base)
     target_link_libraries(bruit-uv-shared INTERFACE PkgConfig::LIBUV) # the program passes a loop
 endif()
 

@@ -43,8 +43,7 @@ int br_duration_parse_signed(bruit_time *out, const char *text, char why[BR_WHY_
 }
 
 /* `whole` of `unit` and `rest` of `scale` parts of it, without trailing zeros. */
-static int print_decimal(char *out, size_t size, uint64_t whole, uint64_t rest, unsigned digits,
-                         const char *unit)
+static int print_decimal(char *out, size_t size, uint64_t whole, uint64_t rest, unsigned digits, const char *unit)
 {
     while (digits > 0 && rest % 10 == 0) {
         rest /= 10;
@@ -52,8 +51,7 @@ static int print_decimal(char *out, size_t size, uint64_t whole, uint64_t rest, 
     }
     if (digits == 0)
         return snprintf(out, size, "%llu%s", (unsigned long long)whole, unit);
-    return snprintf(out, size, "%llu.%0*llu%s", (unsigned long long)whole, (int)digits,
-                    (unsigned long long)rest, unit);
+    return snprintf(out, size, "%llu.%0*llu%s", (unsigned long long)whole, (int)digits, (unsigned long long)rest, unit);
 }
 
 const char *br_duration_format(bruit_time duration, char out[32])

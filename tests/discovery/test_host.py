@@ -62,9 +62,9 @@ def test_seed_files_of_other_systems_are_read(lab: Any, text: str) -> None:
 
 
 @discovery()
-def test_a_seed_file_in_utf_16_is_named(lab: Any) -> None:
+def test_a_seed_file_in_utf_16_without_a_mark_is_named(lab: Any) -> None:
     seeds = folder(lab) + "/seeds"
-    with open(seeds, "w", encoding="utf-16") as file:
+    with open(seeds, "w", encoding="utf-16-le") as file:
         file.write(lab.block.address(1))
     node = Node(lab, flags=["-retry-join=file://" + seeds])
     until(lambda: node.log_since(0, "save it as UTF-8"), SECONDS, "the advice")

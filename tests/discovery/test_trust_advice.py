@@ -101,7 +101,7 @@ def test_no_certificate_or_file_is_passed_over_without_a_word(lab: Any) -> None:
     lines = Path(other.certificate).read_bytes().splitlines(keepends=True)
     for more, wanted, words in ((b"".join(b"  " + line for line in lines), 1, "an indented one"),
                                 (openssl("x509", "-in", other.certificate, "-outform", "der"), 1, "in DER"),
-                                (b"\n\xef\xbb\xbf" + b"".join(lines), 1, "byte order mark"),
+                                (b"\n\xef\xbb\xbf" + b"".join(lines), 0, "is valid"),
                                 (root.issue("beta").chain.encode(), 1, "no authority"),
                                 (b"".join(b"# " + line for line in lines), 0, "is valid")):
         path.write_bytes(first + more)

@@ -147,7 +147,7 @@ use_image() {
     serve_https trusted 8443
     serve_https stranger 8444
     cat trusted.pem >>agent/etc/ssl/certs/ca-certificates.crt
-    echo secret >agent/etc/tokens
+    echo secret | iconv -t UTF-16 >agent/etc/tokens # the image needs a module of glibc for that
     mkfifo -m 666 agent/release
     # shellcheck disable=SC2046,SC2086 # the words of the command
     run_container agent agent $entrypoint $(image_setting Cmd) -encrypt=AQEBAQEBAQEBAQEBAQEBAQ== \

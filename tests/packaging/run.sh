@@ -98,6 +98,8 @@ use_empty_root() {
     peer=${BRUIT:-$top/build/release/bruit}
     key=$(static_bruit keygen)
     static_bruit version | grep 'lacks NSS' || fail "the program does not say what it lacks"
+    echo '{}' | iconv -t UTF-16 >root/wide.json
+    static_bruit validate /wide.json || fail "the program needs a module to read UTF-16"
     chroot root /bin/bruit agent -node=static -bind=127.0.0.1 -encrypt="$key" -data-dir=/data >static.log &
     static=$!
     "$peer" agent -node=peer -bind=127.0.0.2 -rpc-addr=127.0.0.2:7373 -encrypt="$key" -retry-join=127.0.0.1 >peer.log &

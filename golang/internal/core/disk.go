@@ -2,6 +2,7 @@ package core
 
 /*
 #cgo linux LDFLAGS: -ldl
+#cgo darwin LDFLAGS: -liconv
 #include "driver/disk/key_record.h"
 #include "driver/disk/load.h"
 #include <bruit/error.h>

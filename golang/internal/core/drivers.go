@@ -19,4 +19,5 @@ package core
 // #include "driver/uv/advertise/misadvertised.c"
 // #include "driver/uv/sock.c"
 // #include "text/blob.c"
+// #include "text/decode.c"
 import "C"

@@ -3,6 +3,7 @@ package seed
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"strings"
 	"syscall"
 	"time"
+	"unicode/utf16"
 )
 
 const (
@@ -182,9 +184,9 @@ func (r Resolver) lookupList(ctx context.Context, read func(context.Context, str
 	if err != nil {
 		return nil, err
 	}
-	text := strings.ReplaceAll(strings.TrimPrefix(string(list), "\ufeff"), "\r", "\n")
-	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") {
-		return nil, errors.New("it is UTF-16: save it as UTF-8")
+	text := decodeText(list)
+	if strings.ContainsRune(text, 0) {
+		return nil, errors.New("it has a zero byte: save it as UTF-8")
 	}
 	var words []string
 	for _, line := range strings.Split(text, "\n") {
@@ -193,6 +195,20 @@ func (r Resolver) lookupList(ctx context.Context, read func(context.Context, str
 	}
 	r.IsTrusted = false // a list may not name further files or commands
 	return r.lookupAll(ctx, words)
+}
+
+// decodeText is the agent's src/text/decode.c for programs without cgo. A byte order mark becomes a line break.
+func decodeText(raw []byte) string {
+	text := string(raw)
+	order := map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian}[text[:min(2, len(text))]]
+	if order != nil {
+		units := make([]uint16, len(raw)/2)
+		for i := range units {
+			units[i] = order.Uint16(raw[2*i:])
+		}
+		text = string(utf16.Decode(units))
+	}
+	return strings.NewReplacer("\ufeff", "\n", "\r", "\n").Replace(text)
 }
 
 // lookupAll fails if no name has an address, and beside the addresses if one has got no answer.

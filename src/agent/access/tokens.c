@@ -2,9 +2,9 @@
 #include "agent/access/tokens.h"
 
 #include "agent/common/text.h"
-#include "agent/syntax/json.h"
 #include "base/check.h"
-#include "text/why.h"
+#include "text/decode.h"
+#include "text/file.h"
 #include "text/word.h"
 
 #include <ctype.h>
@@ -31,31 +31,7 @@ static bool is_one_of(uint8_t c, const char *set)
     return c != 0 && strchr(set, c) != NULL;
 }
 
-/* ------------------------------------------------------------------ encodings */
-
-static uint32_t read_utf16_unit(struct br_reader *r, bool is_big_endian)
-{
-    uint32_t first = br_read_u8(r), second = br_read_u8(r);
-    return is_big_endian ? first << 8 | second : second << 8 | first;
-}
-
-/* PowerShell's `>` and Notepad's "Unicode" write UTF-16. Returns false if the text is damaged. */
-static bool convert_utf16(struct br_blob *out, struct bruit_bytes text)
-{
-    struct br_reader r;
-    bool is_big_endian = text.data[0] == 0xfe;
-    for (br_reader_init(&r, text); br_reader_left(&r) > 0 && !r.failed;) {
-        uint32_t rune = read_utf16_unit(&r, is_big_endian);
-        if (rune >= 0xd800 && rune < 0xe000) {
-            uint32_t low = read_utf16_unit(&r, is_big_endian);
-            if (rune >= 0xdc00 || low < 0xdc00 || low >= 0xe000)
-                return false;
-            rune = 0x10000 + ((rune - 0xd800) << 10) + (low - 0xdc00);
-        }
-        br_add_utf8(out, rune);
-    }
-    return !r.failed;
-}
+/* ------------------------------------------------------------------ lines */
 
 /*
  * The size of the blank at the start of `text`, or 0. A line that is copied from a web page brings no-break and
@@ -63,26 +39,19 @@ static bool convert_utf16(struct br_blob *out, struct bruit_bytes text)
  */
 static size_t blank_size(struct bruit_bytes text)
 {
-    static const char *const blanks[] = {" ", "\t", "\f", "\x1a", "\xc2\xa0", "\xe2\x80\x8b", "\xef\xbb\xbf"};
+    static const char *const blanks[] = {" ", "\t", "\r", "\f", "\x1a", "\xc2\xa0", "\xe2\x80\x8b", "\xef\xbb\xbf"};
     for (size_t i = 0; i < sizeof blanks / sizeof blanks[0]; i++)
         if (starts_with(text, blanks[i]))
             return strlen(blanks[i]);
     return 0;
 }
 
-/* ------------------------------------------------------------------ lines */
-
-/* Takes a line from the reader. It may end with LF, CR LF or CR. */
 static struct bruit_bytes read_line(struct br_reader *text)
 {
     struct bruit_bytes rest = br_reader_rest(text);
-    size_t size = 0;
-    while (size < rest.size && rest.data[size] != '\r' && rest.data[size] != '\n')
-        size++;
-    struct bruit_bytes line = br_read_bytes(text, size);
-    if (br_reader_left(text) > 0 && br_read_u8(text) == '\r' && br_reader_left(text) > 0 && br_peek_u8(text) == '\n')
-        (void)br_read_u8(text);
-    return line;
+    const uint8_t *end = memchr(rest.data, '\n', rest.size);
+    size_t size = end == NULL ? rest.size : (size_t)(end - rest.data);
+    return br_bytes(br_read_bytes(text, size + (end != NULL)).data, size);
 }
 
 /* Takes a word from the reader. It is empty at the end of the line, and where a comment begins. */
@@ -323,12 +292,12 @@ static int gather_tokens(struct br_tokens *tokens, bool is_strict, char *why)
 static int parse_text(struct br_tokens *tokens, struct bruit_bytes text, bool is_strict, char *why)
 {
     struct br_reader lines;
-    if (!starts_with(text, "\xff\xfe") && !starts_with(text, "\xfe\xff"))
-        br_blob_add(&tokens->text, text);
-    else if (!convert_utf16(&tokens->text, text))
-        return br_why(why, BRUIT_EINVAL, "it is damaged UTF-16: save it as UTF-8");
+    br_blob_add(&tokens->text, text);
+    const char *problem = br_text_decode(&tokens->text);
+    if (problem != NULL)
+        return br_why(why, tokens->text.failed ? BRUIT_ENOMEM : BRUIT_EINVAL, "%s", problem);
     br_reader_init(&lines, br_blob_bytes(&tokens->text));
-    for (uint32_t number = 1; !tokens->text.failed && br_reader_left(&lines) > 0; number++) {
+    for (uint32_t number = 1; br_reader_left(&lines) > 0; number++) {
         struct bruit_bytes line = read_line(&lines);
         const char *wrong = parse_line(&tokens->grants, line, number);
         if (wrong != NULL && memchr(line.data, 0, line.size) != NULL)
@@ -336,7 +305,7 @@ static int parse_text(struct br_tokens *tokens, struct bruit_bytes text, bool is
         if (wrong != NULL)
             return br_why(why, BRUIT_EINVAL, "line %u %s", number, BR_SPELLED(wrong));
     }
-    if (tokens->text.failed || tokens->grants.failed)
+    if (tokens->grants.failed)
         return br_why(why, BRUIT_ENOMEM, "out of memory");
     return gather_tokens(tokens, is_strict, why);
 }
@@ -352,11 +321,11 @@ int br_tokens_parse(struct br_tokens *tokens, struct bruit_bytes text, bool is_s
 
 int br_tokens_read(struct br_tokens *tokens, const char *path, bool is_strict, const char *flag, char why[BR_WHY_MAX])
 {
-    struct br_json_file file = {.root = NULL}; /* only its bounded reading is used */
-    int error = br_json_file_read(&file, path, why);
+    struct br_blob text = BR_BLOB_EMPTY;
+    int error = br_read_raw_file(&text, path, why);
     if (error == 0)
-        error = br_tokens_parse(tokens, br_blob_bytes(&file.text), is_strict, why);
-    br_json_file_release(&file);
+        error = br_tokens_parse(tokens, br_blob_bytes(&text), is_strict, why);
+    br_secret_release(&text);
     return error == 0 ? 0 : br_why(why, error, "%s %s: %s", flag, path, why);
 }
 

@@ -58,7 +58,7 @@ struct br_tokens {
 };
 
 /*
- * Parses a token file in UTF-8, or in UTF-16 with a byte order mark, into the zeroed `tokens`.
+ * Parses a token file in any form of text/decode.h into the zeroed `tokens`.
  *
  * A token that looks like a scope, or is alone on its line, is the sign of a forgotten token, a broken line or a stray
  * word, and would grant everything. It is refused if `is_strict`, or if the file has a scope, a name or a hash.

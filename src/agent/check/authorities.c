@@ -9,7 +9,8 @@
 #ifdef BR_HAS_CURL
 
 #include "agent/common/host.h"
-#include "agent/syntax/json.h"
+#include "agent/common/text.h"
+#include "text/file.h"
 
 #include <dirent.h>
 #include <limits.h>
@@ -53,12 +54,12 @@ static bool is_intact(const char *base64, const char *end)
 static void add_file(struct br_blob *bundle, const char *path)
 {
     static const char label_end[] = "CERTIFICATE-----";
-    struct br_json_file file = {.root = NULL}; /* only its bounded reading is used */
+    struct br_blob text = BR_BLOB_EMPTY;
     struct stat status;
     char why[BR_WHY_MAX];
     if (stat(path, &status) == 0 && S_ISREG(status.st_mode))
-        (void)br_json_file_read(&file, path, why); /* after a failure, what was read counts */
-    for (const char *at = br_blob_string(&file.text); (at = strstr(at, "-----BEGIN ")) != NULL; at++) {
+        (void)br_read_text_file(&text, path, why); /* after a failure, what was read counts */
+    for (const char *at = br_blob_string(&text); (at = strstr(at, "-----BEGIN ")) != NULL; at++) {
         const char *body = at + strcspn(at, "\r\n"), *end = body + strcspn(body, "-");
         const char *label = strstr(at, label_end);
         size_t size = (size_t)(end - at) + strcspn(end, "\r\n");
@@ -68,7 +69,7 @@ static void add_file(struct br_blob *bundle, const char *path)
             (bundle->size < BUNDLE_SIZE_MAX && memmem(bundle->data, bundle->size, at, size) == NULL))
             br_blob_printf(bundle, "%.*s\n", (int)size, at);
     }
-    br_json_file_release(&file);
+    br_blob_release(&text);
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): `depth` bounds it. */
@@ -111,23 +112,24 @@ static void gather_certificates(struct br_blob *bundle)
     }
 }
 
-/* Takes over `bundle`. Leaves the path empty if there is no certificate, or no way to name a file in memory. */
-static void keep_bundle(struct br_authorities *authorities, struct br_blob bundle)
+/* Releases `bundle`. Leaves the path empty if there is no certificate, or no way to name a file in memory. */
+static void keep_bundle(struct br_authorities *authorities, struct br_blob *bundle)
 {
     int fd = -1;
     BR_ASSERT(!authorities->is_read);
     authorities->is_read = true;
 #ifdef __linux__
-    fd = bundle.size > 0 && !bundle.failed ? memfd_create("authorities", MFD_CLOEXEC) : -1;
+    fd = bundle->size > 0 && !bundle->failed ? memfd_create("authorities", MFD_CLOEXEC) : -1;
 #endif
     authorities->fd = fd;
     (void)snprintf(authorities->path, sizeof authorities->path, "/proc/self/fd/%d", fd);
-    if (fd < 0 || write(fd, bundle.data, bundle.size) != (ssize_t)bundle.size || access(authorities->path, R_OK) != 0) {
+    if (fd < 0 || write(fd, bundle->data, bundle->size) != (ssize_t)bundle->size ||
+        access(authorities->path, R_OK) != 0) {
         authorities->path[0] = 0;
         if (fd >= 0)
             (void)close(fd);
     }
-    br_blob_release(&bundle);
+    br_secret_release(bundle);
 }
 
 bool br_authorities_read_folder(struct br_authorities *authorities, const char *file, const char *folder)
@@ -137,9 +139,23 @@ bool br_authorities_read_folder(struct br_authorities *authorities, const char *
         if (file != NULL)
             add_file(&bundle, file);
         add_folder(&bundle, br_bytes_string(folder), FOLDER_DEPTH_MAX);
-        keep_bundle(authorities, bundle);
+        keep_bundle(authorities, &bundle);
     }
     return authorities->path[0] != 0;
+}
+
+const char *br_authorities_decode(struct br_authorities *copy, const char *path)
+{
+    struct br_blob raw = BR_BLOB_EMPTY, text = BR_BLOB_EMPTY;
+    struct stat status;
+    char why[BR_WHY_MAX];
+    if (!copy->is_read && path != NULL && stat(path, &status) == 0 && S_ISREG(status.st_mode) &&
+        br_read_raw_file(&raw, path, why) == 0 && br_read_text_file(&text, path, why) == 0 &&
+        !br_bytes_equal(br_blob_bytes(&raw), br_blob_bytes(&text)))
+        keep_bundle(copy, &text);
+    br_secret_release(&raw);
+    br_secret_release(&text);
+    return copy->path[0] != 0 ? copy->path : path;
 }
 
 /* Errors do not count: not each libcurl and TLS library has these options. */
@@ -148,7 +164,7 @@ void br_authorities_apply(struct br_authorities *authorities, CURL *easy, uint64
     if (!authorities->is_read) {
         struct br_blob bundle = BR_BLOB_EMPTY;
         gather_certificates(&bundle);
-        keep_bundle(authorities, bundle);
+        keep_bundle(authorities, &bundle);
         authorities->read_at_ms = now_ms;
     }
     /* libcurl keeps what it has parsed. This outdates all that is older than our reading. */

@@ -27,6 +27,12 @@ const char *br_authorities_system_file(void);
  */
 bool br_authorities_read_folder(struct br_authorities *authorities, const char *file, const char *folder);
 
+/*
+ * libcurl reads a PEM file itself, and knows no UTF-16. Returns the path of a decoded `copy` in memory, or `path` if
+ * decoding changes nothing or fails: libcurl's errors then name the user's file. `path` may be NULL.
+ */
+const char *br_authorities_decode(struct br_authorities *copy, const char *path);
+
 /* Makes a transfer trust the authorities. The first call reads them. */
 void br_authorities_apply(struct br_authorities *authorities, CURL *easy, uint64_t now_ms);
 

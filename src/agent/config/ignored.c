@@ -116,17 +116,13 @@ static bool may_have_settings(const char *path)
 
 void br_ignored_note_file(struct br_config_files *files, const char *path, const char *cause)
 {
-    struct br_json_file file = {.root = NULL};
+    struct br_blob text = BR_BLOB_EMPTY;
     char why[BR_WHY_MAX];
-    if (may_have_settings(path) && br_json_file_read(&file, path, why) == 0) {
-        size_t size = 0;
-        for (size_t i = 0; i < file.text.size; i++) /* without its zero bytes, UTF-16 reads as ASCII */
-            if (file.text.data[i] != 0)
-                file.text.data[size++] = file.text.data[i];
-        if (size > 2 && memcmp(file.text.data, "#!", 2) != 0) /* a handler's variables are not our settings */
-            br_skim(br_bytes(file.text.data, size), 1, note_setting, &(struct skimming){files, path, cause});
-    }
-    br_json_file_release(&file);
+    /* A handler's variables are not our settings. */
+    if (may_have_settings(path) && br_read_text_file(&text, path, why) == 0 && text.size > 2 &&
+        memcmp(text.data, "#!", 2) != 0)
+        br_skim(br_blob_bytes(&text), 1, note_setting, &(struct skimming){files, path, cause});
+    br_secret_release(&text);
 }
 
 /* Looks at a file, or at the files of a directory. */

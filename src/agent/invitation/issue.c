@@ -1,9 +1,11 @@
 /* Keys and certificates from libcrypto; see issue.h. */
 #include "agent/invitation/issue.h"
 
+#include "agent/common/text.h"
 #include "base/bytes.h"
 #include "base/loader/library.h"
 #include "cipher/types.h"
+#include "text/file.h"
 #include "text/libc.h"
 #include "text/spelling.h"
 
@@ -253,12 +255,17 @@ bool br_issue_name_subject(struct bruit_bytes certificate, char out[BR_WHY_MAX])
 
 /* ---- the authority ---- */
 
-static FILE *open_input(struct br_issue *issue, const char *path)
+/* The stream reads from `text`. A key may come from a password manager's pipe, which takes its time. */
+static FILE *open_input(struct br_issue *issue, const char *path, struct br_blob *text)
 {
-    const struct br_blob *pem = issue->authority_pem;
-    FILE *file = pem != NULL ? fmemopen(pem->data, pem->size, "r") : fopen(path, "re");
+    if (issue->authority_pem != NULL)
+        br_blob_add(text, br_blob_bytes(issue->authority_pem));
+    else if (br_await_text_file(text, path, issue->why) != 0)
+        return NULL;
+    br_blob_text(text, "\n"); /* not every fmemopen() takes an empty text */
+    FILE *file = text->failed ? NULL : fmemopen(text->data, text->size, "r");
     if (file == NULL)
-        (void)refuse(issue, "open %s: %s", path, strerror(errno));
+        (void)refuse(issue, "out of memory");
     return file;
 }
 
@@ -312,18 +319,25 @@ static void find_intermediates(struct br_issue *issue, FILE *file, EVP_PKEY *key
 /* While an authority is replaced or extended, the file has both. OpenSSL asks for a key's password, if it has one. */
 static bool read_authority(struct br_issue *issue, struct key_pair *out, struct key_pair *own)
 {
-    FILE *file = open_input(issue, issue->authority_key_file);
+    struct br_blob key = BR_BLOB_EMPTY, certificates = BR_BLOB_EMPTY;
+    FILE *key_file = open_input(issue, issue->authority_key_file, &key);
+    if (key_file != NULL) {
+        out->key = crypto.PEM_read_PrivateKey(key_file, NULL, NULL, NULL);
+        (void)fclose(key_file);
+    }
+    br_secret_release(&key);
+    if (out->key == NULL)
+        return key_file != NULL &&
+               refuse(issue, "%s has no private key in PEM, or the password is wrong", issue->authority_key_file);
+    FILE *file = open_input(issue, issue->authority_file, &certificates);
+    if (file != NULL) {
+        out->certificate = find_authority(file, NULL, out->key);
+        find_intermediates(issue, file, out->key, own);
+        (void)fclose(file);
+    }
+    br_secret_release(&certificates); /* the file may have the key too */
     if (file == NULL)
         return false;
-    out->key = crypto.PEM_read_PrivateKey(file, NULL, NULL, NULL);
-    (void)fclose(file);
-    if (out->key == NULL)
-        return refuse(issue, "%s has no private key in PEM, or the password is wrong", issue->authority_key_file);
-    if ((file = open_input(issue, issue->authority_file)) == NULL)
-        return false;
-    out->certificate = find_authority(file, NULL, out->key);
-    find_intermediates(issue, file, out->key, own);
-    (void)fclose(file);
     if (out->certificate == NULL)
         return refuse(issue, "%s has no authority with the key in %s", issue->authority_file,
                       issue->authority_key_file);

@@ -5,6 +5,7 @@
 #include "codec/crc32.h"
 #include "codec/tls/note.h"
 #include "codec/tls/pattern.h"
+#include "text/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -292,18 +293,10 @@ int br_invitation_parse(struct br_invitation *out, struct bruit_bytes text, char
 int br_invitation_read(struct br_invitation *out, int fd, char why[BR_WHY_MAX])
 {
     struct br_blob text = BR_BLOB_EMPTY;
-    int error = 0;
     *out = (struct br_invitation){.decoded = BR_BLOB_EMPTY};
-    for (ssize_t size = 1; size != 0 && error == 0;) {
-        uint8_t *place = br_blob_reserve(&text, BUFSIZ);
-        size = place == NULL ? -1 : read(fd, place, BUFSIZ);
-        if (size >= 0)
-            text.size += (size_t)size;
-        else if (place == NULL || errno != EINTR)
-            error = br_why_errno(why, "read", "the invitation");
-        if (text.size > BR_INVITATION_TEXT_MAX)
-            error = br_why(why, BRUIT_EFORMAT, "this is no invitation: it has more than 16 MiB");
-    }
+    int error = br_read_descriptor(&text, fd, BR_INVITATION_TEXT_MAX, "the invitation", why);
+    if (error == BRUIT_ETOOBIG)
+        error = br_why(why, BRUIT_EFORMAT, "this is no invitation: it has more than 16 MiB");
     if (error == 0)
         error = br_invitation_parse(out, br_blob_bytes(&text), why);
     br_secret_release(&text);

@@ -87,14 +87,14 @@ void br_pem_read_certificates(const char *path, struct br_blob *list)
     br_json_file_release(&file);
 }
 
-/* Blanks, lines that begin with #, and the byte order mark of an editor. */
+/* Blanks, and lines that begin with #. */
 static bool has_only_comments(struct bruit_bytes text)
 {
     bool is_comment = false;
     for (size_t i = 0; i < text.size; i++) {
         uint8_t c = text.data[i];
         is_comment = c == '#' || (is_comment && c != '\n' && c != '\r');
-        if (!is_comment && !is_blank(c) && c != 0xef && c != 0xbb && c != 0xbf)
+        if (!is_comment && !is_blank(c))
             return false;
     }
     return true;

@@ -386,10 +386,9 @@ static void recall_process(struct br_local_check *check, const json_t *root)
 /* Returns the content of the file, or NULL. The caller frees it. */
 static json_t *restore_saved_states(struct br_local *local, const char *path)
 {
-    struct br_json_file file;
+    struct br_json_file file = {.skips_lines = true};
     char why[BR_WHY_MAX];
-    int error = br_json_file_read(&file, path, why);
-    file.skips_lines = true;
+    int error = br_read_raw_file(&file.text, path, why);
     bool has_dropped = false;
     if (error == 0)
         error = br_patches_apply(&file.text, &has_dropped, why);

@@ -282,7 +282,7 @@ static int restore_file(struct br_local *local, struct br_json_file *file, const
 int br_local_restore(struct br_local *local, char why[BR_WHY_MAX])
 {
     const char *folder = local->agent->options.data_dir;
-    struct br_json_file file;
+    struct br_json_file file = {.root = NULL};
     BR_ASSERT(local->store == NULL);
     size_t size = strlen(folder) + sizeof "/" FILE_NAME;
     struct br_local_store *store = local->store = calloc(1, sizeof *store + size);
@@ -290,7 +290,7 @@ int br_local_restore(struct br_local *local, char why[BR_WHY_MAX])
         return br_why(why, BRUIT_ENOMEM, "out of memory");
     store->due_at = BRUIT_NEVER;
     (void)snprintf(store->path, size, "%s/" FILE_NAME, folder);
-    int error = br_json_file_read(&file, store->path, why);
+    int error = br_read_raw_file(&file.text, store->path, why);
     bool has_dropped = false;
     if (error == 0)
         error = br_patches_apply(&file.text, &has_dropped, why);

@@ -3,16 +3,10 @@
 
 #include "agent/common/text.h"
 #include "base/check.h"
+#include "text/decode.h"
 #include "text/json.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <poll.h>
 #include <stdio.h>
-#include <unistd.h>
-
-/* How long a pipe, such as a shell's <(command), may be silent. A reload must not wait for ever. */
-#define PIPE_TIMEOUT_MS 1000
 
 #define PARSE_FLAGS (JSON_DECODE_ANY | JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL)
 #define BLANKS " \t\r\n"
@@ -29,23 +23,8 @@ struct cursor {
 
 int br_json_file_read(struct br_json_file *file, const char *path, char why[BR_WHY_MAX])
 {
-    struct pollfd input = {.fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), .events = POLLIN};
-    int error = 0;
     *file = (struct br_json_file){.root = NULL};
-    if (input.fd < 0)
-        return br_why_errno(why, "open", path);
-    for (ssize_t size = 1; size != 0 && error == 0;) {
-        uint8_t *place = br_blob_reserve(&file->text, 4096);
-        size = place == NULL ? -1 : read(input.fd, place, 4096);
-        if (size >= 0)
-            file->text.size += (size_t)size;
-        else if (errno != EAGAIN || poll(&input, 1, PIPE_TIMEOUT_MS) != 1)
-            error = br_why_errno(why, "read", path);
-        if (file->text.size > BR_JSON_FILE_MAX)
-            error = br_why(why, BRUIT_ETOOBIG, "read %.300s: it has more than %zu bytes", path, BR_JSON_FILE_MAX);
-    }
-    (void)close(input.fd);
-    return error;
+    return br_read_text_file(&file->text, path, why);
 }
 
 void br_json_file_release(struct br_json_file *file)
@@ -82,8 +61,6 @@ static void replace_invalid_characters(struct br_json_file *file)
     struct cursor in = start_of(&file->text);
     struct br_blob out = {.failed = file->text.failed};
     (void)br_blob_reserve(&out, file->text.size + 1); /* growing would leave copies of keys behind */
-    if (strncmp(in.at, "\xef\xbb\xbf", 3) == 0)
-        advance(&in, 3);
     while (in.at < in.end) {
         size_t size = br_rune_size(br_bytes(in.at, (size_t)(in.end - in.at)));
         bool is_valid = size > 0;
@@ -192,8 +169,11 @@ static const char *syntax_advice(const char *text, const json_error_t *problem)
 
 int br_json_file_mend(struct br_json_file *file, char why[BR_WHY_MAX])
 {
+    const char *problem = br_text_decode(&file->text); /* for a text from a variable, a flag or the store */
+    if (problem != NULL)
+        return br_why(why, file->text.failed ? BRUIT_ENOMEM : BRUIT_EINVAL, "%s", problem);
     if (file->text.size >= 4 && memchr(file->text.data, 0, 4) != NULL)
-        return br_why(why, BRUIT_EINVAL, "the file is UTF-16 or binary: save it as UTF-8");
+        return br_why(why, BRUIT_EINVAL, "the file is binary, or UTF-16 without a byte order mark: save it as UTF-8");
     replace_invalid_characters(file);
     (void)br_blob_string(&file->text); /* the final zero may need memory too */
     return file->text.failed ? br_why(why, BRUIT_ENOMEM, "out of memory") : 0;

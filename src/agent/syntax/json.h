@@ -1,19 +1,16 @@
 /*
  * Reads a JSON file that a person may have edited, and remembers the line of each value for error messages.
  *
- * As in Go, bytes that are not UTF-8 and unpaired surrogates become U+FFFD, and every number is a double. A byte order
- * mark is skipped.
+ * As in Go, bytes that are not UTF-8 and unpaired surrogates become U+FFFD, and every number is a double.
  */
 #ifndef BR_AGENT_SYNTAX_JSON_H
 #define BR_AGENT_SYNTAX_JSON_H
 
-#include "text/blob.h"
-#include "text/why.h"
+#include "text/file.h"
 
 #include <jansson.h>
 
-/* A larger file was given by mistake. */
-#define BR_JSON_FILE_MAX ((size_t)4 << 20)
+#define BR_JSON_FILE_MAX BR_FILE_SIZE_MAX
 
 struct br_json_file {
     struct br_blob text;

@@ -29,7 +29,7 @@ static bool is_at_one_of(const struct skimmer *s, const char *characters)
     return s->at < s->end && *s->at != 0 && strchr(characters, *s->at) != NULL;
 }
 
-/* Bytes beyond ASCII separate words, which takes care of a byte order mark and of typographic quotes. */
+/* Bytes beyond ASCII separate words, which takes care of typographic quotes. */
 static bool is_at_word(const struct skimmer *s)
 {
     return s->at < s->end && *s->at > ' ' && *s->at < 0x7f && !is_at_one_of(s, "\"'{}[],;") &&

@@ -32,7 +32,7 @@ static int read_flags_of(pid_t pid, struct br_json_file *file, struct br_values 
 {
     char path[BR_ARGUMENTS_PATH_MAX];
     br_arguments_path_of(pid, path);
-    int error = br_json_file_read(file, path, why);
+    int error = br_read_raw_file(&file->text, path, why);
     const char *text = br_blob_string(&file->text);
     for (size_t at = 0; error == 0 && at < file->text.size; at += strlen(text + at) + 1)
         error = br_values_add(words, text + at) ? 0 : br_why(why, BRUIT_ENOMEM, "out of memory");

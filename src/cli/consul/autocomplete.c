@@ -37,10 +37,9 @@ static bool remove_completion(struct bruit_bytes text, struct br_blob *rest)
 /* A file that does not exist is of a shell that the user does not use. The file stays the same, as it may be a link. */
 static bool edit_shell_file(const char *path, const char *lines, bool is_wanted, char why[BR_WHY_MAX])
 {
-    struct br_json_file file;
-    struct br_blob rest = BR_BLOB_EMPTY;
-    int error = br_json_file_read(&file, path, why);
-    if (error == 0 && remove_completion(br_blob_bytes(&file.text), &rest) != is_wanted) {
+    struct br_blob text = BR_BLOB_EMPTY, rest = BR_BLOB_EMPTY;
+    int error = br_read_raw_file(&text, path, why);
+    if (error == 0 && remove_completion(br_blob_bytes(&text), &rest) != is_wanted) {
         bool lacks_newline = rest.size > 0 && rest.data[rest.size - 1] != '\n';
         br_blob_printf(&rest, "%s%s", is_wanted && lacks_newline ? "\n" : "", is_wanted ? lines : "");
         int fd = rest.failed ? -1 : open(path, O_WRONLY | O_CLOEXEC);
@@ -50,7 +49,7 @@ static bool edit_shell_file(const char *path, const char *lines, bool is_wanted,
             (void)close(fd);
     }
     br_blob_release(&rest);
-    br_json_file_release(&file);
+    br_blob_release(&text);
     return error == 0 || error == BRUIT_ENOENT;
 }
 

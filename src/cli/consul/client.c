@@ -78,8 +78,7 @@ json_t *br_invocation_parse(struct bruit_bytes text, char why[BR_WHY_MAX])
     const char *start = br_blob_string(&quoted);
     /* After a failed allocation jansson blames the text, so only errno tells. */
     errno = 0;
-    json_t *value = json_loads(start + (strncmp(start, "\xef\xbb\xbf", 3) == 0 ? 3 : 0),
-                               JSON_DECODE_ANY | JSON_ALLOW_NUL, &problem);
+    json_t *value = json_loads(start, JSON_DECODE_ANY | JSON_ALLOW_NUL, &problem);
     if (value == NULL)
         (void)br_why(why, BRUIT_EINVAL, "%s", quoted.failed || errno == ENOMEM ? "out of memory" : problem.text);
     br_blob_release(&quoted);
@@ -154,11 +153,12 @@ static void set_certificates(struct br_invocation *call)
         br_authorities_apply(&call->authorities, call->curl, 0);
     } else {
         bool is_gathered = ca_path != NULL && br_authorities_read_folder(&call->authorities, ca_file, ca_path);
-        SET_OPTION(CAINFO, is_gathered ? call->authorities.path : ca_file);
+        SET_OPTION(CAINFO, is_gathered ? call->authorities.path : br_authorities_decode(&call->authorities, ca_file));
         SET_OPTION(CAPATH, is_gathered ? NULL : ca_path);
     }
-    SET_OPTION(SSLCERT, flag_or_variable(call->client_cert, "CONSUL_CLIENT_CERT"));
-    SET_OPTION(SSLKEY, flag_or_variable(call->client_key, "CONSUL_CLIENT_KEY"));
+    SET_OPTION(SSLCERT, br_authorities_decode(&call->certificate_copy,
+                                              flag_or_variable(call->client_cert, "CONSUL_CLIENT_CERT")));
+    SET_OPTION(SSLKEY, br_authorities_decode(&call->key_copy, flag_or_variable(call->client_key, "CONSUL_CLIENT_KEY")));
     if (br_curl.set_openssl_options != NULL)
         SET_OPTION(SSL_CTX_FUNCTION, br_curl_negotiate_like_go);
     SET_OPTION(SSL_VERIFYPEER, verifies);
@@ -237,7 +237,7 @@ static long perform_request(struct br_invocation *call, const char *method, cons
     long status = 0;
     if (!write_url(call, &url, &route))
         return 0;
-    secret += strncmp(secret, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* the byte order mark of a file */
+    secret += strncmp(secret, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* a byte order mark, from $(cat FILE) */
     secret += strspn(secret, " \t\r\n");
     br_blob_printf(&token, "X-Consul-Token: %.*s", (int)strcspn(secret, "\r\n"), secret);
     struct curl_slist expect = {"Expect:", NULL}, type = {"Content-Type: application/octet-stream", &expect};
@@ -434,6 +434,8 @@ void br_invocation_close(struct br_invocation *call)
     if (call->curl != NULL)
         br_curl.easy_cleanup(call->curl);
     br_authorities_forget(&call->authorities);
+    br_authorities_forget(&call->certificate_copy);
+    br_authorities_forget(&call->key_copy);
 #endif
     json_decref(call->reply);
     br_blob_release(&call->target);

@@ -17,33 +17,17 @@ static void fail_entries(struct br_entries *entries, const char *problem)
 {
     const char *word = entries->call->words[0];
     entries->failed = true;
-    if (entries->file == NULL || ferror(entries->file))
+    if (entries->input.file == NULL || ferror(entries->input.file))
         (void)br_invocation_fail("Error! Failed to read file: %s: %s", word + (word[0] == '@'), strerror(errno));
     else
-        (void)br_invocation_fail("Cannot unmarshal data: %s%s", problem,
+        (void)br_invocation_fail("Cannot unmarshal data: %s%s",
+                                 entries->input.problem != NULL ? entries->input.problem : problem,
                                  strchr("@-[", word[0]) != NULL ? "" : ": write @FILE for a file");
-}
-
-/* PowerShell's `>` writes UTF-16. Outside ASCII, JSON has only texts, and its escapes there are UTF-16 too. */
-static int next_of_utf16(struct br_entries *entries)
-{
-    if (entries->escape[0] == 0) {
-        int first = getc_unlocked(entries->file), second = getc_unlocked(entries->file);
-        if (first == EOF || second == EOF)
-            return EOF;
-        int unit = entries->encoding == BR_ENTRIES_UTF16_LE ? second << 8 | first : first << 8 | second;
-        if (unit > 0 && unit < 0x80)
-            return unit;
-        (void)snprintf(entries->escape, sizeof entries->escape, "\\u%04x", (uint16_t)unit);
-    }
-    int byte = (uint8_t)entries->escape[0];
-    memmove(entries->escape, entries->escape + 1, sizeof entries->escape - 1);
-    return byte;
 }
 
 static int next_byte(struct br_entries *entries)
 {
-    int byte = entries->encoding == BR_ENTRIES_UTF8 ? getc_unlocked(entries->file) : next_of_utf16(entries);
+    int byte = br_text_stream_next(&entries->input);
     entries->line += byte == '\n';
     return byte;
 }
@@ -56,20 +40,6 @@ static int skip_blanks(struct br_entries *entries, int byte)
     return byte;
 }
 
-/* Returns the first byte behind a byte order mark, if there is one. */
-static int take_encoding(struct br_entries *entries)
-{
-    int first = next_byte(entries);
-    if (first < 0x80)
-        return first;
-    int mark = first << 8 | (uint8_t)next_byte(entries);
-    if (mark == 0xfffe || mark == 0xfeff)
-        entries->encoding = mark == 0xfffe ? BR_ENTRIES_UTF16_LE : BR_ENTRIES_UTF16_BE;
-    else if (mark != 0xefbb || next_byte(entries) != 0xbf)
-        return first;
-    return next_byte(entries);
-}
-
 void br_entries_open(struct br_entries *entries, struct br_invocation *call, br_entry_check_fn *check)
 {
     *entries = (struct br_entries){.call = call, .check = check, .line = 1};
@@ -77,8 +47,8 @@ void br_entries_open(struct br_entries *entries, struct br_invocation *call, br_
         entries->failed = br_invocation_fail("Error! Missing DATA argument");
         return;
     }
-    entries->file = br_invocation_open_data(call->words[0]);
-    if (entries->file == NULL || skip_blanks(entries, take_encoding(entries)) != '[')
+    entries->input.file = br_invocation_open_data(call->words[0]);
+    if (entries->input.file == NULL || skip_blanks(entries, next_byte(entries)) != '[')
         fail_entries(entries, NO_LIST);
 }
 
@@ -132,7 +102,8 @@ static void read_entry(struct br_entries *entries)
         }
         entries->count++;
     }
-    if (is_last && (skip_blanks(entries, next_byte(entries)) != EOF || ferror(entries->file)))
+    if (is_last && (skip_blanks(entries, next_byte(entries)) != EOF || ferror(entries->input.file) ||
+                    entries->input.problem != NULL))
         fail_entries(entries, "something follows the list: import one export at a time");
     entries->has_ended = is_last;
 }
@@ -162,9 +133,11 @@ bool br_entries_close(struct br_entries *entries)
     if (!is_whole && entries->number > 0)
         (void)br_invocation_fail("The import has stopped after entry %zu, before the end of its input: run it again",
                                  entries->number);
-    if (entries->file != NULL && entries->file != stdin)
-        (void)fclose(entries->file);
+    if (entries->input.file != NULL && entries->input.file != stdin)
+        (void)fclose(entries->input.file);
     json_decref(entries->entry);
     br_blob_release(&entries->batch);
+    br_blob_release(&entries->input.raw);
+    br_blob_release(&entries->input.text);
     return is_whole;
 }

@@ -8,6 +8,7 @@
 #define BR_CLI_CONSUL_ENTRIES_H
 
 #include "cli/consul/invocation.h"
+#include "text/decode.h"
 
 /* Returns false with a sentence in call->why. */
 typedef bool br_entry_check_fn(struct br_invocation *call, const json_t *entry);
@@ -20,9 +21,7 @@ struct br_entries {
 
     struct br_invocation *call;
     br_entry_check_fn *check;
-    FILE *file;
-    enum { BR_ENTRIES_UTF8, BR_ENTRIES_UTF16_LE, BR_ENTRIES_UTF16_BE } encoding;
-    char escape[8]; /* what is left of the JSON escape for the last unit of UTF-16 */
+    struct br_text_stream input;
     size_t line;
     struct br_blob batch; /* the texts of entries, each ended by a zero */
     size_t batch_at;

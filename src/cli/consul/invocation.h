@@ -53,7 +53,7 @@ struct br_invocation {
     json_t *reply;         /* the body, if that was JSON; numbers above 2^63 are texts */
     char why[BR_WHY_MAX];
 
-    struct br_authorities authorities; /* read at the first request over TLS */
+    struct br_authorities authorities, certificate_copy, key_copy; /* read at the first request over TLS */
 };
 
 /* ------------------------------------------------------------------ client.c */

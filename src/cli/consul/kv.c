@@ -197,8 +197,10 @@ static bool read_value_argument(struct br_invocation *call)
     struct br_blob text = BR_BLOB_EMPTY;
     bool is_read = call->word_count < 2 || call->words[1][0] == 0 ||
                    read_value_data(call->words[1], call->base64 ? &text : &call->body);
-    if (is_read && call->base64 && !decode_value(br_blob_string(&text), &call->body, call->why))
-        is_read = br_invocation_fail("Error! Cannot base 64 decode data: %s", call->why) == 0;
+    const char *problem = br_text_decode(&text);
+    if (is_read && call->base64 && (problem != NULL || !decode_value(br_blob_string(&text), &call->body, call->why)))
+        is_read =
+            br_invocation_fail("Error! Cannot base 64 decode data: %s", problem != NULL ? problem : call->why) == 0;
     br_blob_release(&text);
     return is_read;
 }

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/siphash.h"
 #include "cipher/expiry.h"
+#include "text/decode.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -119,7 +120,7 @@ static const char *read_pem_file(int fd, struct br_blob *out)
     uint8_t *room = br_blob_reserve(out, (size_t)about.st_size + 1);
     ssize_t size = room == NULL ? -1 : read(fd, room, (size_t)about.st_size);
     out->size = size < 0 ? 0 : (size_t)size;
-    return size < 0 ? strerror(errno) : NULL;
+    return size < 0 ? strerror(errno) : br_text_decode(out);
 }
 
 static void read_pem_files(struct br_member_look *look)

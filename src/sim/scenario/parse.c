@@ -3,13 +3,15 @@
 
 #include <bruit/bruit.h>
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "module/partition/remembered.h"
 #include "sim/world/process.h"
+#include "text/decode.h"
+#include "text/file.h"
 
 const struct br_scenario_module br_scenario_modules[] = {
     {"status", &bruit_status_module, br_remembered_load},
@@ -308,37 +310,20 @@ int br_scenario_parse(struct br_scenario **out, struct bruit_bytes text, struct 
     return br_scenario_parse_seeded(out, text, NULL, error);
 }
 
-/* Editors may write a byte order mark, or end all lines with CR, which would make the file one comment. */
-static void normalize_text(char *text, size_t size)
-{
-    if (size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
-        memset(text, ' ', 3);
-    if (size == 0 || memchr(text, '\n', size - 1) != NULL)
-        return;
-    for (size_t i = 0; i < size; i++)
-        if (text[i] == '\r')
-            text[i] = '\n';
-}
-
 char *br_scenario_read(const char *path, size_t *size, struct br_scenario_error *error)
 {
-    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "rb");
-    char *text = malloc(BR_SCENARIO_SIZE_MAX + 2);
+    char why[BR_WHY_MAX];
+    struct br_blob text = BR_BLOB_EMPTY;
+    int code = strcmp(path, "-") == 0 ? br_read_descriptor(&text, STDIN_FILENO, BR_FILE_SIZE_MAX, "stdin", why)
+                                      : br_await_text_file(&text, path, why);
+    const char *problem = code != 0 ? why : br_text_decode(&text);
     *error = (struct br_scenario_error){0};
-    if (file == NULL || text == NULL)
-        (void)snprintf(error->text, sizeof error->text, "cannot read it: %s", strerror(errno));
-    *size = file == NULL || text == NULL ? 0 : fread(text, 1, BR_SCENARIO_SIZE_MAX + 1, file);
-    if (file != NULL && text != NULL && ferror(file))
-        (void)snprintf(error->text, sizeof error->text, "cannot read it: %s", strerror(errno));
-    if (file != NULL && file != stdin)
-        (void)fclose(file);
-    if (error->text[0] != 0) {
-        free(text);
-        return NULL;
-    }
-    normalize_text(text, *size);
-    text[*size] = 0;
-    return text;
+    *size = text.size;
+    if (problem == NULL)
+        return (char *)text.data;
+    (void)snprintf(error->text, sizeof error->text, "cannot read it: %.*s", (int)sizeof error->text - 20, problem);
+    br_blob_release(&text);
+    return NULL;
 }
 
 /* ------------------------------------------------------------------ the language, for people */

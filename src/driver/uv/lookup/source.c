@@ -1,7 +1,7 @@
 /* Files and commands that list seeds; see lookup.h. */
 #include "driver/uv/lookup.h"
 
-#include "base/bytes.h"
+#include "text/decode.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -25,8 +25,7 @@
 #define STATUS_MARK "\n#status "
 #define WRAPPER "/bin/sh -c \"$0\"; printf '" STATUS_MARK "%d' $?"
 
-#define SEPARATORS " \t\r\n,"
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define SEPARATORS " \t\n,"
 
 #if defined(__FreeBSD__)
 extern char **environ __attribute__((weak)); /* the program defines it, so a shared library cannot link to it */
@@ -54,40 +53,34 @@ static bool may_wait(struct br_uv_lookup *lookup, uint64_t deadline)
     return false;
 }
 
-/* All that `fd` gives, as a string for free(); or NULL, and the lookup has failed. */
-static char *read_list(struct br_uv_lookup *lookup, int fd, uint64_t deadline)
+/* Appends all that `fd` gives, or the lookup fails. */
+static void read_list(struct br_uv_lookup *lookup, int fd, uint64_t deadline, struct br_blob *list)
 {
-    char *list = malloc(LIST_SIZE_MAX + 1);
-    size_t size = 0;
-    if (list == NULL)
+    if (br_blob_reserve(list, LIST_SIZE_MAX + 1) == NULL)
         fail_source(lookup, "", "out of memory");
     while (lookup->error == 0 && may_wait(lookup, deadline)) {
         if (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, POLL_MS) <= 0)
             continue;
-        ssize_t got = read(fd, list + size, LIST_SIZE_MAX + 1 - size);
-        if (got == 0) {
-            list[size] = 0;
-            return list;
-        }
+        ssize_t got = read(fd, list->data + list->size, LIST_SIZE_MAX + 1 - list->size);
+        if (got == 0)
+            return;
         if (got < 0 && errno != EINTR && errno != EAGAIN)
             fail_with_errno(lookup, "cannot read it: ", errno);
-        if (got > 0 && (size += (size_t)got) > LIST_SIZE_MAX)
+        if (got > 0 && (list->size += (size_t)got) > LIST_SIZE_MAX)
             fail_source(lookup, "", "it has more than 256 KiB");
     }
-    free(list);
-    return NULL;
 }
 
-static void look_up_words(struct br_uv_lookup *lookup, char *list)
+static void look_up_words(struct br_uv_lookup *lookup, struct br_blob *text)
 {
-    if (strncmp(list, "\xff\xfe", 2) == 0 || strncmp(list, "\xfe\xff", 2) == 0) {
-        fail_source(lookup, "", "it is UTF-16: save it as UTF-8");
+    const char *problem = br_text_decode(text);
+    char *list = (char *)text->data;
+    if (problem != NULL || strlen(list) != text->size) {
+        fail_source(lookup, "", problem != NULL ? problem : "it has a zero byte: save it as UTF-8");
         return;
     }
-    if (strncmp(list, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
-        list += strlen(BYTE_ORDER_MARK);
     for (char *comment = strchr(list, '#'); comment != NULL; comment = strchr(comment, '#'))
-        memset(comment, ' ', strcspn(comment, "\r\n"));
+        memset(comment, ' ', strcspn(comment, "\n"));
     char *rest = NULL;
     for (char *word = strtok_r(list, SEPARATORS, &rest); word != NULL && !lookup->list->is_abandoned;
          word = strtok_r(NULL, SEPARATORS, &rest))
@@ -103,11 +96,12 @@ void br_uv_source_read_file(struct br_uv_lookup *lookup, const char *path)
         lookup->is_unanswered = number != ENOENT; /* a file that does not exist is like such a name */
         return;
     }
-    char *list = read_list(lookup, fd, uv_hrtime() + PATIENCE);
+    struct br_blob list = BR_BLOB_EMPTY;
+    read_list(lookup, fd, uv_hrtime() + PATIENCE, &list);
     (void)close(fd); /* only read from */
-    if (list != NULL)
-        look_up_words(lookup, list);
-    free(list);
+    if (lookup->error == 0)
+        look_up_words(lookup, &list);
+    br_blob_release(&list);
 }
 
 /* ------------------------------------------------------------------ commands */
@@ -160,12 +154,15 @@ static void await_exit(struct br_uv_lookup *lookup, pid_t pid, uint64_t deadline
     }
 }
 
-static void check_status(struct br_uv_lookup *lookup, const char *list)
+/* Takes the status off the end of the list. */
+static void take_status(struct br_uv_lookup *lookup, struct br_blob *list)
 {
     char why[64] = "was killed";
     long status = -1;
-    for (const char *mark = list; (mark = strstr(mark, STATUS_MARK)) != NULL; mark++)
-        status = strtol(mark + strlen(STATUS_MARK), NULL, 10);
+    const char *text = br_blob_string(list);
+    while (list->size > 0 && status < 0)
+        if (strncmp(text + --list->size, STATUS_MARK, strlen(STATUS_MARK)) == 0)
+            status = strtol(text + list->size + strlen(STATUS_MARK), NULL, 10);
     if (status > 0)
         (void)snprintf(why, sizeof why, "exited with status %ld", status);
     if (status != 0)
@@ -189,12 +186,13 @@ void br_uv_source_run(struct br_uv_lookup *lookup, const char *command)
         (void)close(ends[0]);
         return;
     }
-    char *list = read_list(lookup, ends[0], deadline);
+    struct br_blob list = BR_BLOB_EMPTY;
+    read_list(lookup, ends[0], deadline, &list);
     (void)close(ends[0]);
     await_exit(lookup, pid, deadline);
     if (lookup->error == 0)
-        check_status(lookup, list);
+        take_status(lookup, &list);
     if (lookup->error == 0)
-        look_up_words(lookup, list);
-    free(list);
+        look_up_words(lookup, &list);
+    br_blob_release(&list);
 }
