@@ -124,8 +124,10 @@ void br_engine_take_hello(struct bruit_engine *engine, struct br_stream *stream,
         br_stream_drop(engine, stream, BRUIT_DROP_LINK_REFUSED, status);
         return;
     }
-    if (status == 0)
+    if (status == 0) { /* the link has the connection now, so the end of the stream must not close it */
         stream->number = 0;
+        (void)br_connection_hear(&stream->connection, BR_DRIVER_CLOSED);
+    }
     br_stream_end(engine, stream, status);
 }
 

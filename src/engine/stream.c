@@ -12,7 +12,6 @@
 #include "base/time.h"
 #include "codec/addr.h"
 #include "engine/engine.h"
-#include "link/offer.h"
 
 #include <bruit/tls.h>
 
@@ -61,7 +60,7 @@ static struct br_stream *stream_new(struct bruit_engine *engine, const struct br
     stream->number = br_streams_next_number(engine);
     stream->purpose = (uint8_t)purpose;
     stream->stage = theirs ? BR_STREAM_READING : BR_STREAM_OPENING;
-    stream->is_open_owed = !theirs;
+    stream->connection = theirs ? BR_CONNECTION_IDLE : BR_CONNECTION_OWED;
     stream->began_at = stream->heard_at = engine->core.now;
     stream->deadline = br_time_add(engine->core.now, engine->core.config.stream_timeout);
     br_frame_reader_init(&stream->reader, &engine->wire, &engine->scratch, theirs);
@@ -120,8 +119,7 @@ static void hasten_join(struct bruit_engine *engine, uint32_t request)
     bruit_time until = br_time_add(engine->core.now, BR_SEED_PATIENCE);
     for (uint32_t i = 0; i < engine->streams.count; i++) {
         struct br_stream *other = engine->streams.items[i];
-        if (other->purpose == BR_STREAM_JOIN && other->request == request && !other->has_opened &&
-            other->stage != BR_STREAM_CLOSED)
+        if (other->purpose == BR_STREAM_JOIN && other->request == request && other->stage == BR_STREAM_OPENING)
             other->deadline = br_time_min(other->deadline, until);
     }
 }
@@ -130,6 +128,7 @@ static void hasten_join(struct bruit_engine *engine, uint32_t request)
 static void report(struct bruit_engine *engine, const struct br_stream *stream, int error,
                    struct bruit_bytes text)
 {
+    bool has_opened = br_connection_has_opened(stream->connection);
     if (stream->purpose == BR_STREAM_JOIN || stream->purpose == BR_STREAM_LOOK) {
         engine->search.is_shut_out |= br_datacenter_is_refusal(text);
         br_obstacles_note_contact(engine, stream, error, text);
@@ -147,14 +146,14 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
     if (stream->purpose == BR_STREAM_PING)
         br_probe_stream_result(&engine->probe, stream->seq, error == 0, engine->core.now);
     if (stream->purpose == BR_STREAM_EXAM) {
-        bool is_our_fault = error != 0 && stream->has_opened && stream->spans_stall;
+        bool is_our_fault = error != 0 && has_opened && stream->spans_stall;
         br_watch_dial_ended(&engine->watch, stream->index, stream->seq, is_our_fault ? BRUIT_EIO : error,
-                            stream->has_opened && !is_our_fault);
+                            has_opened && !is_our_fault);
         br_engine_watch_settle(engine);
     }
     if (stream->sender != NULL && stream->sender->hooks.on_delivered != NULL)
         stream->sender->hooks.on_delivered(stream->sender->state, stream->delivery,
-                                           stream->has_opened ? error : BRUIT_EUNREACHABLE);
+                                           has_opened ? error : BRUIT_EUNREACHABLE);
     if (error == 0 && stream->purpose == BR_STREAM_PING) {
         br_path_doubt(&engine->path, stream->index);
         br_uplink_note_direct(&engine->core, true);
@@ -167,7 +166,7 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
         br_carry_suspicion(engine, stream->index); /* it may have been away when we first tried */
     if (error == 0 && stream->is_to_suspect)
         br_carry_fetch_refutation(engine, stream->index);
-    if (error != 0 && stream->purpose == BR_STREAM_SYNC && !stream->has_opened)
+    if (error != 0 && stream->purpose == BR_STREAM_SYNC && !has_opened)
         br_uplink_drop(&engine->core.view, stream->index); /* an uplink must accept connections */
     if (error != 0 && stream->purpose == BR_STREAM_SYNC)
         BR_TRACE(&engine->core.tracer, sync_failed, .addr = stream->peer, .why = bruit_strerror(error));
@@ -232,15 +231,13 @@ int bruit_stream_opened(struct bruit_engine *engine, uint32_t number, bruit_time
     if (engine->tls != NULL)
         br_tunnel_opened(engine->tls, number);
     struct br_link *link = br_links_find_stream(&engine->links, number);
-    if (link != NULL && does_link_owe_offer(engine, link))
-        br_link_opened_offering_tls(&engine->links, link);
-    else if (link != NULL)
-        br_link_opened(&engine->links, link);
+    if (link != NULL)
+        br_link_opened(&engine->links, link, does_link_owe_offer(engine, link));
     struct br_stream *stream = br_streams_find(&engine->streams, number);
-    if (stream == NULL || stream->stage != BR_STREAM_OPENING)
+    if (stream == NULL || stream->stage != BR_STREAM_OPENING ||
+        !br_connection_hear(&stream->connection, BR_DRIVER_OPENED))
         return 0;
     engine->core.stats.streams_out++;
-    stream->has_opened = true;
     if (stream->purpose == BR_STREAM_PING && !stream->spans_stall && has_time_for_answer(engine, stream))
         br_probe_stream_opened(&engine->probe, stream->seq);
     if (stream->purpose == BR_STREAM_EXAM && !stream->spans_stall) {
@@ -260,10 +257,8 @@ void br_streams_sent(struct bruit_engine *engine, uint32_t number)
     if (link != NULL)
         br_link_sent(&engine->links, link);
     struct br_stream *stream = br_streams_find(&engine->streams, number);
-    if (stream == NULL || !stream->is_chunk_out)
-        return;
-    stream->is_chunk_out = false;
-    if (stream->out_sent < stream->out.bytes.size)
+    if (stream == NULL || !br_connection_hear(&stream->connection, BR_DRIVER_SENT) ||
+        stream->out_sent < stream->out.bytes.size)
         return;
     if (stream->stage == BR_STREAM_ASKING && stream->purpose == BR_STREAM_USER && stream->sender == NULL)
         br_stream_end(engine, stream, 0);
@@ -402,16 +397,14 @@ void br_streams_closed(struct bruit_engine *engine, uint32_t number, int error, 
     struct br_stream *stream = br_streams_find(&engine->streams, number);
     if (stream == NULL)
         return;
+    (void)br_connection_hear(&stream->connection, BR_DRIVER_CLOSED);
     bool is_by_peer = error == 0 || error == BRUIT_ERESET;
-    if (is_by_peer && stream->pause == BR_PAUSE_BEFORE_MERGE && stream->purpose != BR_STREAM_THEIRS) {
-        stream->is_open_withheld = true; /* the peer closes behind its answer, which the module has yet to accept */
-        stream->out_sent = stream->out.bytes.size;
-        return;
-    }
+    if (is_by_peer && stream->pause == BR_PAUSE_BEFORE_MERGE && stream->purpose != BR_STREAM_THEIRS)
+        return; /* the peer closes behind its answer, which the module has yet to accept */
     if (stream->stage == BR_STREAM_READING && stream->purpose == BR_STREAM_THEIRS && stream->in_size > 0)
         br_core_drop(&engine->core, BRUIT_DROP_STREAM_TRUNCATED);
-    bool is_delivered =
-        stream->sender != NULL && stream->has_opened && stream->out_sent == stream->out.bytes.size;
+    bool is_delivered = stream->sender != NULL && br_connection_has_opened(stream->connection) &&
+                        stream->out_sent == stream->out.bytes.size;
     br_stream_end_with(engine, stream, error == 0 && !is_delivered ? BRUIT_ERESET : error, text);
     stream_free(engine, stream);
 }
@@ -581,49 +574,22 @@ void br_streams_tick(struct bruit_engine *engine)
 
 /* ---- outputs ---- */
 
-static struct bruit_bytes next_chunk(struct br_stream *stream)
-{
-    BR_ASSERT(!stream->is_chunk_out);
-    size_t size = stream->out.bytes.size - stream->out_sent;
-    if (size > BR_STREAM_CHUNK)
-        size = BR_STREAM_CHUNK;
-    struct bruit_bytes chunk = br_bytes(stream->out.bytes.data + stream->out_sent, size);
-    stream->out_sent += size;
-    stream->is_chunk_out = true;
-    return chunk;
-}
-
-static bool has_chunk(const struct br_stream *stream)
-{
-    return (stream->stage == BR_STREAM_ASKING || stream->stage == BR_STREAM_ANSWERING) &&
-           !stream->is_chunk_out && stream->out_sent < stream->out.bytes.size;
-}
-
 static bool take_op(struct bruit_engine *engine, struct br_stream *stream, struct bruit_stream_op *out)
 {
     *out = (struct bruit_stream_op){.stream = stream->number, .to = stream->peer};
     if (stream->stage == BR_STREAM_CLOSED) {
-        /* The driver never heard of a stream whose OPEN is owed, and one without a number has become a link. */
-        bool is_known = !stream->is_open_owed && !stream->is_open_withheld && stream->number != 0;
+        bool is_told = br_connection_tell(&stream->connection, BRUIT_STREAM_CLOSE, out);
         stream_free(engine, stream);
-        out->type = BRUIT_STREAM_CLOSE;
-        return is_known;
+        return is_told;
     }
-    if (stream->is_open_owed) {
-        stream->is_open_owed = false;
-        out->type = BRUIT_STREAM_OPEN;
-        return true;
-    }
-    BR_ASSERT(has_chunk(stream)); /* the rest of is_owed_something() */
-    out->type = BRUIT_STREAM_SEND;
-    out->bytes = next_chunk(stream);
-    engine->core.stats.stream_bytes_out += out->bytes.size;
-    return true;
-}
-
-static bool is_owed_something(const struct br_stream *stream)
-{
-    return stream->stage == BR_STREAM_CLOSED || stream->is_open_owed || has_chunk(stream);
+    if (stream->connection == BR_CONNECTION_OWED)
+        return br_connection_tell(&stream->connection, BRUIT_STREAM_OPEN, out);
+    size_t left = stream->out.bytes.size - stream->out_sent;
+    if (stream->connection != BR_CONNECTION_IDLE || left == 0)
+        return false;
+    out->bytes = br_bytes(stream->out.bytes.data + stream->out_sent, left < BR_STREAM_CHUNK ? left : BR_STREAM_CHUNK);
+    stream->out_sent += out->bytes.size;
+    return br_connection_tell(&stream->connection, BRUIT_STREAM_SEND, out);
 }
 
 /* A probe whose ping was not answered in time also pings over a stream. */
@@ -640,10 +606,11 @@ static void open_probe_stream(struct bruit_engine *engine)
 bool bruit_next_stream_op(struct bruit_engine *engine, struct bruit_stream_op *out)
 {
     engine->misuse.duties |= BR_DUTY_STREAMS;
-    bool has_op = engine->tls == NULL ? br_streams_next_op(engine, out) : br_tunnels_next_op(engine->tls, out);
-    if (has_op)
-        br_meter_note_stream_op(engine, out);
-    return has_op;
+    if (engine->tls == NULL ? !br_streams_next_op(engine, out) : !br_tunnels_next_op(engine->tls, out))
+        return false;
+    engine->core.stats.stream_bytes_out += out->bytes.size;
+    br_meter_note_stream_op(engine, out);
+    return true;
 }
 
 static bool next_owed_op(struct bruit_engine *engine, struct bruit_stream_op *out)
@@ -652,8 +619,7 @@ static bool next_owed_op(struct bruit_engine *engine, struct bruit_stream_op *ou
     br_carry_open_streams(engine);
     for (uint32_t i = 0; i < engine->streams.count;) {
         uint32_t before = engine->streams.count;
-        struct br_stream *stream = engine->streams.items[i];
-        if (is_owed_something(stream) && take_op(engine, stream, out))
+        if (take_op(engine, engine->streams.items[i], out))
             return true;
         if (engine->streams.count == before)
             i++;

@@ -14,6 +14,7 @@
 #include "codec/frame.h"
 #include "codec/pushpull.h"
 #include "engine/identity.h"
+#include "link/connection.h"
 #include "spread/sync.h"
 
 #include <bruit/engine.h>
@@ -75,11 +76,8 @@ struct br_stream {
     uint8_t stage;    /* enum br_stream_stage */
     uint8_t pause;    /* enum br_sync_pause */
     const char *refusal; /* of the module, during bruit_sync_resume(); or NULL */
-    bool is_open_owed;
-    bool is_open_withheld; /* the driver has no such stream: TLS lacked the memory, or it closed during a pause */
-    bool has_opened;
+    enum br_connection connection;
     bool spans_stall;  /* we were stalled while it opened, so its request goes out late */
-    bool is_chunk_out; /* the driver has a chunk and has not said that it is sent */
     bool is_reconnect; /* SYNC: with an address, not with a member of the view */
     bool is_with_heir; /* SYNC: of br_host_ask_heir() */
     bool is_for_list;  /* SYNC: its answer meets br_host_require_list() */

@@ -79,7 +79,7 @@ void br_streams_end_detached(struct bruit_engine *engine)
 {
     for (uint32_t i = 0; i < engine->streams.count; i++) {
         struct br_stream *stream = engine->streams.items[i];
-        if (stream->pause == BR_PAUSE_BEFORE_MERGE && stream->is_open_withheld)
+        if (stream->pause == BR_PAUSE_BEFORE_MERGE && stream->connection == BR_CONNECTION_CLOSED)
             br_stream_end(engine, stream, BRUIT_ERESET);
     }
 }

@@ -225,6 +225,7 @@ int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_
     if (link == NULL)
         return links->count == BR_LINKS_MAX ? BRUIT_EFULL : BRUIT_ENOMEM;
     link->number = number;
+    link->connection = BR_CONNECTION_IDLE;
     link->wire = wire;
     link->peer = *peer;
     br_link_enter(links, link, BR_LINK_CONFIRMING);

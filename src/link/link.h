@@ -6,8 +6,8 @@
  * one dials it, and dials again after a pause if it ends. A link that neither side wants is closed, at once if
  * another needs its place.
  *
- *     we dial     OWED -> OPENING -> GREETING -> CONFIRMING -> UP -> CLOSING -> CLOSED
- *     they dial                                  CONFIRMING -> UP -> CLOSING -> CLOSED
+ *     we dial     OPENING -> GREETING -> CONFIRMING -> UP -> CLOSING -> CLOSED
+ *     they dial                          CONFIRMING -> UP -> CLOSING -> CLOSED
  *
  * A link is up with the other side's first record, which a replayed hello cannot produce. A side that closes on
  * purpose first says "bye". So an end without it comes from the kernel, or from something on the way.
@@ -22,7 +22,7 @@
  *     table.c     the stages and their timers                        wants.c     what we want, and when we dial
  *     stream.c    what the driver reports, and is told               greeting.c  the hellos
  *     traffic.c   channels, credit, and the records that we send     wire.c      the bytes
- *     receive.c   the records that we read
+ *     receive.c   the records that we read                           connection.c: what the driver knows
  *     stall.c     receipts, and the replacement of stalled links     invite.c    invitations
  *     stagger.c   when kernels probe the watch links                 verify.c    the whole-structure check
  */
@@ -30,6 +30,7 @@
 #define BR_LINK_LINK_H
 
 #include "codec/frame.h"
+#include "link/connection.h"
 #include "link/wire.h"
 #include "member/send.h"
 #include "member/traits.h"
@@ -44,7 +45,6 @@
 #define BR_LINKS_MAX (2 * BRUIT_LINKS_MAX + 2 * BR_LINKS_WATCHERS_MAX)
 
 enum br_link_stage {
-    BR_LINK_OWED, /* the driver has not been told to dial */
     BR_LINK_OPENING,
     BR_LINK_GREETING,   /* our hello goes out, and theirs comes */
     BR_LINK_CONFIRMING, /* the first record comes */
@@ -106,16 +106,17 @@ struct br_link {
     struct br_link_cipher receiving;
     struct br_buffer in; /* a hello or a record that is incomplete */
     size_t in_size;
-    struct br_frame_reader *answer;     /* GREETING: reads their hello */
-    struct br_frame out;                /* our hello, or one record */
-    struct br_channel *channels;        /* by our numbers, up to links.channel_count; NULL without common ones */
-    uint32_t number;                    /* of the stream */
-    uint32_t slot;                      /* of the member; 0 from CLOSING on */
-    uint32_t awaited;                   /* how many of our records they must have read */
-    uint32_t awaited_soon;              /* the same without the unhurried ones at the end */
-    uint32_t receipted;                 /* how many of our records they have confirmed */
-    int dial_error;                     /* the kernel has ended our dial, and we wait for an invited member */
-    uint32_t dial_incarnation;          /* the member's, when our dial ended */
+    struct br_frame_reader *answer; /* GREETING: reads their hello */
+    struct br_frame out;            /* our hello, or one record */
+    struct br_channel *channels;    /* by our numbers, up to links.channel_count; NULL without common ones */
+    uint32_t number;                /* of the stream */
+    uint32_t slot;                  /* of the member; 0 from CLOSING on */
+    uint32_t awaited;               /* how many of our records they must have read */
+    uint32_t awaited_soon;          /* the same without the unhurried ones at the end */
+    uint32_t receipted;             /* how many of our records they have confirmed */
+    int dial_error;                 /* the kernel has ended our dial, and we wait for an invited member */
+    uint32_t dial_incarnation;      /* the member's, when our dial ended */
+    enum br_connection connection;
     struct br_link_resume resume;       /* with `says_resume`: our first frame */
     uint16_t common;                    /* by bit: our channels that they have too */
     uint16_t resumed;                   /* by bit: those that continue from an older link */
@@ -126,8 +127,6 @@ struct br_link {
     uint8_t purpose;                    /* enum br_link_purpose */
     uint8_t stage;                      /* enum br_link_stage */
     bool is_dialled;                    /* by us */
-    bool is_open_withheld;              /* TLS had no memory to open the link, so the driver never hears of it */
-    bool is_chunk_out;                  /* the driver has `out`, and has not said that it is sent */
     bool we_want;
     bool they_want;
     bool owes_want;
@@ -240,7 +239,7 @@ void br_links_forget(struct br_links *links, uint32_t slot);
 void br_links_end_all(struct br_links *links, enum br_link_purpose purpose, bool says_restart);
 
 /* What the driver reports; see <bruit/engine.h>. */
-void br_link_opened(struct br_links *links, struct br_link *link);
+void br_link_opened(struct br_links *links, struct br_link *link, bool offers_tls); /* in our hello: offer.h */
 void br_link_sent(struct br_links *links, struct br_link *link);
 void br_link_received(struct br_links *links, struct br_link *link, struct bruit_bytes bytes);
 void br_link_closed(struct br_links *links, struct br_link *link, int error);

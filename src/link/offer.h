@@ -23,7 +23,4 @@ size_t br_tls_offer_add(uint8_t *message, size_t size);
 /* `body` is what has come after the type. */
 enum br_tls_offer br_tls_offer_find(uint8_t type, struct bruit_bytes body);
 
-/* As br_link_opened(), and the hello has the offer. */
-void br_link_opened_offering_tls(struct br_links *links, struct br_link *link);
-
 #endif

@@ -45,7 +45,7 @@ struct br_link *br_links_find(const struct br_links *links, uint32_t slot, unsig
 struct br_link *br_links_find_unfinished(const struct br_links *links, uint32_t slot, enum br_link_purpose purpose);
 /* Begins a link with a live member; NULL without room or memory. */
 struct br_link *br_link_dial(struct br_links *links, uint32_t slot, enum br_link_purpose purpose);
-/* Adds a link in the stage OWED; NULL without room or memory. */
+/* Adds a link in the stage OPENING; NULL without room or memory. */
 struct br_link *br_link_new(struct br_links *links, uint32_t slot, enum br_link_purpose purpose);
 /* Begins a stage before UP, with its timeout. */
 void br_link_enter(struct br_links *links, struct br_link *link, enum br_link_stage stage);

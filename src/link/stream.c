@@ -1,13 +1,12 @@
 /* The stream below a link: what the driver reports of it, and what the driver is told to do; see link.h. */
 #include "base/check.h"
-#include "link/offer.h"
 #include "link/parts.h"
 
 /* ---- what the driver reports ---- */
 
-static void greet_on_opening(struct br_links *links, struct br_link *link, bool offers_tls)
+void br_link_opened(struct br_links *links, struct br_link *link, bool offers_tls)
 {
-    if (link->stage != BR_LINK_OPENING)
+    if (link->stage != BR_LINK_OPENING || !br_connection_hear(&link->connection, BR_DRIVER_OPENED))
         return;
     links->core->stats.streams_out++;
     br_link_enter(links, link, BR_LINK_GREETING);
@@ -16,21 +15,10 @@ static void greet_on_opening(struct br_links *links, struct br_link *link, bool 
         br_link_close(links, link, BR_LINK_END_ORDERLY, status);
 }
 
-void br_link_opened(struct br_links *links, struct br_link *link)
-{
-    greet_on_opening(links, link, false);
-}
-
-void br_link_opened_offering_tls(struct br_links *links, struct br_link *link)
-{
-    greet_on_opening(links, link, true);
-}
-
 void br_link_sent(struct br_links *links, struct br_link *link)
 {
-    if (!link->is_chunk_out)
+    if (!br_connection_hear(&link->connection, BR_DRIVER_SENT))
         return;
-    link->is_chunk_out = false;
     links->may_owe = true;
     br_frame_free(&link->out, &links->core->alloc);
     br_link_review(links, link);
@@ -58,19 +46,13 @@ void br_link_received(struct br_links *links, struct br_link *link, struct bruit
         br_link_read_records(links, link, bytes);
 }
 
-/* The link stays without a stream, until another one takes its place or its timer ends it. */
-static void detach_stream(struct br_links *links, struct br_link *link)
-{
-    link->number = 0;
-    link->is_chunk_out = false;
-    br_frame_free(&link->out, &links->core->alloc);
-}
-
 void br_link_closed(struct br_links *links, struct br_link *link, int error)
 {
+    (void)br_connection_hear(&link->connection, BR_DRIVER_CLOSED);
     if ((link->stage == BR_LINK_UP && link->is_superseded) ||
         br_link_wait_for_guest(links, link, error == 0 ? BRUIT_ERESET : error)) {
-        detach_stream(links, link);
+        link->number = 0; /* the link stays, until another one takes its place or its timer ends it */
+        br_frame_free(&link->out, &links->core->alloc);
         return;
     }
     if (link->stage <= BR_LINK_UP) {
@@ -100,34 +82,30 @@ static void write_owed(struct br_links *links, struct br_link *link)
 static bool take_link_op(struct br_links *links, struct br_link *link, struct bruit_stream_op *out)
 {
     *out = (struct bruit_stream_op){.stream = link->number, .to = link->peer};
-    if (link->stage == BR_LINK_OWED) {
-        out->type = BRUIT_STREAM_OPEN;
+    if (link->stage == BR_LINK_OPENING && link->connection == BR_CONNECTION_OWED) {
+        (void)br_connection_tell(&link->connection, BRUIT_STREAM_OPEN, out);
         out->stream = link->number = links->listener->number(links->context);
-        BR_ASSERT(link->number != 0); /* 0 means that a link has no stream */
-        br_link_enter(links, link, BR_LINK_OPENING);
+        BR_ASSERT(link->number != 0);                /* 0 means that a link has no stream */
+        br_link_enter(links, link, BR_LINK_OPENING); /* its time begins only now */
         return true;
     }
     if (link->stage != BR_LINK_CLOSED) {
-        if (link->is_chunk_out)
+        if (link->connection == BR_CONNECTION_SENDING)
             return false;
         write_owed(links, link);
-        link->is_chunk_out = link->out.bytes.size > 0;
-        if (link->is_chunk_out) {
-            out->type = BRUIT_STREAM_SEND;
+        if (link->out.bytes.size > 0) {
             out->bytes = link->out.bytes;
             out->is_link = true;
             out->is_watched = link->purpose == BR_LINK_WATCH;
             link->bytes_out += out->bytes.size;
-            links->core->stats.stream_bytes_out += out->bytes.size;
-            return true;
+            return br_connection_tell(&link->connection, BRUIT_STREAM_SEND, out);
         }
         if (link->stage != BR_LINK_CLOSING)
             return false;
     }
-    out->type = BRUIT_STREAM_CLOSE;
-    bool is_known = link->number != 0 && !link->is_open_withheld; /* otherwise the driver never heard of it */
+    bool is_told = br_connection_tell(&link->connection, BRUIT_STREAM_CLOSE, out);
     br_link_free(links, link);
-    return is_known;
+    return is_told;
 }
 
 bool br_links_next_op(struct br_links *links, struct bruit_stream_op *out)

@@ -128,7 +128,7 @@ struct br_link *br_link_new(struct br_links *links, uint32_t slot, enum br_link_
     link->we_want = want != NULL;
     link->owes_want = true;
     links->items[links->count++] = link;
-    br_link_enter(links, link, BR_LINK_OWED);
+    br_link_enter(links, link, BR_LINK_OPENING);
     return link;
 }
 
@@ -155,7 +155,8 @@ void br_link_enter(struct br_links *links, struct br_link *link, enum br_link_st
 {
     const struct bruit_config *config = &links->core->config;
     BR_ASSERT(stage >= link->stage);
-    bool is_hurried = link->purpose == BR_LINK_WATCH && stage == BR_LINK_OPENING && config->probe_interval > 0;
+    bool is_dialling = stage == BR_LINK_OPENING && link->connection == BR_CONNECTION_DIALLING;
+    bool is_hurried = link->purpose == BR_LINK_WATCH && is_dialling && config->probe_interval > 0;
     if (link->stage == BR_LINK_GREETING)
         link->round_trip = br_time_since(link->since, links->core->now);
     if (stage < BR_LINK_UP)
@@ -240,7 +241,7 @@ void br_link_detach(struct br_links *links, struct br_link *link, enum br_link_s
     br_link_enter(links, link, stage);
     if (report.slot == 0)
         return;
-    bool has_other = br_links_find(links, report.slot, report.purpose, BR_LINK_OWED) != NULL;
+    bool has_other = br_links_find(links, report.slot, report.purpose, BR_LINK_OPENING) != NULL;
     struct br_link_want *want = has_other ? NULL : br_links_find_want(links, report.slot, report.purpose);
     if (want != NULL) {
         if (was_up && br_time_since(link->since, core->now) >= LINK_LASTING)

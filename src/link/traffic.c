@@ -429,5 +429,6 @@ void br_link_verify_channels(const struct br_links *links, const struct br_link 
         BR_ASSERT(channel->in_size <= channel->in.capacity);
         BR_ASSERT(channel->in_size > 0 || channel->in.capacity == 0);
     }
-    BR_ASSERT(links->may_owe || link->is_chunk_out || link->has_failed || owed_size(links, link) == 0);
+    BR_ASSERT(links->may_owe || link->connection == BR_CONNECTION_SENDING || link->has_failed ||
+              owed_size(links, link) == 0);
 }

@@ -18,7 +18,7 @@ static void verify_link_timers(const struct br_links *links, const struct br_lin
     BR_ASSERT(link->stall_at != BRUIT_NEVER || !is_up || link->stalled_since == BRUIT_NEVER);
     BR_ASSERT((link->invite_at != BRUIT_NEVER) ==
               (is_data_dial && !link->is_invited && link->stage < BR_LINK_CONFIRMING));
-    if (!is_up || link->has_failed || link->is_superseded || link->is_chunk_out)
+    if (!is_up || link->has_failed || link->is_superseded || link->connection == BR_CONNECTION_SENDING)
         return;
     bool is_needed = link->we_want || link->they_want || br_link_has_queued(links, link);
     BR_ASSERT(is_needed == (link->deadline == BRUIT_NEVER));
@@ -35,8 +35,8 @@ static void verify_link(const struct br_links *links, const struct br_link *link
     BR_ASSERT(link->in_size <= link->in.capacity);
     BR_ASSERT(link->in_size > 0 || link->in.capacity == 0 || link->stage != BR_LINK_UP);
     BR_ASSERT(links->may_invite || !link->owes_invitation);
-    BR_ASSERT(links->may_owe || (link->stage != BR_LINK_OWED && link->stage != BR_LINK_CLOSED));
-    BR_ASSERT(links->may_owe || link->is_chunk_out == (link->out.bytes.size > 0));
+    BR_ASSERT(links->may_owe || (link->connection != BR_CONNECTION_OWED && link->stage != BR_LINK_CLOSED));
+    BR_ASSERT(links->may_owe || (link->connection == BR_CONNECTION_SENDING) == (link->out.bytes.size > 0));
     BR_ASSERT(!link->owes_invitation || (link->is_dialled && !link->is_invited));
     BR_ASSERT(!link->says_resume || link->owes_want);
     BR_ASSERT(!link->asks_receipt || link->owes_receipt);
@@ -58,6 +58,6 @@ void br_links_verify(const struct br_links *links)
         BR_ASSERT(br_links_find_want(links, want->slot, want->purpose) == want);
         BR_ASSERT(links->deadline <= want->dial_at);
         BR_ASSERT((want->dial_at == BRUIT_NEVER) ==
-                  (br_links_find(links, want->slot, want->purpose, BR_LINK_OWED) != NULL));
+                  (br_links_find(links, want->slot, want->purpose, BR_LINK_OPENING) != NULL));
     }
 }

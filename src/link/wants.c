@@ -54,7 +54,7 @@ int br_links_want(struct br_links *links, uint32_t slot, enum br_link_purpose pu
         links->wants = wants;
         want = &wants[links->want_count++];
         *want = (struct br_link_want){.slot = slot, .purpose = (uint8_t)purpose, .dial_at = BRUIT_NEVER};
-        if (br_links_find(links, slot, purpose, BR_LINK_OWED) == NULL)
+        if (br_links_find(links, slot, purpose, BR_LINK_OPENING) == NULL)
             br_link_set_timer(links, &want->dial_at, 0);
         set_we_want(links, slot, purpose, true);
     }
@@ -89,7 +89,7 @@ static void end_pair(struct br_links *links, uint32_t slot, enum br_link_purpose
         report.channels = want->users;
         remove_want(links, want);
     }
-    for (struct br_link *link; (link = br_links_find(links, slot, purpose, BR_LINK_OWED)) != NULL;) {
+    for (struct br_link *link; (link = br_links_find(links, slot, purpose, BR_LINK_OPENING)) != NULL;) {
         report.channels |= link->stage == BR_LINK_UP ? link->common : link->resumed;
         link->slot = 0;
         link->says_restart = says_restart;
@@ -150,7 +150,7 @@ uint32_t br_links_redial_all(struct br_links *links)
 
 static void dial_link(struct br_links *links, struct br_link_want *want)
 {
-    BR_ASSERT_SLOW(br_links_find(links, want->slot, want->purpose, BR_LINK_OWED) == NULL);
+    BR_ASSERT_SLOW(br_links_find(links, want->slot, want->purpose, BR_LINK_OPENING) == NULL);
     const struct br_core *core = links->core;
     bool takes_links = br_has_trait(core, want->slot, BRUIT_TRAIT_LINKS);
     if (!takes_links || br_link_dial(links, want->slot, want->purpose) == NULL)

@@ -162,6 +162,7 @@ static void test_a_hello_under_another_name_than_that_of_the_certificate_is_refu
     struct br_stream *stream = liar->streams.items[liar->streams.count - 1];
     br_stream_enter(liar, stream, BR_STREAM_ASKING);
     world_settle(w, 1);
+    assert_true(br_connection_hear(&stream->connection, BR_DRIVER_OPENED));
     assert_int_equal(br_frame_write(stream->reader.wire, &liar->scratch, br_writer_bytes(&out), true, &stream->out), 0);
     world_run(w, S);
     assert_int_equal(world_stats(w, 0).drops[BRUIT_DROP_LINK_REFUSED], 1);

@@ -8,6 +8,7 @@ package engine
 // #pragma GCC optimize("-ffp-contract=off")
 // #endif
 // #include "abi/br_native.h"
+// #include "link/connection.c"
 // #include "link/greeting.c"
 // #include "link/invite.c"
 // #include "link/offer.c"

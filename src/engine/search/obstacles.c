@@ -87,7 +87,7 @@ static void end_obstacle(struct bruit_engine *engine, uint64_t subject, bruit_ti
 static bool is_refusal(const struct br_stream *stream, int error)
 {
     bool has_listed_members = stream->look.answerer.addr.size != 0;
-    return stream->has_opened && !has_listed_members &&
+    return br_connection_has_opened(stream->connection) && !has_listed_members &&
            (error == BRUIT_EKEY || error == BRUIT_EREMOTE || error == BRUIT_EVERSION || error == BRUIT_EFORMAT ||
             error == BRUIT_EREFUSED || error == BRUIT_ERESET);
 }
@@ -114,7 +114,7 @@ void br_obstacles_note_contact(struct bruit_engine *engine, const struct br_stre
     uint64_t subject = hash_subject(br_bytes(stream->peer.ip, stream->peer.size)) + stream->peer.port;
     bruit_time until = obstacle_end(&engine->core, br_time_add(config->stream_timeout, REFUSAL_SLACK));
     /* A look carries no name, so a seed that refuses ours answers it all the same. */
-    bool is_silent = error != 0 && (!stream->has_opened || error == BRUIT_ETIMEOUT);
+    bool is_silent = error != 0 && (!br_connection_has_opened(stream->connection) || error == BRUIT_ETIMEOUT);
     if (is_silent || (stream->purpose == BR_STREAM_LOOK && br_name_lists_namesake(engine, &stream->own))) {
         struct br_noted_obstacle *refusal = find_obstacle(engine, subject);
         if (refusal != NULL && refusal->is_refusal) /* the seed may return with the state of its cluster */

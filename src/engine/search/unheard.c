@@ -95,7 +95,7 @@ static enum br_seed_state state_after_contact(const struct bruit_engine *engine,
     if (error == 0 || find_member_at(engine, &addr) != 0)
         return BR_SEED_MET;
     /* After an open connection, any other error is an answer: an obstacle, or another cluster. */
-    if (stream->has_opened && error != BRUIT_ETIMEOUT)
+    if (br_connection_has_opened(stream->connection) && error != BRUIT_ETIMEOUT)
         return BR_SEED_APART;
     if (error == BRUIT_EREFUSED)
         return is_in_our_network(&engine->core, &addr) ? BR_SEED_DOWN : BR_SEED_APART;

@@ -172,7 +172,8 @@ bool br_dials_go_on(struct bruit_engine *engine, uint64_t *progress)
         if (!may_bring_members(stream))
             continue;
         bruit_time moved_at = br_time_max(stream->began_at, stream->heard_at);
-        until = br_time_max(until, br_time_add(moved_at, stream->has_opened ? DIAL_ANSWER_TIME : DIAL_OPEN_TIME));
+        bool is_opening = stream->stage == BR_STREAM_OPENING;
+        until = br_time_max(until, br_time_add(moved_at, is_opening ? DIAL_OPEN_TIME : DIAL_ANSWER_TIME));
         *progress += stream->in_size;
         is_under_way = true;
     }

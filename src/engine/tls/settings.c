@@ -99,13 +99,14 @@ static void end_plain_streams(struct br_tls *tls)
     struct bruit_engine *engine = tls->engine;
     for (uint32_t i = 0; i < engine->streams.count; i++) {
         struct br_stream *stream = engine->streams.items[i];
-        bool is_undecided = stream->is_open_owed || (stream->purpose == BR_STREAM_THEIRS &&
-                                                     stream->stage == BR_STREAM_READING && stream->in_size == 0);
+        bool is_undecided =
+            stream->connection == BR_CONNECTION_OWED ||
+            (stream->purpose == BR_STREAM_THEIRS && stream->stage == BR_STREAM_READING && stream->in_size == 0);
         if (stream->reader.wire != &tls->wire && !is_undecided)
             br_stream_end(engine, stream, BRUIT_EKEY);
     }
     for (uint32_t i = 0; i < engine->links.count; i++)
-        if (engine->links.items[i]->wire != &tls->wire && engine->links.items[i]->stage != BR_LINK_OWED)
+        if (engine->links.items[i]->wire != &tls->wire && engine->links.items[i]->connection != BR_CONNECTION_OWED)
             br_link_retire(&engine->links, engine->links.items[i]);
 }
 

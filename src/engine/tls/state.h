@@ -142,14 +142,13 @@ struct br_tunnel {
     uint32_t told_tokens;   /* likewise our signed tokens */
     uint32_t told_version;
     uint32_t epoch;
+    enum br_connection connection;
     uint8_t head[BR_CONTROL_HEAD];
     uint8_t head_size;
     uint8_t stage; /* enum br_tunnel_stage */
     bool is_dialled;
-    bool has_stream;  /* else it is a *visit*, which only exchanges notes and keys; or its stream has ended */
-    bool admits_more; /* by its hello, the peer admits certificates that we do not */
-    bool is_open_owed;
-    bool is_chunk_out;
+    bool has_stream;   /* else it is a *visit*, which only exchanges notes and keys; or its stream has ended */
+    bool admits_more;  /* by its hello, the peer admits certificates that we do not */
     bool has_data_out; /* `out` has a chunk of the stream, which waits until that is sent */
     bool has_data_flying;
     bool is_link;

@@ -104,7 +104,7 @@ void br_tunnel_visit(struct br_tls *tls, uint32_t slot)
     struct br_tunnel *tunnel = new_tunnel(tls, br_streams_next_number(tls->engine), &to, slot);
     if (tunnel == NULL) /* syncs repair it */
         return;
-    tunnel->is_dialled = tunnel->is_open_owed = true;
+    tunnel->is_dialled = true;
     tunnel->deadline = br_time_add(tls->core->now, tls->core->config.stream_timeout);
 }
 
@@ -346,6 +346,7 @@ static struct br_tunnel *accept_tunnel(struct br_tls *tls, struct br_stream *str
         return NULL;
     }
     stream->reader.wire = &tls->wire;
+    tunnel->connection = BR_CONNECTION_IDLE;
     tunnel->has_stream = true;
     tunnel->stage = has_turn ? BR_TUNNEL_HANDSHAKE : BR_TUNNEL_WAITING;
     if (!has_turn && tls->turn_at == BRUIT_NEVER)
@@ -380,7 +381,8 @@ bool br_tunnel_received(struct br_tls *tls, uint32_t number, struct bruit_bytes 
 void br_tunnel_opened(struct br_tls *tls, uint32_t number)
 {
     struct br_tunnel *tunnel = br_tunnel_find(tls, number);
-    if (tunnel == NULL || tunnel->stage != BR_TUNNEL_DIALLING)
+    if (tunnel == NULL || tunnel->stage != BR_TUNNEL_DIALLING ||
+        !br_connection_hear(&tunnel->connection, BR_DRIVER_OPENED))
         return;
     tls->core->stats.streams_out += !tunnel->has_stream;
     feed_tunnel(tunnel, br_bytes(NULL, 0));
@@ -389,11 +391,9 @@ void br_tunnel_opened(struct br_tls *tls, uint32_t number)
 bool br_tunnel_sent(struct br_tls *tls, uint32_t number)
 {
     struct br_tunnel *tunnel = br_tunnel_find(tls, number);
-    if (tunnel == NULL || !tunnel->is_chunk_out)
+    if (tunnel == NULL || !br_connection_hear(&tunnel->connection, BR_DRIVER_SENT) ||
+        tunnel->flown < tunnel->flying.size)
         return tunnel != NULL;
-    tunnel->is_chunk_out = false;
-    if (tunnel->flown < tunnel->flying.size)
-        return true;
     bool had_data = tunnel->has_data_flying;
     clear_tunnel_bytes(tls, &tunnel->flying);
     tunnel->has_data_flying = false;
@@ -412,7 +412,7 @@ void br_tunnels_tick(struct br_tls *tls)
         } else if (tunnel->deadline <= tls->core->now) { /* nothing more is sent */
             end_tunnel(tunnel);
             tunnel->out.size = tunnel->flying.size = 0;
-            tunnel->is_chunk_out = false;
+            (void)br_connection_hear(&tunnel->connection, BR_DRIVER_SENT); /* or the CLOSE would wait for that */
         } else if (tunnel->stage == BR_TUNNEL_WAITING && take_handshake_turn(tls, &tunnel->addr, false)) {
             struct br_tunnel_bytes held = tunnel->held;
             tunnel->held = (struct br_tunnel_bytes){0};
@@ -429,13 +429,11 @@ void br_tunnels_tick(struct br_tls *tls)
 /* The driver writes from the tunnel's buffer `flying`, so new bytes wait in its buffer `out` until that write ends. */
 static bool take_tunnel_op(struct br_tunnel *tunnel, struct bruit_stream_op *out)
 {
-    *out = (struct bruit_stream_op){.stream = tunnel->number, .to = tunnel->addr, .type = BRUIT_STREAM_OPEN};
-    if (tunnel->is_open_owed && tunnel->stage != BR_TUNNEL_ENDING) {
-        tunnel->is_open_owed = false;
-        return true;
-    }
+    *out = (struct bruit_stream_op){.stream = tunnel->number, .to = tunnel->addr};
+    if (tunnel->connection == BR_CONNECTION_OWED && tunnel->stage != BR_TUNNEL_ENDING)
+        return br_connection_tell(&tunnel->connection, BRUIT_STREAM_OPEN, out);
     tell_link_news(tunnel);
-    if (tunnel->is_chunk_out)
+    if (tunnel->connection == BR_CONNECTION_SENDING)
         return false;
     if (tunnel->flying.size == 0 && tunnel->out.size > 0) {
         clear_tunnel_bytes(tunnel->tls, &tunnel->flying);
@@ -447,22 +445,18 @@ static bool take_tunnel_op(struct br_tunnel *tunnel, struct bruit_stream_op *out
     }
     if (tunnel->flying.size > 0) {
         size_t left = tunnel->flying.size - tunnel->flown;
-        out->type = BRUIT_STREAM_SEND;
         out->bytes =
             br_bytes(tunnel->flying.memory.data + tunnel->flown, left < BR_STREAM_CHUNK ? left : BR_STREAM_CHUNK);
         out->is_link = tunnel->is_link;
         out->is_watched = tunnel->is_watched;
         tunnel->flown += out->bytes.size;
-        tunnel->is_chunk_out = true;
-        tunnel->tls->core->stats.stream_bytes_out += out->bytes.size;
-        return true;
+        return br_connection_tell(&tunnel->connection, BRUIT_STREAM_SEND, out);
     }
     if (tunnel->stage != BR_TUNNEL_ENDING)
         return false;
-    bool is_known = !tunnel->is_open_owed;
-    out->type = BRUIT_STREAM_CLOSE;
+    bool is_told = br_connection_tell(&tunnel->connection, BRUIT_STREAM_CLOSE, out);
     free_tunnel(tunnel);
-    return is_known;
+    return is_told;
 }
 
 /* Without memory for its tunnel a stream is never opened, and times out. It must not go out unprotected. */
@@ -475,9 +469,10 @@ static bool dial_tunnel(struct br_tls *tls, const struct bruit_stream_op *op)
     struct br_tunnel *tunnel =
         new_tunnel(tls, op->stream, &op->to, br_view_is_known(&tls->core->view, slot) ? slot : 0);
     if (tunnel == NULL) {
-        *(link != NULL ? &link->is_open_withheld : &stream->is_open_withheld) = true;
+        (void)br_connection_hear(link != NULL ? &link->connection : &stream->connection, BR_DRIVER_CLOSED);
         return false;
     }
+    tunnel->connection = BR_CONNECTION_DIALLING; /* the caller passes the OPEN on */
     tunnel->is_dialled = tunnel->has_stream = true;
     *(link != NULL ? &link->wire : &stream->reader.wire) = &tls->wire;
     return true;
@@ -489,7 +484,6 @@ static void take_stream_op(struct br_tunnel *tunnel, const struct bruit_stream_o
         end_tunnel(tunnel);
         return;
     }
-    tunnel->tls->core->stats.stream_bytes_out -= op->bytes.size; /* they count once they are encrypted */
     tunnel->is_link = op->is_link;
     tunnel->is_watched = op->is_watched;
     tell_link_news(tunnel);
