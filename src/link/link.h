@@ -22,9 +22,11 @@
  *     table.c     the stages and their timers                        wants.c     what we want, and when we dial
  *     stream.c    what the driver reports, and is told               greeting.c  the hellos
  *     traffic.c   channels, credit, and the records that we send     wire.c      the bytes
- *     receive.c   the records that we read                           connection.c: what the driver knows
+ *     receive.c   the records that we read
  *     stall.c     receipts, and the replacement of stalled links     invite.c    invitations
  *     stagger.c   when kernels probe the watch links                 verify.c    the whole-structure check
+ *
+ * connection.h has the state of the talk with the driver, which streams and tunnels use too.
  */
 #ifndef BR_LINK_LINK_H
 #define BR_LINK_LINK_H
@@ -70,6 +72,12 @@ enum br_link_haste {
     BR_LINK_AT_ONCE,
 };
 
+/* Whether our next record must have a receipt, even with nothing else to send. An ASKING one asks for theirs. */
+enum br_link_receipt { BR_RECEIPT_NOT_DUE, BR_RECEIPT_DUE, BR_RECEIPT_ASKING };
+
+/* The byte of the bye with which we close a link. NONE: the other side would not read one, or we have written it. */
+enum br_link_farewell { BR_BYE_PLAIN, BR_BYE_RESTART, BR_BYE_IDLE, BR_BYE_NONE };
+
 struct br_channel {
     struct br_link_run *first; /* the frames to send */
     struct br_link_run *last;
@@ -106,18 +114,18 @@ struct br_link {
     struct br_link_cipher receiving;
     struct br_buffer in; /* a hello or a record that is incomplete */
     size_t in_size;
-    struct br_frame_reader *answer; /* GREETING: reads their hello */
-    struct br_frame out;            /* our hello, or one record */
-    struct br_channel *channels;    /* by our numbers, up to links.channel_count; NULL without common ones */
-    uint32_t number;                /* of the stream */
-    uint32_t slot;                  /* of the member; 0 from CLOSING on */
-    uint32_t awaited;               /* how many of our records they must have read */
-    uint32_t awaited_soon;          /* the same without the unhurried ones at the end */
-    uint32_t receipted;             /* how many of our records they have confirmed */
-    int dial_error;                 /* the kernel has ended our dial, and we wait for an invited member */
-    uint32_t dial_incarnation;      /* the member's, when our dial ended */
-    enum br_connection connection;
-    struct br_link_resume resume;       /* with `says_resume`: our first frame */
+    struct br_frame_reader *answer;     /* GREETING: reads their hello */
+    struct br_frame out;                /* our hello, or one record */
+    struct br_channel *channels;        /* by our numbers, up to links.channel_count; NULL without common ones */
+    uint32_t number;                    /* of the stream */
+    uint32_t slot;                      /* of the member; 0 from CLOSING on */
+    uint32_t awaited;                   /* how many of our records they must have read */
+    uint32_t awaited_soon;              /* the same without the unhurried ones at the end */
+    uint32_t receipted;                 /* how many of our records they have confirmed */
+    int dial_error;                     /* the kernel has ended our dial, and we wait for an invited member */
+    uint32_t dial_incarnation;          /* the member's, when our dial ended */
+    enum br_connection connection;      /* what the driver knows of the stream */
+    struct br_link_resume resume;       /* our first frame, in place of the want; none if `older` is 0 */
     uint16_t common;                    /* by bit: our channels that they have too */
     uint16_t resumed;                   /* by bit: those that continue from an older link */
     uint8_t invitations;                /* that this dial has sent */
@@ -126,17 +134,13 @@ struct br_link {
     uint8_t turn;                       /* the channel that sends next */
     uint8_t purpose;                    /* enum br_link_purpose */
     uint8_t stage;                      /* enum br_link_stage */
+    uint8_t farewell;                   /* enum br_link_farewell */
+    uint8_t receipt;                    /* enum br_link_receipt */
     bool is_dialled;                    /* by us */
     bool we_want;
     bool they_want;
     bool owes_want;
-    bool owes_bye;
-    bool says_restart;
-    bool says_idle;
-    bool says_resume;
     bool has_failed;    /* a record could not be written */
-    bool owes_receipt;  /* at once */
-    bool asks_receipt;  /* our next receipt asks for theirs */
     bool is_superseded; /* we have told them how far we read this link, and use it no more */
     bool is_invited;    /* we dial because they have asked us to */
     /*

@@ -10,8 +10,6 @@
 #define BR_LINK_CREDIT_FIRST 1048576
 #define BR_LINK_RECEIPT_SIZE 5
 
-enum { BR_BYE_RESTART = 1, BR_BYE_IDLE = 2 };
-
 static inline bool br_link_has_channel(const struct br_link *link, unsigned channel)
 {
     return link->common >> channel & 1;
@@ -20,6 +18,12 @@ static inline bool br_link_has_channel(const struct br_link *link, unsigned chan
 static inline size_t br_size_min(size_t a, size_t b)
 {
     return a < b ? a : b;
+}
+
+/* The dialler sends the first record, and nobody reads a superseded link. */
+static inline bool br_link_may_write(const struct br_link *link)
+{
+    return link->stage == BR_LINK_UP ? !link->is_superseded : link->stage == BR_LINK_CONFIRMING && link->is_dialled;
 }
 
 /* Names a link on both of its sides. */

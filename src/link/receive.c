@@ -60,7 +60,7 @@ static void take_bye(struct br_links *links, struct br_link *link, uint8_t reaso
      */
     br_link_close(links, link, reason == BR_BYE_RESTART ? BR_LINK_END_RESTART : BR_LINK_END_BYE,
                   reason == BR_BYE_IDLE ? 0 : BRUIT_ECLOSED);
-    link->owes_bye = false;
+    link->farewell = BR_BYE_NONE;
 }
 
 static void take_receipt(struct br_links *links, struct br_link *link, struct bruit_bytes payload)

@@ -47,7 +47,8 @@ void br_link_owe_receipt(struct br_links *links, struct br_link *link, enum br_l
 {
     BR_ASSERT(link->purpose == BR_LINK_DATA);
     if (haste == BR_LINK_AT_ONCE) {
-        link->owes_receipt = links->may_owe = true;
+        link->receipt = link->receipt == BR_RECEIPT_ASKING ? BR_RECEIPT_ASKING : BR_RECEIPT_DUE;
+        links->may_owe = true;
         return;
     }
     if (link->receipt_at == BRUIT_NEVER)
@@ -108,7 +109,8 @@ void br_link_heard(struct br_links *links, struct br_link *link)
 void br_link_check(struct br_links *links, struct br_link *link)
 {
     BR_ASSERT(link->stage == BR_LINK_UP);
-    link->owes_receipt = link->asks_receipt = links->may_owe = true;
+    link->receipt = BR_RECEIPT_ASKING;
+    links->may_owe = true;
 }
 
 void br_links_check_all(struct br_links *links)

@@ -71,7 +71,7 @@ void br_link_closed(struct br_links *links, struct br_link *link, int error)
  */
 static void write_owed(struct br_links *links, struct br_link *link)
 {
-    if (link->out.bytes.size == 0 && link->owes_bye)
+    if (link->out.bytes.size == 0 && link->stage == BR_LINK_CLOSING && link->farewell != BR_BYE_NONE)
         br_link_write_bye(link);
     if (link->out.bytes.size > 0 || link->has_failed || br_link_write_record(links, link) == 0)
         return;

@@ -267,14 +267,14 @@ void br_link_close(struct br_links *links, struct br_link *link, enum br_link_en
 {
     if (link->stage > BR_LINK_UP)
         return;
-    link->owes_bye =
-        (link->stage == BR_LINK_UP && !link->is_superseded) || (link->stage == BR_LINK_CONFIRMING && link->is_dialled);
+    if (!br_link_may_write(link))
+        link->farewell = BR_BYE_NONE;
     br_link_detach(links, link, link->stage >= BR_LINK_CONFIRMING ? BR_LINK_CLOSING : BR_LINK_CLOSED, end, error);
 }
 
 static void close_as_idle(struct br_links *links, struct br_link *link)
 {
-    link->says_idle = link->purpose == BR_LINK_DATA;
+    link->farewell = link->purpose == BR_LINK_DATA ? BR_BYE_IDLE : BR_BYE_PLAIN;
     br_link_close(links, link, BR_LINK_END_ORDERLY, BRUIT_ECLOSED);
 }
 

@@ -111,7 +111,6 @@ static void keep_sent(struct br_channel *channel, struct br_link_run *run, uint3
 void br_link_offer_resume(struct br_link *link, const struct br_link *older)
 {
     BR_ASSERT(link->owes_want);
-    link->says_resume = true;
     link->resume = (struct br_link_resume){.older = br_link_id(older), .read = (uint32_t)older->receiving.count};
 }
 
@@ -266,20 +265,21 @@ static void write_want(const struct br_links *links, struct br_link *link, struc
     br_store_u32(resume + 1, link->resume.older);
     br_store_u32(resume + 5, link->resume.read);
     br_store_u16(resume + 9, links->resuming);
-    if (link->says_resume)
+    if (link->resume.older != 0)
         br_link_frame_write(w, &(struct br_link_frame){BR_LINK_RESUME, 0, br_bytes(resume, sizeof resume)});
     else
         write_flag(w, BR_LINK_WANT, link->we_want);
-    link->owes_want = link->says_resume = false;
+    link->owes_want = false;
+    link->resume.older = 0;
 }
 
 static void write_receipt(struct br_links *links, struct br_link *link, struct br_writer *w)
 {
-    uint8_t receipt[BR_LINK_RECEIPT_SIZE] = {[4] = link->asks_receipt};
+    uint8_t receipt[BR_LINK_RECEIPT_SIZE] = {[4] = link->receipt == BR_RECEIPT_ASKING};
     br_store_u32(receipt, (uint32_t)link->receiving.count);
     br_link_frame_write(w, &(struct br_link_frame){BR_LINK_RECEIPT, 0, br_bytes(receipt, sizeof receipt)});
     br_link_cancel_timer(links, &link->receipt_at);
-    link->owes_receipt = link->asks_receipt = false;
+    link->receipt = BR_RECEIPT_NOT_DUE;
 }
 
 /* Returns whether it has written any. */
@@ -338,11 +338,11 @@ static enum br_link_haste write_runs(struct br_links *links, struct br_link *lin
 /* Returns the haste of the record. Pieces and credits need a receipt; the loss of anything else holds nobody up. */
 static enum br_link_haste write_frames(struct br_links *links, struct br_link *link, struct br_writer *w)
 {
-    bool asks_receipt = link->asks_receipt;
+    bool asks_receipt = link->receipt == BR_RECEIPT_ASKING;
     if (link->owes_want)
         write_want(links, link, w);
     bool has_credit = write_credits(links, link, w);
-    if (has_credit || link->owes_receipt || br_link_receipt_has_waited(links, link))
+    if (has_credit || link->receipt != BR_RECEIPT_NOT_DUE || br_link_receipt_has_waited(links, link))
         write_receipt(links, link, w);
     enum br_link_haste haste = write_runs(links, link, w);
     return asks_receipt ? BR_LINK_AT_ONCE : has_credit ? BR_LINK_SOON : haste;
@@ -351,9 +351,9 @@ static enum br_link_haste write_frames(struct br_links *links, struct br_link *l
 /* Room for the frames of the next record; 0 if there are none. */
 static size_t owed_size(const struct br_links *links, const struct br_link *link)
 {
-    if (link->is_superseded || (link->stage != BR_LINK_UP && !(link->stage == BR_LINK_CONFIRMING && link->is_dialled)))
+    if (!br_link_may_write(link))
         return 0;
-    bool owes = link->owes_want || link->owes_receipt;
+    bool owes = link->owes_want || link->receipt != BR_RECEIPT_NOT_DUE;
     size_t size = CONTROL_SIZE_MAX;
     for (unsigned i = 0; i < links->channel_count; i++) {
         owes |= owes_credit(link, i) || can_send_run(link, i);
@@ -375,11 +375,11 @@ void br_link_write_bye(struct br_link *link)
     size_t lead = br_link_record_lead(link->wire);
     struct br_writer w;
     br_writer_init(&w, link->bye + lead, sizeof link->bye - lead - BR_SEAL_TAG);
-    write_flag(&w, BR_LINK_BYE, link->says_idle ? BR_BYE_IDLE : link->says_restart);
+    write_flag(&w, BR_LINK_BYE, link->farewell);
     BR_ASSERT(!w.failed);
     size_t size = br_link_record_finish(link->wire, &link->sending, link->bye, br_writer_size(&w));
     link->out.bytes = br_bytes(link->bye, size);
-    link->owes_bye = false;
+    link->farewell = BR_BYE_NONE;
 }
 
 int br_link_write_record(struct br_links *links, struct br_link *link)

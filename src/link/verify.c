@@ -38,11 +38,9 @@ static void verify_link(const struct br_links *links, const struct br_link *link
     BR_ASSERT(links->may_owe || (link->connection != BR_CONNECTION_OWED && link->stage != BR_LINK_CLOSED));
     BR_ASSERT(links->may_owe || (link->connection == BR_CONNECTION_SENDING) == (link->out.bytes.size > 0));
     BR_ASSERT(!link->owes_invitation || (link->is_dialled && !link->is_invited));
-    BR_ASSERT(!link->says_resume || link->owes_want);
-    BR_ASSERT(!link->asks_receipt || link->owes_receipt);
-    BR_ASSERT(link->purpose == BR_LINK_DATA || (!link->owes_receipt && !link->is_superseded));
-    BR_ASSERT(!link->says_idle || !link->says_restart);
-    BR_ASSERT(link->stage > BR_LINK_UP || !(link->owes_bye || link->says_idle || link->says_restart));
+    BR_ASSERT(link->resume.older == 0 || link->owes_want);
+    BR_ASSERT(link->purpose == BR_LINK_DATA || (link->receipt == BR_RECEIPT_NOT_DUE && !link->is_superseded));
+    BR_ASSERT(link->stage > BR_LINK_UP || link->farewell == BR_BYE_PLAIN);
     verify_link_timers(links, link);
     br_link_verify_channels(links, link);
 }

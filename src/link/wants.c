@@ -92,7 +92,7 @@ static void end_pair(struct br_links *links, uint32_t slot, enum br_link_purpose
     for (struct br_link *link; (link = br_links_find(links, slot, purpose, BR_LINK_OPENING)) != NULL;) {
         report.channels |= link->stage == BR_LINK_UP ? link->common : link->resumed;
         link->slot = 0;
-        link->says_restart = says_restart;
+        link->farewell = says_restart ? BR_BYE_RESTART : BR_BYE_PLAIN;
         br_link_close(links, link, BR_LINK_END_ORDERLY, BRUIT_ECLOSED);
     }
     if (report.channels != 0)
