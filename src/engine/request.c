@@ -104,8 +104,8 @@ void br_host_ask_for_list(struct bruit_host *host, bruit_node node)
     if (engine->core.now < engine->join.list_ask_at || !br_view_is_known(view, node) || !br_view_is_live(view, node))
         return;
     engine->join.list_ask_at = br_time_add(engine->core.now, LIST_ASK_INTERVAL);
-    if (br_stream_sync_with(engine, node) == 0) /* else the module asks again */
-        engine->streams.items[engine->streams.count - 1]->is_for_list = engine->join.requires_list;
+    /* Without memory, the module asks again. */
+    (void)br_stream_sync_for(engine, node, engine->join.requires_list ? BR_SYNC_LIST : BR_SYNC_ORDINARY);
 }
 
 static void tell_joined(struct bruit_engine *engine, const struct br_join_request *request)

@@ -164,7 +164,7 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
                  .why = bruit_strerror(error));
     if (error == 0 && (stream->purpose == BR_STREAM_PING || stream->purpose == BR_STREAM_EXAM))
         br_carry_suspicion(engine, stream->index); /* it may have been away when we first tried */
-    if (error == 0 && stream->is_to_suspect)
+    if (error == 0 && stream->reason == BR_SYNC_SUSPECT)
         br_carry_fetch_refutation(engine, stream->index);
     if (error != 0 && stream->purpose == BR_STREAM_SYNC && !has_opened)
         br_uplink_drop(&engine->core.view, stream->index); /* an uplink must accept connections */
@@ -417,26 +417,24 @@ int br_stream_sync(struct bruit_engine *engine, const struct bruit_addr *to)
     struct br_stream *stream = stream_new(engine, &plain, BR_STREAM_SYNC);
     if (stream == NULL)
         return BRUIT_ENOMEM;
-    stream->is_reconnect = true;
+    stream->reason = BR_SYNC_RECONNECT;
     return 0;
 }
 
-int br_stream_sync_with(struct bruit_engine *engine, uint32_t slot)
+int br_stream_sync_for(struct bruit_engine *engine, uint32_t slot, enum br_sync_reason reason)
 {
     struct bruit_addr to = br_core_addr(&engine->core, slot);
     struct br_stream *stream = stream_new(engine, &to, BR_STREAM_SYNC);
     if (stream == NULL)
         return BRUIT_ENOMEM;
     stream->index = br_view_is_live(&engine->core.view, slot) ? slot : 0;
+    stream->reason = (uint8_t)reason;
     return 0;
 }
 
-int br_stream_sync_with_heir(struct bruit_engine *engine, uint32_t slot)
+int br_stream_sync_with(struct bruit_engine *engine, uint32_t slot)
 {
-    int status = br_stream_sync_with(engine, slot);
-    if (status == 0)
-        engine->streams.items[engine->streams.count - 1]->is_with_heir = true;
-    return status;
+    return br_stream_sync_for(engine, slot, BR_SYNC_ORDINARY);
 }
 
 int br_stream_partial(struct bruit_engine *engine, uint32_t slot, uint32_t sum_count,

@@ -35,6 +35,15 @@ enum br_stream_purpose {
     BR_STREAM_USER, /* a module's message: nothing is answered */
 };
 
+/* Why we have opened a sync. */
+enum br_sync_reason {
+    BR_SYNC_ORDINARY,
+    BR_SYNC_RECONNECT, /* with an address, not with a member of the view */
+    BR_SYNC_HEIR,      /* of br_host_ask_heir() */
+    BR_SYNC_LIST,      /* its answer meets br_host_require_list() */
+    BR_SYNC_SUSPECT,   /* the first of br_carry_suspicion() */
+};
+
 enum br_stream_stage {
     BR_STREAM_OPENING,
     BR_STREAM_ASKING,
@@ -73,15 +82,12 @@ struct br_stream {
     uint32_t index;   /* PING, and SYNC with a live member: the target's slot */
     uint32_t seq;     /* PING */
     uint8_t purpose;  /* enum br_stream_purpose */
+    uint8_t reason;   /* SYNC: enum br_sync_reason */
     uint8_t stage;    /* enum br_stream_stage */
     uint8_t pause;    /* enum br_sync_pause */
     const char *refusal; /* of the module, during bruit_sync_resume(); or NULL */
     enum br_connection connection;
     bool spans_stall;  /* we were stalled while it opened, so its request goes out late */
-    bool is_reconnect; /* SYNC: with an address, not with a member of the view */
-    bool is_with_heir; /* SYNC: of br_host_ask_heir() */
-    bool is_for_list;  /* SYNC: its answer meets br_host_require_list() */
-    bool is_to_suspect; /* SYNC: the first of br_carry_suspicion() */
     bool has_offer;    /* the peer's state has the offer of TLS */
     bool is_refused;   /* THEIRS: from an address that <bruit/sources.h> keeps out */
     bool is_syncing;   /* THEIRS: counted as a push/pull */
@@ -107,7 +113,7 @@ uint32_t br_streams_next_number(struct bruit_engine *engine);
 /* Streams that we open: 0, or BRUIT_ENOMEM. br_requests_joined() is called for the target of a join that returned 0. */
 int br_stream_sync(struct bruit_engine *engine, const struct bruit_addr *to);
 int br_stream_sync_with(struct bruit_engine *engine, uint32_t slot);
-int br_stream_sync_with_heir(struct bruit_engine *engine, uint32_t slot);
+int br_stream_sync_for(struct bruit_engine *engine, uint32_t slot, enum br_sync_reason reason);
 int br_stream_partial(struct bruit_engine *engine, uint32_t slot, uint32_t sum_count,
                       struct bruit_bytes theirs);
 int br_stream_join(struct bruit_engine *engine, const struct bruit_addr *to, uint32_t request,

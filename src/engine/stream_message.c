@@ -182,7 +182,7 @@ static bool has_lost_addressee(const struct br_core *core, const struct br_strea
 static bool is_sent_as_join(const struct br_core *core, const struct br_stream *stream)
 {
     return stream->purpose == BR_STREAM_JOIN ||
-           (stream->is_reconnect && core->config.detector == BRUIT_DETECTOR_HEARTBEAT);
+           (stream->reason == BR_SYNC_RECONNECT && core->config.detector == BRUIT_DETECTOR_HEARTBEAT);
 }
 
 int br_stream_send_request(struct bruit_engine *engine, struct br_stream *stream)
@@ -289,7 +289,7 @@ static int merge_state(struct bruit_engine *engine, struct br_stream *stream,
         return br_heartbeat_state_merge(engine, state->heartbeats, state->body, is_our_join);
     int status = br_exchange_merge(engine, &stream->peer, &stream->pushpull.header, state->body, &stream->versions,
                                    (enum br_stream_purpose)stream->purpose);
-    if (status == 0 && stream->is_for_list && stream->pushpull.header.nodes > 0)
+    if (status == 0 && stream->reason == BR_SYNC_LIST && stream->pushpull.header.nodes > 0)
         engine->join.requires_list = false;
     return status;
 }
@@ -444,7 +444,7 @@ static void exchange_state(struct bruit_engine *engine, struct br_stream *stream
     }
     if (veto_join(engine, stream, state))
         return;
-    engine->stop.answerer = stream->is_with_heir ? stream->index : 0;
+    engine->stop.answerer = stream->reason == BR_SYNC_HEIR ? stream->index : 0;
     int status = merge_state(engine, stream, state);
     engine->stop.answerer = 0;
     if (status != 0)

@@ -103,8 +103,8 @@ void br_carry_suspicion(struct bruit_engine *engine, uint32_t slot)
         return;
     struct bruit_addr addr = br_core_addr(core, slot);
     if (br_core_keeps_lives(core) && br_path_is_silent(&engine->path, &addr) &&
-        engine->streams.count < STREAMS_WHILE_ACCUSING_MAX && br_stream_sync_with(engine, slot) == 0)
-        engine->streams.items[engine->streams.count - 1]->is_to_suspect = true;
+        engine->streams.count < STREAMS_WHILE_ACCUSING_MAX)
+        (void)br_stream_sync_for(engine, slot, BR_SYNC_SUSPECT); /* without memory, a later ping tries again */
 }
 
 /* A member answers a sync before it merges it, so only the next one has its refutation. */

@@ -153,7 +153,7 @@ static void make_dials(struct bruit_engine *engine, enum dial_rank rank)
 static bool may_bring_members(const struct br_stream *stream)
 {
     return stream->stage != BR_STREAM_CLOSED &&
-           (stream->purpose == BR_STREAM_JOIN || (stream->purpose == BR_STREAM_SYNC && stream->is_reconnect) ||
+           (stream->purpose == BR_STREAM_JOIN || stream->reason == BR_SYNC_RECONNECT ||
             (stream->purpose == BR_STREAM_LOOK && stream->look.reason != BR_LOOK_PORT));
 }
 

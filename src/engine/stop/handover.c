@@ -90,7 +90,7 @@ int br_host_ask_heir(struct bruit_host *host, bruit_node node)
 {
     BR_ASSERT(bruit_is_flushing(host->engine));
     BR_ASSERT(bruit_host_is_staying(host, node));
-    return br_stream_sync_with_heir(host->engine, node);
+    return br_stream_sync_for(host->engine, node, BR_SYNC_HEIR);
 }
 
 void br_host_call_claimant(struct bruit_host *host)
