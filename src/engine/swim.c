@@ -177,6 +177,15 @@ static void learn_path_from_ack(struct bruit_engine *engine, uint32_t slot, brui
         br_watch_probe_answered(&engine->watch, br_time_since(engine->probe.sent, engine->core.now));
 }
 
+/* Returns false if the owner of the number (member/ping.h) knows of no such ping. */
+static bool take_ack_by_range(struct bruit_engine *engine, const struct br_ack *ack)
+{
+    return ack->seq >= BR_SEQ_PATH_FIRST     ? br_path_ack(&engine->path, ack->seq, engine->packet_from)
+           : ack->seq >= BR_SEQ_METER_FIRST  ? br_meter_take_ack(engine, ack->seq)
+           : ack->seq >= BR_SEQ_CENSUS_FIRST ? take_census_ack(engine, ack)
+                                             : take_watch_ack(engine, ack);
+}
+
 static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
 {
     struct br_ack ack;
@@ -188,9 +197,7 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
     if (ack.seq == engine->probe.seq)
         note_relay(engine, engine->probe.slot);
     if (!br_probe_ack(&engine->probe, ack.seq, engine->core.now, &slot, &rtt)) {
-        if (!br_answer_ack(&engine->answer, ack.seq, engine->core.now) && !take_watch_ack(engine, &ack) &&
-            !br_path_ack(&engine->path, ack.seq, engine->packet_from) && !take_census_ack(engine, &ack) &&
-            !br_meter_take_ack(engine, ack.seq))
+        if (!br_answer_ack(&engine->answer, ack.seq, engine->core.now) && !take_ack_by_range(engine, &ack))
             br_core_drop(&engine->core, BRUIT_DROP_UNKNOWN_ACK);
         br_engine_watch_settle(engine);
         return 0;

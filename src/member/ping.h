@@ -9,7 +9,7 @@
  *     tests of the path  BR_SEQ_PATH_FIRST and above              spread/path.h
  *
  * The first two pass through all numbers, as memberlist's do, but wait only for a few at a time. So the engine offers
- * each ack to them first. The ranges of the others never meet.
+ * each ack to them first. The ranges of the others never meet, so an ack that is left goes only to its range's owner.
  */
 #ifndef BR_MEMBER_PING_H
 #define BR_MEMBER_PING_H
