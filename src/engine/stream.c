@@ -25,17 +25,6 @@ struct br_stream *br_streams_find(const struct br_streams *streams, uint32_t num
     return NULL;
 }
 
-static int reserve_stream(struct bruit_engine *engine)
-{
-    struct br_streams *streams = &engine->streams;
-    struct br_stream **items =
-        br_array_reserve(&engine->core.alloc, streams->items, &streams->capacity, streams->count + 1, sizeof *items);
-    if (items == NULL)
-        return BRUIT_ENOMEM;
-    streams->items = items;
-    return 0;
-}
-
 uint32_t br_streams_next_number(struct bruit_engine *engine)
 {
     struct br_streams *streams = &engine->streams;
@@ -50,8 +39,11 @@ static struct br_stream *stream_new(struct bruit_engine *engine, const struct br
                                     enum br_stream_purpose purpose)
 {
     struct br_streams *streams = &engine->streams;
-    if (reserve_stream(engine) != 0)
+    struct br_stream **items =
+        br_array_reserve(&engine->core.alloc, streams->items, &streams->capacity, streams->count + 1, sizeof *items);
+    if (items == NULL)
         return NULL;
+    streams->items = items;
     struct br_stream *stream = br_alloc_new(&engine->core.alloc, sizeof *stream);
     if (stream == NULL)
         return NULL;
@@ -75,12 +67,10 @@ static void stream_free(struct bruit_engine *engine, struct br_stream *stream)
     BR_ASSERT(engine->streams.count > 0);
     struct br_streams *streams = &engine->streams;
     struct br_alloc *alloc = &engine->core.alloc;
-    for (uint32_t i = 0; i < streams->count; i++) {
-        if (streams->items[i] != stream)
-            continue;
-        streams->items[i] = streams->items[--streams->count];
-        break;
-    }
+    uint32_t index = 0;
+    while (streams->items[index] != stream)
+        index++;
+    streams->items[index] = streams->items[--streams->count];
     if (stream->is_syncing)
         streams->syncs--;
     if (stream->purpose == BR_STREAM_USER)

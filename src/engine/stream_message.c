@@ -149,16 +149,27 @@ void br_stream_send_error(struct bruit_engine *engine, struct br_stream *stream,
         br_stream_end(engine, stream, BRUIT_ENOMEM);
 }
 
+static void answer_with(struct bruit_engine *engine, struct br_stream *stream, const struct br_writer *w)
+{
+    BR_ASSERT(!w->failed);
+    br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
+    if (send_message(engine, stream, br_writer_bytes(w)) != 0)
+        br_stream_end(engine, stream, BRUIT_ENOMEM);
+}
+
+static void answer_with_error(struct bruit_engine *engine, struct br_stream *stream, struct bruit_bytes why)
+{
+    uint8_t buffer[BR_DATACENTER_WHY_MAX + 16]; /* no reason is longer */
+    struct br_writer w;
+    br_writer_init(&w, buffer, sizeof buffer);
+    br_err_encode(&w, &(struct br_err){.error = why});
+    answer_with(engine, stream, &w);
+}
+
 void br_stream_refuse_plain(struct bruit_engine *engine, struct br_stream *stream)
 {
-    uint8_t buffer[128];
-    struct br_writer w;
     br_engine_drop(engine, &stream->peer, true, BRUIT_DROP_NOT_SEALED);
-    br_writer_init(&w, buffer, sizeof buffer);
-    br_err_encode(&w, &(struct br_err){.error = br_bytes_string("this member " BR_PHRASE_REQUIRES_TLS)});
-    br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
-    if (send_message(engine, stream, br_writer_bytes(&w)) != 0)
-        br_stream_end(engine, stream, BRUIT_ENOMEM);
+    answer_with_error(engine, stream, br_bytes_string("this member " BR_PHRASE_REQUIRES_TLS));
 }
 
 /*
@@ -226,10 +237,7 @@ static void answer_ping(struct bruit_engine *engine, struct br_stream *stream, c
     struct br_writer w;
     br_writer_init(&w, buffer, sizeof buffer);
     br_ack_encode(&w, &(struct br_ack){.seq = ping->seq});
-    BR_ASSERT_SLOW(!w.failed);
-    br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
-    if (send_message(engine, stream, br_writer_bytes(&w)) != 0)
-        br_stream_end(engine, stream, BRUIT_ENOMEM);
+    answer_with(engine, stream, &w);
 }
 
 /* The scanner goes on where it stopped, so that a long map which comes byte by byte is read once and not each time. */
@@ -336,19 +344,11 @@ static bool veto_join(struct bruit_engine *engine, struct br_stream *stream,
 /* Whichever side dialled is told the reason. */
 static void refuse_state(struct bruit_engine *engine, struct br_stream *stream, struct bruit_bytes why)
 {
-    uint8_t buffer[BR_DATACENTER_WHY_MAX + 16];
-    struct br_writer w;
     br_core_drop(&engine->core, BRUIT_DROP_VETOED);
-    if (stream->purpose != BR_STREAM_THEIRS) {
+    if (stream->purpose == BR_STREAM_THEIRS)
+        answer_with_error(engine, stream, why);
+    else
         br_stream_end_with(engine, stream, BRUIT_EREFUSED, why);
-        return;
-    }
-    br_writer_init(&w, buffer, sizeof buffer);
-    br_err_encode(&w, &(struct br_err){.error = why});
-    BR_ASSERT(!w.failed);
-    br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
-    if (send_message(engine, stream, br_writer_bytes(&w)) != 0)
-        br_stream_end(engine, stream, BRUIT_ENOMEM);
 }
 
 static void refuse_datacenter(struct bruit_engine *engine, struct br_stream *stream, struct bruit_bytes why)

@@ -106,6 +106,7 @@ struct br_datagram_key {
 struct br_tunnel_bytes {
     struct br_buffer memory;
     size_t size;
+    bool has_data; /* they include a chunk of the stream, which waits until they are sent */
 };
 
 enum br_tunnel_stage {
@@ -147,10 +148,8 @@ struct br_tunnel {
     uint8_t head_size;
     uint8_t stage; /* enum br_tunnel_stage */
     bool is_dialled;
-    bool has_stream;   /* else it is a *visit*, which only exchanges notes and keys; or its stream has ended */
-    bool admits_more;  /* by its hello, the peer admits certificates that we do not */
-    bool has_data_out; /* `out` has a chunk of the stream, which waits until that is sent */
-    bool has_data_flying;
+    bool has_stream;  /* else it is a *visit*, which only exchanges notes and keys; or its stream has ended */
+    bool admits_more; /* by its hello, the peer admits certificates that we do not */
     bool is_link;
     bool is_watched;
     bool is_broken; /* a write has failed. A pull tells nobody, so the next tick ends it */

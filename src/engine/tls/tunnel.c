@@ -54,7 +54,7 @@ static struct br_tunnel *new_tunnel(struct br_tls *tls, uint32_t number, const s
 static void clear_tunnel_bytes(struct br_tls *tls, struct br_tunnel_bytes *bytes)
 {
     br_buffer_free(&bytes->memory, &tls->core->alloc);
-    bytes->size = 0;
+    *bytes = (struct br_tunnel_bytes){0};
 }
 
 static int add_tunnel_bytes(struct br_tls *tls, struct br_tunnel_bytes *to, struct bruit_bytes bytes)
@@ -179,7 +179,7 @@ bool br_tunnel_closed(struct br_tls *tls, uint32_t number, int error)
     struct br_tunnel *tunnel = br_tunnel_find(tls, number);
     if (tunnel == NULL)
         return false;
-    bool is_cut_short = tunnel->stage != BR_TUNNEL_OPEN || tunnel->has_data_out || tunnel->has_data_flying;
+    bool is_cut_short = tunnel->stage != BR_TUNNEL_OPEN || tunnel->out.has_data || tunnel->flying.has_data;
     struct br_link *link = br_links_find_stream(&tls->engine->links, number);
     /* At `accept` we only visit, and a member at `off` is no fault: it is one step away. */
     if (tunnel->stage == BR_TUNNEL_HANDSHAKE && tunnel->is_dialled && error == 0 && tls->mode >= BRUIT_TLS_SEND)
@@ -221,7 +221,7 @@ void br_tunnel_write(struct br_tunnel *tunnel, enum br_control_type type, struct
          tls->provider->write(tunnel->session, br_bytes(body.data + first, body.size - first)) != 0);
     if (type == BR_CONTROL_UPDATE)
         br_wipe(tls->joined.data, BR_CONTROL_HEAD + first);
-    tunnel->has_data_out |= type == BR_CONTROL_DATA;
+    tunnel->out.has_data |= type == BR_CONTROL_DATA;
 }
 
 /* Only links hear of news: a stream that is closed with unread bytes may lose what it has sent. */
@@ -394,9 +394,8 @@ bool br_tunnel_sent(struct br_tls *tls, uint32_t number)
     if (tunnel == NULL || !br_connection_hear(&tunnel->connection, BR_DRIVER_SENT) ||
         tunnel->flown < tunnel->flying.size)
         return tunnel != NULL;
-    bool had_data = tunnel->has_data_flying;
+    bool had_data = tunnel->flying.has_data;
     clear_tunnel_bytes(tls, &tunnel->flying);
-    tunnel->has_data_flying = false;
     if (had_data && tunnel->has_stream)
         br_streams_sent(tls->engine, number);
     return true;
@@ -439,8 +438,6 @@ static bool take_tunnel_op(struct br_tunnel *tunnel, struct bruit_stream_op *out
         clear_tunnel_bytes(tunnel->tls, &tunnel->flying);
         tunnel->flying = tunnel->out;
         tunnel->out = (struct br_tunnel_bytes){0};
-        tunnel->has_data_flying = tunnel->has_data_out;
-        tunnel->has_data_out = false;
         tunnel->flown = 0;
     }
     if (tunnel->flying.size > 0) {

@@ -162,8 +162,8 @@ static void verify_tls_tunnel(const struct br_tunnel *tunnel)
     BR_ASSERT(tunnel->stage != BR_TUNNEL_DIALLING || tunnel->is_dialled);
     BR_ASSERT(tunnel->stage != BR_TUNNEL_WAITING || tls->turn_at != BRUIT_NEVER);
     BR_ASSERT(tunnel->frame_left > 0 || tunnel->frame.size == 0);
-    BR_ASSERT(is_ending || !tunnel->has_data_flying || tunnel->flying.size > 0);
-    BR_ASSERT(is_ending || !tunnel->has_data_out || tunnel->out.size > 0 || tunnel->is_broken);
+    BR_ASSERT(is_ending || !tunnel->flying.has_data || tunnel->flying.size > 0);
+    BR_ASSERT(is_ending || !tunnel->out.has_data || tunnel->out.size > 0 || tunnel->is_broken);
     if (!is_open)
         return;
     BR_ASSERT(tunnel->has_stream && tunnel->held.size == 0 && tunnel->name != NULL);
