@@ -174,7 +174,7 @@ static void tick_sync(struct bruit_engine *engine)
     }
 }
 
-/* A successor of an older release understands no sums, and gets all members. */
+/* A successor that runs Serf or memberlist understands no sums, and gets all members. */
 static void tick_partial(struct bruit_engine *engine)
 {
     uint32_t slot, sum_count;

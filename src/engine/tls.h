@@ -9,7 +9,7 @@
 
 struct br_tls;
 
-/* Signed tokens have a space of their own in the store, which older releases leave unread. */
+/* Signed tokens have a space of their own in the store. */
 #define BR_STORE_OF_TOKENS (BR_STORE_OF_TLS + 1)
 
 void br_tls_free(struct br_tls *tls);

@@ -65,7 +65,7 @@ static void test_a_token_spreads_at_once_without_a_new_key_and_is_no_revocation(
         assert_true(state_of(i, 1) == BR_TOKEN_LIVE && status_of(i).notes == 0 && status_of(i).key_id == key);
 }
 
-/* n0 does not know of the bans, as a member of 0.6 would not, and so it answers n1. */
+/* n0 does not know of the bans, and so it answers n1. */
 static void test_a_revoked_member_takes_no_token_and_no_ban_from_a_revoked_peer(void **state)
 {
     (void)state;
@@ -84,7 +84,7 @@ static void test_a_revoked_member_takes_no_token_and_no_ban_from_a_revoked_peer(
     assert_int_equal(status_of(1).notes, 3);
 }
 
-static void test_a_peer_forges_nothing_and_an_older_one_is_sent_nothing(void **state)
+static void test_a_peer_forges_nothing_and_one_without_sums_is_sent_the_tokens(void **state)
 {
     (void)state;
     cluster(1);
@@ -96,7 +96,7 @@ static void test_a_peer_forges_nothing_and_an_older_one_is_sent_nothing(void **s
         send_frame(line, BR_CONTROL_TOKEN, br_bytes(sent[i].bytes, sent[i].size));
     assert_true(state_of(0, 1) == BR_TOKEN_LIVE && state_of(0, 2) == BR_TOKEN_UNKNOWN);
     assert_int_equal(state_of(0, 3), BR_TOKEN_LIVE);
-    assert_true(last_frame(line, BR_CONTROL_UPDATE).size > 0 && last_frame(line, BR_CONTROL_TOKEN).size == 0);
+    assert_true(last_frame(line, BR_CONTROL_UPDATE).size > 0 && last_frame(line, BR_CONTROL_TOKEN).size > 0);
 }
 
 static void test_a_removal_outlasts_its_ca_and_a_failing_disk(void **state)
@@ -295,7 +295,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_a_token_spreads_at_once_without_a_new_key_and_is_no_revocation),
         TEST(test_a_revoked_member_takes_no_token_and_no_ban_from_a_revoked_peer),
-        TEST(test_a_peer_forges_nothing_and_an_older_one_is_sent_nothing),
+        TEST(test_a_peer_forges_nothing_and_one_without_sums_is_sent_the_tokens),
         TEST(test_a_removal_outlasts_its_ca_and_a_failing_disk),
         TEST(test_a_new_host_gets_no_token_that_a_dropped_ca_has_removed),
         TEST(test_a_stop_hands_a_removal_over_or_reports_it),

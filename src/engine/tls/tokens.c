@@ -247,7 +247,7 @@ void br_token_table_tell(struct br_tunnel *tunnel)
     struct bruit_bytes sums = br_buf_bytes(tunnel->token_sums);
     uint8_t theirs[BR_TOKEN_BUCKETS][BR_TOKEN_SUM_SIZE] = {{0}};
     BR_ASSERT(sums.size <= sizeof theirs);
-    if (sums.size == 0 || tunnel->told_tokens == table->arrivals) /* an older release has no sums */
+    if (tunnel->told_tokens == table->arrivals)
         return;
     memcpy(theirs, sums.data, sums.size);
     for (uint32_t i = 0; i < table->count; i++) {
