@@ -93,6 +93,21 @@ static void test_a_resumed_channel_sends_the_unread_and_then_the_queued_with_a_n
     EXPECT(&e, BR_LINK_LAST, 3 + 1);
 }
 
+/* Copies of what the topics send would double their memory, and make them wait for receipts. */
+static void test_a_channel_that_does_not_resume_keeps_no_copy_and_needs_only_credit(void **state)
+{
+    const unsigned per_credit = CREDIT / (PIECE + BR_LINK_HEAD_SIZE);
+    (void)state;
+    engine->links.resuming = 0;
+    struct end e = linked();
+    for (unsigned i = 0; i < per_credit + 3; i++)
+        assert_int_equal(send_message(PIECE), 0);
+    EXPECT(&e, BR_LINK_LAST, per_credit);
+    assert_int_equal(link_up()->channels[0].unreceipted, 0);
+    say_number(&e, BR_LINK_CREDIT, CREDIT, 0);
+    EXPECT(&e, BR_LINK_LAST, 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -101,6 +116,7 @@ int main(void)
         TEST(test_a_change_of_settings_ends_the_pauses_of_dials_and_their_doubling),
         TEST(test_a_check_asks_for_a_receipt_on_each_link),
         TEST(test_a_resumed_channel_sends_the_unread_and_then_the_queued_with_a_new_credit),
+        TEST(test_a_channel_that_does_not_resume_keeps_no_copy_and_needs_only_credit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
