@@ -149,13 +149,16 @@ int bruit_kv_get(const struct bruit_engine *engine, struct bruit_bytes key, uint
     return 0;
 }
 
+typedef uint32_t walk_fn(const struct br_kv_store *s, struct bruit_bytes after, bool or_equal);
+
 /* The first key of programs that begins with `prefix` and is greater than `after`, or BR_KV_NONE. */
-static uint32_t next_key_below(const struct br_kv_store *s, struct bruit_bytes prefix, struct bruit_bytes after)
+static uint32_t next_key_below(const struct br_kv_store *s, walk_fn *walk, struct bruit_bytes prefix,
+                               struct bruit_bytes after)
 {
     bool from_start = br_bytes_compare(after, prefix) < 0;
-    uint32_t key = br_kv_store_walk(s, from_start ? prefix : after, from_start);
+    uint32_t key = walk(s, from_start ? prefix : after, from_start);
     if (key != BR_KV_NONE && br_kv_is_reserved(br_kv_store_name(s, key)))
-        key = br_kv_store_walk(s, br_bytes_text(BR_KV_RESERVED_END), true);
+        key = walk(s, br_bytes_text(BR_KV_RESERVED_END), true);
     return key != BR_KV_NONE && br_bytes_has_prefix(br_kv_store_name(s, key), prefix) ? key : BR_KV_NONE;
 }
 
@@ -166,7 +169,7 @@ bool bruit_kv_list(const struct bruit_engine *engine, struct bruit_bytes prefix,
     if (kv == NULL)
         return false;
     const struct br_kv_store *s = &kv->store;
-    for (uint32_t key; (key = next_key_below(s, prefix, after)) != BR_KV_NONE;) {
+    for (uint32_t key; (key = next_key_below(s, br_kv_store_walk_shown, prefix, after)) != BR_KV_NONE;) {
         uint32_t winner = shown_sibling(kv, key, 0);
         if (winner != BR_KV_NONE && fits_program(kv, winner)) {
             fill_entry(kv, key, winner, 0, out);
@@ -191,7 +194,7 @@ uint64_t br_kv_count_hidden(const struct bruit_engine *engine)
 {
     const struct br_kv *kv = br_kv_of(engine);
     uint64_t count = 0;
-    for (uint32_t i = 0; kv != NULL && kv->store.owned_count > 0 && i < kv->store.siblings.used; i++)
+    for (uint32_t i = 0; kv != NULL && kv->store.hidden.count > 0 && i < kv->store.siblings.used; i++)
         count += is_hidden_for_another(kv, i);
     return count;
 }
@@ -206,7 +209,7 @@ uint64_t br_kv_count_returning(const struct bruit_engine *engine, struct bruit_b
 {
     const struct br_kv *kv = br_kv_of(engine);
     uint64_t count = 0;
-    for (uint32_t i = 0; kv != NULL && kv->store.owned_count > 0 && i < kv->store.siblings.used; i++) {
+    for (uint32_t i = 0; kv != NULL && kv->store.hidden.count > 0 && i < kv->store.siblings.used; i++) {
         if (!is_hidden_for_another(kv, i))
             continue;
         struct bruit_bytes key = br_kv_store_name(&kv->store, br_kv_store_sibling(&kv->store, i)->key);
@@ -270,7 +273,8 @@ struct bruit_bytes br_kv_next_deletable(const struct bruit_engine *engine, struc
                                         struct bruit_bytes after)
 {
     const struct br_kv *kv = br_kv_of(engine);
-    for (uint32_t key; kv != NULL && (key = next_key_below(&kv->store, prefix, after)) != BR_KV_NONE;) {
+    for (uint32_t key;
+         kv != NULL && (key = next_key_below(&kv->store, br_kv_store_walk, prefix, after)) != BR_KV_NONE;) {
         after = br_kv_store_name(&kv->store, key);
         if (is_deletable(kv, key))
             return after;

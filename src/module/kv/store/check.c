@@ -71,7 +71,10 @@ static bool is_key_consistent(const struct br_kv_store *s, uint32_t slot, struct
     totals->live_siblings += live;
     totals->tombstones += count - live;
     totals->changes += key->change_count;
-    return br_kv_store_find(s, name) == slot && br_kv_order_after(&s->order, &s->keys, name, true) == slot;
+    const struct br_kv_order *order = br_kv_key_order(s, slot);
+    return br_kv_store_find(s, name) == slot &&
+           (br_kv_order_after(&s->shown, &s->keys, name, true) == slot) == (order == &s->shown) &&
+           (br_kv_order_after(&s->absent, &s->keys, name, true) == slot) == (order == &s->absent);
 }
 
 bool br_kv_store_is_consistent(const struct br_kv_store *s)

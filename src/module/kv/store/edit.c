@@ -69,7 +69,6 @@ uint32_t br_kv_key_add(struct br_kv_store *s, struct bruit_bytes name, uint8_t *
     key->first = BR_KV_NONE;
     br_table_insert(&s->by_name, br_kv_table_hash(s, name), at);
     br_kv_tree_link(&s->tree, &s->keys, at);
-    br_kv_order_insert(&s->order, &s->keys, at);
     s->bytes += name.size;
     s->deleted_bytes += name.size;
     s->empty_keys++;
@@ -82,7 +81,6 @@ bool br_kv_key_release(struct br_kv_store *s, uint32_t at)
     if (key->first != BR_KV_NONE || key->change_count > 0)
         return false;
     struct bruit_bytes name = br_kv_key_name(key);
-    br_kv_order_remove(&s->order, &s->keys, at);
     br_kv_tree_unlink(&s->tree, &s->keys, at);
     (void)br_table_remove(&s->by_name, br_kv_table_hash(s, name), at); /* it is in */
     s->bytes -= key->name_size;
@@ -95,6 +93,29 @@ bool br_kv_key_release(struct br_kv_store *s, uint32_t at)
 }
 
 /* ---- what is shown ------------------------------------------------------------------------------------- */
+
+const struct br_kv_order *br_kv_key_order(const struct br_kv_store *s, uint32_t key)
+{
+    const struct br_kv_order *order = NULL;
+    for (uint32_t at = br_kv_key_at(&s->keys, key)->first; at != BR_KV_NONE;) {
+        const struct br_kv_sibling *sibling = br_kv_sibling_at(&s->siblings, at);
+        if (!sibling->is_delete && !sibling->is_expired)
+            return &s->shown;
+        if (sibling->life == BR_KV_OWNED)
+            order = &s->absent;
+        at = sibling->next;
+    }
+    return order;
+}
+
+void br_kv_key_reorder(struct br_kv_store *s, uint32_t key, const struct br_kv_order *before)
+{
+    const struct br_kv_order *after = br_kv_key_order(s, key);
+    if (before != after && before != NULL)
+        br_kv_order_remove(before == &s->shown ? &s->shown : &s->absent, &s->keys, key);
+    if (before != after && after != NULL)
+        br_kv_order_insert(after == &s->shown ? &s->shown : &s->absent, &s->keys, key);
+}
 
 void br_kv_count_if_hidden(const struct br_kv_store *s, uint32_t sibling, int by, struct br_kv_hidden *hidden)
 {

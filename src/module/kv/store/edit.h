@@ -1,5 +1,5 @@
 /*
- * Adding and removing keys and siblings: the basic operations of map.h. Each keeps tables, order, hash tree,
+ * Adding and removing keys and siblings: the basic operations of map.h. Each keeps tables, hash tree,
  * heaps, counts and the context consistent. They cannot fail, because the memory is reserved before.
  */
 #ifndef BR_MODULE_KV_STORE_EDIT_H
@@ -18,6 +18,13 @@ uint32_t br_kv_key_add(struct br_kv_store *s, struct bruit_bytes name, uint8_t *
 
 /* Forgets a key that has no siblings and of which no change is remembered. True: it is gone. */
 bool br_kv_key_release(struct br_kv_store *s, uint32_t key);
+
+/*
+ * The order that lists a key, or NULL. Whoever changes the values of a key asks before, and passes the answer to
+ * br_kv_key_reorder() after the last change. So a write that replaces a value leaves the orders alone.
+ */
+const struct br_kv_order *br_kv_key_order(const struct br_kv_store *s, uint32_t key);
+void br_kv_key_reorder(struct br_kv_store *s, uint32_t key, const struct br_kv_order *before);
 
 /* Adds a sibling of an actor whose number is known; `data` and `pending` become the store's. Returns its slot. */
 uint32_t br_kv_sibling_add(struct br_kv_store *s, uint32_t key, const struct br_kv_write *write, uint32_t actor,

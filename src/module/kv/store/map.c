@@ -33,7 +33,8 @@ static void init_containers(struct br_kv_store *s)
     br_kv_context_init(&s->context, s->alloc, s->limits.actors_max, s->limits.runs_max,
                        br_load_u64(s->secret));
     br_kv_tree_init(&s->tree, s->alloc);
-    br_kv_order_init(&s->order, br_load_u64(s->secret + 8));
+    br_kv_order_init(&s->shown, br_load_u64(s->secret + 8));
+    br_kv_order_init(&s->absent, br_load_u64(s->secret + 8));
     br_table_init(&s->by_name, s->alloc);
     br_table_init(&s->by_dot, s->alloc);
     br_kv_slots_init(&s->keys, s->alloc, sizeof(struct br_kv_key));
@@ -279,12 +280,18 @@ size_t br_kv_store_key_size(const struct br_kv_store *s, uint32_t key)
     return size;
 }
 
+uint32_t br_kv_store_walk_shown(const struct br_kv_store *s, struct bruit_bytes after, bool or_equal)
+{
+    return br_kv_order_after(&s->shown, &s->keys, after, or_equal);
+}
+
 uint32_t br_kv_store_walk(const struct br_kv_store *s, struct bruit_bytes after, bool or_equal)
 {
-    uint32_t at = br_kv_order_after(&s->order, &s->keys, after, or_equal);
-    while (at != BR_KV_NONE && br_kv_store_live_count(s, at) == 0)
-        at = br_kv_order_after(&s->order, &s->keys, br_kv_store_name(s, at), false);
-    return at;
+    uint32_t shown = br_kv_store_walk_shown(s, after, or_equal);
+    uint32_t absent = br_kv_order_after(&s->absent, &s->keys, after, or_equal);
+    if (shown == BR_KV_NONE || absent == BR_KV_NONE)
+        return shown == BR_KV_NONE ? absent : shown;
+    return br_bytes_compare(br_kv_store_name(s, shown), br_kv_store_name(s, absent)) < 0 ? shown : absent;
 }
 
 uint32_t br_kv_store_walk_owned(const struct br_kv_store *s, uint32_t *cursor, struct bruit_bytes owner)
@@ -455,7 +462,9 @@ int br_kv_store_expire(struct br_kv_store *s, uint32_t sibling)
         return 0;
     if (!br_ring_is_full(&s->changes) && br_ring_reserve(&s->changes, 1) != 0)
         return BRUIT_ENOMEM;
+    const struct br_kv_order *order = br_kv_key_order(s, at->key);
     at->is_expired = true;
+    br_kv_key_reorder(s, at->key, order);
     br_kv_count_if_hidden(s, sibling, 1, &s->hidden);
     s->has_new_attributes |= at->life == BR_KV_OWNED;
     br_kv_change_record(s, at->key, BR_KV_CHANGE_REMOVE, (struct br_kv_dot){0});
@@ -471,7 +480,9 @@ int br_kv_store_reveal(struct br_kv_store *s, uint32_t sibling)
     if (!br_ring_is_full(&s->changes) && br_ring_reserve(&s->changes, 1) != 0)
         return BRUIT_ENOMEM;
     br_kv_count_if_hidden(s, sibling, -1, &s->hidden);
+    const struct br_kv_order *order = br_kv_key_order(s, at->key);
     at->is_expired = false;
+    br_kv_key_reorder(s, at->key, order);
     br_kv_change_record(s, at->key, BR_KV_CHANGE_WRITE, br_kv_store_dot(s, sibling));
     return 0;
 }

@@ -95,7 +95,8 @@ struct br_kv_store {
     struct bruit_bytes own_name; /* borrowed, and optional; what concerns this member may exceed the limits */
     struct br_kv_context context;
     struct br_kv_tree tree;
-    struct br_kv_order order;
+    struct br_kv_order shown;  /* the keys with a value that is not marked as expired or hidden */
+    struct br_kv_order absent; /* the other keys with an owned value. Deleted and expired keys are in neither order */
     struct br_table by_name;
     struct br_table by_dot; /* live siblings, while has_index (dots.c) */
     bool has_index;
@@ -213,10 +214,12 @@ static inline uint32_t br_kv_store_key_count(const struct br_kv_store *s)
 size_t br_kv_store_key_size(const struct br_kv_store *s, uint32_t key);
 
 /*
- * The first key in the order of names that is > `after`, or >= with `or_equal`; live ones only. O(log keys). A prefix
- * is walked from itself until a name does not begin with it. BR_KV_NONE: no more.
+ * The first key in the order of names that is > `after`, or >= with `or_equal`; or BR_KV_NONE. A prefix is walked from
+ * itself until a name does not begin with it. Both leave out deleted keys and those that are marked as expired, and the
+ * second also the keys whose values are hidden with their owners. O(log keys), however many are left out.
  */
 uint32_t br_kv_store_walk(const struct br_kv_store *s, struct bruit_bytes after, bool or_equal);
+uint32_t br_kv_store_walk_shown(const struct br_kv_store *s, struct bruit_bytes after, bool or_equal);
 
 /* The first sibling with this owner in a slot >= *cursor, which moves behind it. BR_KV_NONE: no more. */
 uint32_t br_kv_store_walk_owned(const struct br_kv_store *s, uint32_t *cursor, struct bruit_bytes owner);

@@ -307,12 +307,14 @@ static void commit_merge(struct br_kv_merge *m, struct br_kv_merged *merged)
     }
     s->last_merged = m->key;
     br_kv_key_at(&s->keys, m->key)->change_count++;
+    const struct br_kv_order *order = br_kv_key_order(s, m->key);
     remove_leaving(m);
     merged->removed = m->removed;
     merged->is_news = m->removed > 0 && m->state != NULL;
     merged->is_more = m->removed > 0 || m->has_more;
     for (uint32_t i = 0; i < m->count; i++)
         commit_write(m, i, merged);
+    br_kv_key_reorder(s, m->key, order);
     note_change(m, merged);
     br_kv_key_at(&s->keys, m->key)->change_count--;
     merged->key = br_kv_key_release(s, m->key) ? BR_KV_NONE : m->key;
