@@ -9,6 +9,7 @@
 #include "agent/consul/feature.h"
 #include "agent/consul/servers.h"
 #include "agent/core/caveat.h"
+#include "agent/events/spawn.h"
 #include "agent/http/feature.h"
 #include "agent/rpc/child.h"
 #include "module/kv_hidden.h"
@@ -46,9 +47,9 @@ struct snapshot_job {
     bool only_reads; /* its client may not write, so the command gets no credentials */
     int upload_fd;   /* or -1 */
     uint64_t upload_size, upload_size_max;
-    uv_process_t process; /* the `data` of a handle is this job while it is open, and otherwise NULL */
-    uv_poll_t channels[CHANNEL_COUNT];
-    unsigned handle_count;
+    struct br_spawned process;
+    uv_poll_t channels[CHANNEL_COUNT]; /* the `data` of each is this job while it is open, and otherwise NULL */
+    unsigned handle_count;             /* the open channels, and the process while its exit is awaited */
     struct br_blob report;
 };
 
@@ -96,14 +97,19 @@ static void answer_snapshot_request(struct snapshot_job *job)
     br_http_finish(request);
 }
 
-static void on_snapshot_handle_closed(uv_handle_t *handle)
+static void release_snapshot_handle(struct snapshot_job *job)
 {
-    struct snapshot_job *job = handle->data;
-    handle->data = NULL;
     if (--job->handle_count > 0)
         return;
     answer_snapshot_request(job);
     free_snapshot_job(job);
+}
+
+static void on_snapshot_handle_closed(uv_handle_t *handle)
+{
+    struct snapshot_job *job = handle->data;
+    handle->data = NULL;
+    release_snapshot_handle(job);
 }
 
 static bool is_snapshot_handle_open(const void *handle)
@@ -116,17 +122,16 @@ static void close_snapshot_handle(void *handle)
     int fd = -1;
     if (!is_snapshot_handle_open(handle))
         return;
-    (void)uv_fileno(handle, &fd); /* a process has none */
+    (void)uv_fileno(handle, &fd); /* it is open */
     uv_close(handle, on_snapshot_handle_closed);
-    if (fd >= 0)
-        (void)close(fd);
+    (void)close(fd);
 }
 
-/* The handle of the process stays open, so that its exit is collected. */
+/* The exit of the process is still awaited, or it would stay as a zombie. */
 static void kill_snapshot_command(struct snapshot_job *job)
 {
-    if (is_snapshot_handle_open(&job->process))
-        (void)uv_process_kill(&job->process, SIGKILL);
+    if (job->process.on_exit != NULL)
+        (void)kill(job->process.pid, SIGKILL);
     for (size_t i = 0; i < CHANNEL_COUNT; i++)
         close_snapshot_handle(&job->channels[i]);
 }
@@ -146,12 +151,15 @@ static void on_snapshot_request_closed(struct br_http_request *request)
 
 void br_consul_stop_snapshots(struct br_consul *consul)
 {
-    BR_LIST_EACH(link, &consul->snapshots) {
+    BR_LIST_EACH_SAFE(link, &consul->snapshots) {
         struct snapshot_job *job = BR_LIST_OF(link, struct snapshot_job, link);
         br_blob_text(&job->report, "\nThe agent has stopped in the middle: try again");
         job->has_succeeded &= job->is_restore; /* the rest of a backup may be unread */
         kill_snapshot_command(job);
-        close_snapshot_handle(&job->process);
+        if (job->process.on_exit == NULL)
+            continue;
+        br_spawn_forget(&job->process);
+        release_snapshot_handle(job);
     }
 }
 
@@ -223,13 +231,13 @@ static void on_snapshot_channel(uv_poll_t *channel, int status, int events)
         close_snapshot_handle(channel);
 }
 
-static void on_snapshot_exit(uv_process_t *process, int64_t status, int signal_number)
+static void on_snapshot_exit(struct br_spawned *process, int status, int signal_number)
 {
-    struct snapshot_job *job = process->data;
+    struct snapshot_job *job = BR_LIST_OF(process, struct snapshot_job, process);
     job->has_succeeded = status == 0 && signal_number == 0;
     if (signal_number != 0)
         br_blob_printf(&job->report, "\nSignal %d has ended the command in the middle: try again", signal_number);
-    close_snapshot_handle(process);
+    release_snapshot_handle(job);
 }
 
 /* Returns the command's end, or libuv's error. */
@@ -260,25 +268,20 @@ static int spawn_snapshot_command(struct snapshot_job *job, const int ends[CHANN
     char *restore[] = {"bruit", "restore", address, "-rpc-auth=", stale, "-prune", "-prefix=", "-", NULL, NULL};
     if (br_http_param(job->request, "ack") != NULL) /* it is 1, and this command takes flags behind its file */
         restore[8] = "-ack=1";
-    uv_stdio_container_t stdio[] = {
-        [STDIN_FILENO] = {job->upload_fd < 0 ? UV_IGNORE : UV_INHERIT_FD, {.fd = job->upload_fd}},
-        [STDOUT_FILENO] = {UV_INHERIT_FD, {.fd = ends[job->is_restore ? CHANNEL_REPORT : CHANNEL_BACKUP]}},
-        [STDERR_FILENO] = {UV_INHERIT_FD, {.fd = ends[CHANNEL_REPORT]}},
-        [BR_RPC_PARENT_FD] = {UV_INHERIT_FD, {.fd = ends[CHANNEL_RPC]}}};
-    uv_process_options_t options = {.exit_cb = on_snapshot_exit,
-                                    .file = program,
-                                    .args = job->is_restore ? restore : backup,
-                                    .flags = UV_PROCESS_DETACHED, /* a SIGHUP for the agent's group would end it */
-                                    .stdio_count = sizeof stdio / sizeof stdio[0],
-                                    .stdio = stdio};
+    const struct br_spawn_options options = {
+        .path = program,
+        .args = job->is_restore ? restore : backup,
+        .descriptors = {[STDIN_FILENO] = job->upload_fd,
+                        [STDOUT_FILENO] = ends[job->is_restore ? CHANNEL_REPORT : CHANNEL_BACKUP],
+                        [STDERR_FILENO] = ends[CHANNEL_REPORT],
+                        [BR_RPC_PARENT_FD] = ends[CHANNEL_RPC]},
+        .descriptor_count = BR_RPC_PARENT_FD + 1,
+        .on_exit = on_snapshot_exit};
 #ifndef __linux__
     (void)uv_exepath(program, &(size_t){sizeof program}); /* else the start fails */
 #endif
-    int error = uv_spawn(&job->agent->loop, &job->process, &options);
-    job->process.data = job;
-    job->handle_count++;
-    if (error != 0)
-        close_snapshot_handle(&job->process);
+    int error = br_spawn(&job->process, &job->agent->loop, &options);
+    job->handle_count += error == 0;
     return error;
 }
 

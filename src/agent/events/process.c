@@ -12,14 +12,9 @@
 #include "agent/config/script.h"
 #include "base/check.h"
 
-#include <dirent.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
-#ifdef __linux__
-#include <sys/syscall.h>
-#endif
 
 enum trigger { SHELL_EXITED, OUTPUT_ENDED, TIMED_OUT, GIVEN_UP };
 
@@ -71,13 +66,13 @@ static void advance_process(struct br_process *process, enum trigger trigger)
     close_process_handle(process, &process->output_pipe);
     close_process_handle(process, &process->limit_timer);
     close_process_handle(process, &process->pace_timer);
-    close_process_handle(process, &process->shell);
+    br_spawn_forget(&process->shell);
 }
 
-static void on_shell_exit(uv_process_t *shell, int64_t status, int signal)
+static void on_shell_exit(struct br_spawned *shell, int status, int signal)
 {
-    struct br_process *process = shell->data;
-    process->exit_status = (int)status;
+    struct br_process *process = BR_LIST_OF(shell, struct br_process, shell);
+    process->exit_status = status;
     process->signal = signal;
     advance_process(process, SHELL_EXITED);
 }
@@ -159,53 +154,29 @@ static int open_pipe(uv_pipe_t *handle, int ours)
     return ends[1 - ours];
 }
 
-/* Libraries open descriptors that a script would inherit: libcurl 7.88 has a socket pair. */
-static void close_descriptors_on_exec(void)
-{
-#ifdef SYS_close_range
-    const unsigned close_range_cloexec = 4;
-    if (syscall(SYS_close_range, STDERR_FILENO + 1, ~0u, close_range_cloexec) == 0)
-        return;
-#endif
-    DIR *listing = opendir("/dev/fd");
-    if (listing == NULL)
-        return;
-    for (const struct dirent *entry; (entry = readdir(listing)) != NULL;) {
-        int fd = (int)strtol(entry->d_name, NULL, 10);
-        if (fd > STDERR_FILENO)
-            (void)fcntl(fd, F_SETFD, FD_CLOEXEC);
-    }
-    (void)closedir(listing);
-}
-
 /* Starts `/bin/sh -c COMMAND` with pipes for its input and output. Returns 0 or libuv's error. */
 static int spawn_shell(struct br_process *process, uv_loop_t *loop, const struct br_script_input *input)
 {
     struct br_blob script = BR_BLOB_EMPTY;
     br_blob_printf(&script, "%s%s%c", process->prelude != NULL ? process->prelude : "", process->command, 0);
     int in = open_pipe(&process->input_pipe, 1), out = open_pipe(&process->output_pipe, 0);
-    uv_stdio_container_t stdio[] = {
-        {UV_INHERIT_FD, {.fd = in}}, {UV_INHERIT_FD, {.fd = out}}, {UV_INHERIT_FD, {.fd = out}}};
-    uv_process_options_t options = {
-        .exit_cb = on_shell_exit,
-        .file = "/bin/sh",
+    char **env = br_script_environment(input);
+    const struct br_spawn_options options = {
+        .path = "/bin/sh",
         .args = (char *[]){"/bin/sh", "-c", (char *)script.data, NULL},
-        .env = br_script_environment(input),
-        .flags = UV_PROCESS_DETACHED, /* a process group of its own */
-        .stdio_count = 3,
-        .stdio = stdio,
+        .env = env,
+        .descriptors = {in, out, out},
+        .descriptor_count = 3,
+        .on_exit = on_shell_exit,
     };
-    int error = in < 0 ? in : out < 0 ? out : options.env == NULL || script.failed ? UV_ENOMEM : 0;
-    if (error == 0) {
-        close_descriptors_on_exec();
-        error = uv_spawn(loop, &process->shell, &options);
-        process->shell.data = process; /* the handle must be closed even after an error */
-    }
-    free(options.env);
+    int error = in < 0 ? in : out < 0 ? out : env == NULL || script.failed ? UV_ENOMEM : 0;
+    if (error == 0)
+        error = br_spawn(&process->shell, loop, &options);
+    free(env);
     br_blob_release(&script);
     for (size_t i = 0; i < 2; i++)
-        if (stdio[i].data.fd >= 0)
-            (void)close(stdio[i].data.fd);
+        if (options.descriptors[i] >= 0)
+            (void)close(options.descriptors[i]);
     return error;
 }
 

@@ -7,6 +7,7 @@
 #define BR_AGENT_EVENTS_PROCESS_H
 
 #include "agent/events/script_input.h"
+#include "agent/events/spawn.h"
 #include "agent/log/console.h"
 
 #include <uv.h>
@@ -42,7 +43,7 @@ struct br_process {
 
     enum br_process_state state;
     unsigned closing_count; /* handles */
-    uv_process_t shell;
+    struct br_spawned shell;
     uv_pipe_t input_pipe, output_pipe;
     uv_timer_t limit_timer, pace_timer;
     uv_write_t write;

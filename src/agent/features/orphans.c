@@ -4,6 +4,8 @@
  */
 #include "agent/features/list.h"
 
+#include "agent/events/spawn.h"
+
 #include <signal.h>
 #include <sys/wait.h>
 
@@ -12,26 +14,18 @@ struct orphans {
     uv_timer_t timer;
 };
 
-/* Sets `*pid` to 0 if `handle` is the process with that pid: libuv must collect its exit status itself. */
-static void exclude_own_process(uv_handle_t *handle, void *pid)
-{
-    if (handle->type == UV_PROCESS && uv_is_active(handle) && ((uv_process_t *)handle)->pid == *(pid_t *)pid)
-        *(pid_t *)pid = 0;
-}
-
 /* Reaps zombies up to the first that is a handler. That one's SIGCHLD is still to come, and leads here again. */
 static void reap_orphans(uv_timer_t *timer)
 {
     pid_t pid;
+    (void)timer;
     do {
         siginfo_t info = {.si_signo = 0};
         pid = waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0 ? info.si_pid : 0;
-        if (pid != 0)
-            uv_walk(timer->loop, exclude_own_process, &pid);
-    } while (pid != 0 && waitpid(pid, NULL, WNOHANG) == pid);
+    } while (pid != 0 && !br_spawn_is_awaited(pid) && waitpid(pid, NULL, WNOHANG) == pid);
 }
 
-/* Defers the reaping until libuv has handled the same signal. */
+/* Defers the reaping until spawn.c has handled the same signal. */
 static void on_child_signal(uv_signal_t *handle, int number)
 {
     struct orphans *orphans = br_feature_state(handle->data, &br_feature_orphans);
