@@ -16,12 +16,12 @@ from harness import Node, Pending, cluster, discovery, same, until
 COUNT = 2000
 
 
-def large_node(lab: Any, tag_count: int = 0) -> Node:
+def large_node(lab: Any, tag_count: int = 0, dns: bool = True) -> Node:
     """Its instances belong to `web`. Tags make each of them more expensive."""
     services = [{"name": "web", "id": f"i{i:04}", "address": f"10.0.{i >> 8}.{i & 255}",
                  "tags": [f"tag{k}" for k in range(tag_count)], "check": {"ttl": "1h", "status": "passing"}}
                 for i in range(COUNT)]
-    return Node(lab, dns=True, config={"services": services})
+    return Node(lab, dns=dns, config={"services": services})
 
 
 def cpu_seconds(node: Node) -> float:
@@ -125,14 +125,15 @@ def test_size_blocking_queries_outlive_other_clients_of_a_large_answer(lab: Any)
 
 @discovery()
 def test_size_the_first_readers_wait_for_the_whole_catalogue_and_others_do_not(lab: Any) -> None:
-    def cold_node() -> Node:
-        node = large_node(lab, 40)
+    def cold_node(dns: bool = False) -> Node:
+        """An agent with DNS begins the build at its start."""
+        node = large_node(lab, 40, dns)
         node.register("last", ID="i1999")
         node.get("kv/synced").expect(404)
         return node
 
     assert any(lets_others_pass(cold_node(), "health/service/last") for _ in range(6))
-    node = cold_node()
+    node = cold_node(dns=True)
     with ThreadPoolExecutor() as pool:
         replies = [pool.submit(resolve, node, "last.service.consul", tcp=tcp) for tcp in (False, True)]
         listing = subprocess.check_output([node.program, "service", "list", "-rpc-addr=" + node.rpc_text], timeout=60)

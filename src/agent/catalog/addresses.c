@@ -4,6 +4,7 @@
  */
 #include "agent/catalog/addresses.h"
 
+#include "agent/catalog/external.h"
 #include "agent/catalog/sorted.h"
 #include "base/check.h"
 #include "base/siphash.h"
@@ -19,6 +20,37 @@ struct br_address_shard {
     struct br_catalog_instance **instances;
     size_t count;
 };
+
+static struct bruit_addr parse_ip(const char *text)
+{
+    struct bruit_addr addr;
+    return br_addr_parse_ip(&addr, text) == 0 ? br_addr_unmapped(&addr) : (struct bruit_addr){0};
+}
+
+struct bruit_addr br_instance_ip(const struct br_catalog_instance *instance)
+{
+    const char *address = br_instance_address(instance);
+    return address[0] == 0 ? instance->node->addr : parse_ip(address);
+}
+
+struct bruit_addr br_instance_second_ip(const struct br_catalog_instance *instance, const struct bruit_addr *own)
+{
+    struct br_decoded_service space;
+    if (own->size == 0 || !br_service_has_encoded_addresses(br_instance_bytes(instance).data))
+        return (struct bruit_addr){0};
+    const struct bruit_service *service = br_instance_decode(instance, &space);
+    const char *tag = own->size == 4 ? "lan_ipv6" : "lan_ipv4";
+    return parse_ip(br_tagged_address(service->addresses, service->address_count, tag));
+}
+
+void br_addresses_count(const struct br_catalog_instance *instance, int by)
+{
+    struct br_catalog_service *service = br_instance_service(instance);
+    struct bruit_addr own = br_instance_ip(instance), second = br_instance_second_ip(instance, &own);
+    service->ipv4_count += own.size == 4 || second.size == 4 ? (uint32_t)by : 0;
+    service->ipv6_count += own.size == 16 || second.size == 16 ? (uint32_t)by : 0;
+    service->host_count += own.size == 0 ? (uint32_t)by : 0;
+}
 
 /* Never 0, which marks an instance that is not listed. */
 static uint32_t hash_address(const struct bruit_addr *addr)

@@ -11,6 +11,15 @@
 const struct br_catalog_instance *br_addresses_next(const struct br_catalog *catalog, const struct bruit_addr *addr,
                                                     size_t *position);
 
+/* The IP address of an instance, or else of its node. Size 0 for a host name. */
+struct bruit_addr br_instance_ip(const struct br_catalog_instance *instance);
+
+/* The address in the other family than `own`, from the tag lan_ipv4 or lan_ipv6. Size 0 if there is none. */
+struct bruit_addr br_instance_second_ip(const struct br_catalog_instance *instance, const struct bruit_addr *own);
+
+/* Counts an instance in (`by` 1) or out (-1) of the address counts of its service. It may count for both families. */
+void br_addresses_count(const struct br_catalog_instance *instance, int by);
+
 /* These two borrow the instance, and return false without memory. The node must then take `addr` as its address. */
 bool br_addresses_add(struct br_catalog *catalog, struct br_catalog_instance *instance);
 bool br_addresses_add_node(struct br_catalog *catalog, struct br_catalog_instance *own, const struct bruit_addr *addr);

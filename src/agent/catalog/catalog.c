@@ -59,6 +59,13 @@ size_t br_catalog_service_after(const struct br_catalog *catalog, const char *na
     return locate_service(catalog, name, &index) != NULL ? index + 1 : index;
 }
 
+size_t br_catalog_node_after(const struct br_catalog *catalog, const char *name)
+{
+    size_t index;
+    const void *found = br_sorted_find(catalog->nodes, catalog->node_count, br_catalog_order_node, name, &index);
+    return found != NULL ? index + 1 : index;
+}
+
 const struct br_catalog_node *br_catalog_find_node(const struct br_catalog *catalog, const char *name)
 {
     const struct br_catalog_node *node =
@@ -113,6 +120,13 @@ static void derive_instance_health(struct br_catalog_instance *instance)
     instance->last_health = (own > instance->node->last_health ? own : instance->node->last_health) & 3;
 }
 
+/* Counts an instance in (`by` 1) or out (-1) of its service. */
+static void count_instance(const struct br_catalog_instance *instance, int by)
+{
+    br_instance_service(instance)->health_counts[instance->health] += (uint32_t)by;
+    br_addresses_count(instance, by);
+}
+
 static void report_touch(struct br_catalog *catalog, const struct br_catalog_node *node, const char *service)
 {
     if (catalog->touched == NULL)
@@ -148,6 +162,7 @@ static void unlist_instance(struct br_catalog *catalog, struct br_catalog_node *
     struct br_catalog_service *service = locate_service(catalog, br_instance_name(instance), &service_index);
     const void *found = br_sorted_find(service->instances, service->instance_count, order_instance, instance, &place);
     BR_ASSERT(found == instance);
+    count_instance(instance, -1);
     br_sorted_remove(service->instances, &service->instance_count, place);
     br_sorted_remove(node->instances, &node->instance_count, index);
     touch_results(catalog, node, service, BR_CHANGED_ALL);
@@ -234,6 +249,9 @@ bool br_catalog_set_instance(struct br_catalog *catalog, const struct bruit_engi
     fresh->link.service = service;
     service->name = br_instance_name(service->instances[0]);
     derive_instance_health(fresh);
+    count_instance(fresh, 1);
+    if (old != NULL)
+        count_instance(old, -1);
     unsigned changes = br_instance_compare(old, fresh);
     fresh->checks_index = old == NULL || changes != 0 ? advance_index(catalog) : old->checks_index;
     fresh->create_index = old == NULL ? catalog->index : old->create_index;
@@ -318,9 +336,23 @@ static void touch_node(struct br_catalog *catalog, struct br_catalog_node *node,
     if (changes & BR_CHANGED_DEFINITION)
         node->modify_index = node->catalog_index = catalog->nodes_index = catalog->index;
     for (size_t i = 0; i < node->instance_count; i++) {
+        struct br_catalog_service *service = br_instance_service(node->instances[i]);
+        service->health_counts[node->instances[i]->health]--;
         derive_instance_health(node->instances[i]);
-        touch_results(catalog, node, br_instance_service(node->instances[i]), changes);
+        service->health_counts[node->instances[i]->health]++;
+        touch_results(catalog, node, service, changes);
     }
+}
+
+/* Instances without an address of their own have the node's, so another family changes the counts of their services. */
+static void set_node_address(struct br_catalog_node *node, struct bruit_addr addr)
+{
+    size_t count = addr.size != node->addr.size ? node->instance_count : 0;
+    for (size_t i = 0; i < count; i++)
+        br_addresses_count(node->instances[i], -1);
+    node->addr = addr;
+    for (size_t i = 0; i < count; i++)
+        br_addresses_count(node->instances[i], 1);
 }
 
 static void replace_node_record(struct br_catalog *catalog, struct br_catalog_node *node,
@@ -362,7 +394,7 @@ bool br_catalog_set_member(struct br_catalog *catalog, struct br_catalog_node *n
         return changes == 0;
     }
     replace_node_record(catalog, node, own);
-    node->addr = addr;
+    set_node_address(node, addr);
     (void)snprintf(node->address, sizeof node->address, "%.45s", address);
     node->is_failed = presence != BRUIT_PRESENT;
     node->is_out_of_reach = is_out_of_reach;
@@ -389,7 +421,7 @@ bool br_catalog_set_external(struct br_catalog *catalog, struct br_catalog_node 
         return changes == 0;
     }
     replace_node_record(catalog, node, own);
-    node->addr = addr;
+    set_node_address(node, addr);
     (void)snprintf(node->address, sizeof node->address, "%s", record->address);
     (void)snprintf(node->id, sizeof node->id, "%s",
                    br_tagged_address(node->addresses, node->address_count, BR_TAG_NODE_ID));
@@ -464,6 +496,7 @@ void br_catalog_fini(struct br_catalog *catalog)
     br_addresses_fini(catalog);
     br_external_clear_checks(catalog);
     free(catalog->check_keys);
+    free(catalog->unrun_keys);
     free(catalog->nodes);
     free(catalog->services);
 }

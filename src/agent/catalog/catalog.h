@@ -62,8 +62,10 @@ struct br_catalog_service {
     const char *name;                       /* as the first instance spells it */
     struct br_catalog_instance **instances; /* sorted by node name, then ID */
     size_t instance_count;
-    uint64_t catalog_index; /* catalog/service/NAME: definitions and nodes */
-    uint64_t health_index;  /* health/service/NAME, health/checks/NAME: also checks */
+    uint32_t health_counts[BRUIT_HEALTH_CRITICAL + 1]; /* of the instances, by their `health` */
+    uint32_t ipv4_count, ipv6_count, host_count;       /* of those with such an address; see addresses.h */
+    uint64_t catalog_index;                            /* catalog/service/NAME: definitions and nodes */
+    uint64_t health_index;                             /* health/service/NAME, health/checks/NAME: also checks */
 };
 
 struct br_catalog {
@@ -74,7 +76,8 @@ struct br_catalog {
     const struct br_catalog_node *self;   /* NULL once this agent has left */
     struct br_catalog_node **nodes;       /* sorted by name, without regard to case */
     struct br_catalog_service **services; /* likewise */
-    size_t node_count, service_count, check_key_count;
+    char **unrun_keys;                    /* sorted: the keys of the external checks that ask to be run */
+    size_t node_count, service_count, check_key_count, unrun_count;
     uint64_t *counter;            /* borrowed; at first `index`. Others may take numbers from it too */
     uint64_t index;               /* the newest of all */
     uint64_t nodes_index;         /* catalog/nodes */
@@ -105,6 +108,9 @@ const struct br_catalog_node *br_catalog_find_node(const struct br_catalog *cata
 
 /* The place in `services` of the first one behind `name`, which need not exist. */
 size_t br_catalog_service_after(const struct br_catalog *catalog, const char *name);
+
+/* The same in `nodes`. */
+size_t br_catalog_node_after(const struct br_catalog *catalog, const char *name);
 
 /* serfHealth of a live node. */
 extern const struct bruit_check br_catalog_alive_check;
@@ -146,5 +152,13 @@ bool br_catalog_update_state(struct br_catalog *catalog, struct bruit_engine *en
 
 /* Reads the records of external nodes that have changed. After false, br_catalog_update() of all members mends it. */
 bool br_catalog_update_external(struct br_catalog *catalog, struct bruit_engine *engine);
+
+/*
+ * For a first build in steps: makes br_catalog_update_external() read only later changes, and then reads at most
+ * `count_max` records behind the key `after`. That key is empty at first, and again at the end.
+ */
+void br_catalog_skip_external(struct br_catalog *catalog, struct bruit_engine *engine);
+bool br_catalog_add_external(struct br_catalog *catalog, struct bruit_engine *engine, char after[BR_KV_KEY_MAX + 1],
+                             size_t count_max);
 
 #endif

@@ -3,8 +3,10 @@
 
 #include "agent/catalog/sorted.h"
 #include "base/check.h"
+#include "text/value.h"
 
 #include <ctype.h>
+#include <jansson.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -64,36 +66,60 @@ bool br_external_next(const struct bruit_engine *engine, const char *prefix, str
     return false;
 }
 
-/* The index has the keys with service and check swapped, in sorted order. */
+/* Go's client sends a definition of empty texts and zero times with each check. */
+bool br_external_asks_for_runs(struct bruit_bytes value)
+{
+    char why[BR_WHY_MAX];
+    bruit_time interval;
+    const char *text = br_external_definition(value);
+    json_t *definition = text[0] == 0 ? NULL : json_loads(text, 0, NULL);
+    const char *every = json_string_value(json_object_get(definition, "Interval"));
+    bool asks = every != NULL && br_duration_parse(&interval, every, why) == 0 && interval > 0;
+    for (const char *const *key = (const char *const[]){"HTTP", "TCP", "GRPC", NULL}; *key != NULL; key++)
+        asks = asks || json_string_length(json_object_get(definition, *key)) > 0;
+    json_decref(definition);
+    return asks;
+}
+
 static int order_check_key(const void *key, const void *entry)
 {
     return strcmp(key, entry);
 }
 
+/* Adds a copy of `key` to a sorted array, or removes it. Returns false without memory. */
+static bool index_check_key(char ***keys, size_t *count, const char *key, bool is_wanted)
+{
+    size_t index;
+    char *entry = br_sorted_find(*keys, *count, order_check_key, key, &index);
+    if (is_wanted && (entry != NULL || ((entry = strdup(key)) != NULL && br_sorted_insert(keys, count, index, entry))))
+        return true;
+    if (!is_wanted && entry != NULL)
+        br_sorted_remove(*keys, count, index);
+    free(entry);
+    return !is_wanted;
+}
+
+/* `check_keys` has the keys with service and check swapped. */
 bool br_external_index_check(struct br_catalog *catalog, const struct bruit_engine *engine,
                              const struct br_external_path *path)
 {
+    struct bruit_kv_entry entry;
+    if (path->check[0] == 0)
+        return true;
     const char *key = BR_EXTERNAL_KEY(path->node, path->service, path->check);
     const char *swapped = BR_EXTERNAL_KEY(path->node, path->check, path->service);
-    size_t index;
-    char *entry = br_sorted_find(catalog->check_keys, catalog->check_key_count, order_check_key, swapped, &index);
-    if (path->check[0] != 0 && bruit_kv_get(engine, br_bytes_string(key), 0, &(struct bruit_kv_entry){0}) == 0) {
-        if (entry != NULL || ((entry = strdup(swapped)) != NULL &&
-                              br_sorted_insert(&catalog->check_keys, &catalog->check_key_count, index, entry)))
-            return true;
-        free(entry);
-        return false;
-    }
-    if (entry != NULL)
-        br_sorted_remove(catalog->check_keys, &catalog->check_key_count, index);
-    free(entry);
-    return true;
+    bool exists = bruit_kv_get(engine, br_bytes_string(key), 0, &entry) == 0;
+    return index_check_key(&catalog->check_keys, &catalog->check_key_count, swapped, exists) &&
+           index_check_key(&catalog->unrun_keys, &catalog->unrun_count, key,
+                           exists && br_external_asks_for_runs(entry.value));
 }
 
 void br_external_clear_checks(struct br_catalog *catalog)
 {
     while (catalog->check_key_count > 0)
         free(catalog->check_keys[--catalog->check_key_count]);
+    while (catalog->unrun_count > 0)
+        free(catalog->unrun_keys[--catalog->unrun_count]);
 }
 
 const char *br_external_find_check(const struct br_catalog *catalog, const char *node, const char *check, size_t n,

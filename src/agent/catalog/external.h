@@ -31,6 +31,11 @@ static inline bool br_is_external_key(struct bruit_bytes key)
     return br_bytes_has_prefix(key, br_bytes_text(BR_EXTERNAL_PREFIX));
 }
 
+static inline bool br_external_exists(const struct bruit_engine *engine)
+{
+    return bruit_kv_list(engine, br_bytes_text(BR_EXTERNAL_PREFIX), br_bytes(NULL, 0), &(struct bruit_kv_entry){0});
+}
+
 /* A service with 255 checks stays below the 16 MiB that an instance can hold. */
 #define BR_EXTERNAL_RECORD_MAX 64000
 
@@ -79,6 +84,9 @@ const struct bruit_service *br_external_read(const struct bruit_engine *engine, 
 
 /* The JSON of the definition in the record of a check, or "". It points into `value`. */
 const char *br_external_definition(struct bruit_bytes value);
+
+/* Whether that definition has a target or an interval. Its client then expects consul-esm to run the check. */
+bool br_external_asks_for_runs(struct bruit_bytes value);
 
 /* Encodes the record `value`, which has a definition, with another one. */
 void br_external_redefine(struct br_blob *out, struct bruit_bytes value, const char *definition);

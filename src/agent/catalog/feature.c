@@ -24,6 +24,7 @@ struct catalog {
     struct br_blob members; /* their names, each behind a byte with its size; empty once it is built */
     size_t member_offset;
     char last_id[BRUIT_SERVICE_ID_MAX + 1];
+    char last_key[BR_KV_KEY_MAX + 1]; /* of the external records, which follow the members */
     uv_timer_t build_timer;
 };
 
@@ -86,6 +87,8 @@ static void begin_build(struct br_agent *agent, struct catalog *catalog)
     catalog->changes.have_all_changed = catalog->members.failed; /* without the list, we build it in one piece */
     if (catalog->members.failed)
         br_blob_release(&catalog->members);
+    else
+        br_catalog_skip_external(&catalog->model, agent->engine);
 }
 
 static void apply_changes(struct br_agent *agent, struct catalog *catalog)
@@ -115,6 +118,22 @@ static bool is_built(const struct br_agent *agent, const struct catalog *catalog
     return catalog->model.counter == &agent->consul_index;
 }
 
+/* Returns whether all has been read. */
+static bool build_step(struct br_agent *agent, struct catalog *catalog)
+{
+    if (catalog->member_offset == catalog->members.size) {
+        catalog->is_outdated |=
+            !br_catalog_add_external(&catalog->model, agent->engine, catalog->last_key, BUILD_STEP_COUNT);
+        return catalog->last_key[0] == 0;
+    }
+    const uint8_t *entry = catalog->members.data + catalog->member_offset;
+    catalog->is_outdated |= !br_catalog_update_part(&catalog->model, agent->engine, br_bytes(entry + 1, entry[0]),
+                                                    catalog->last_id, BUILD_STEP_COUNT);
+    if (catalog->last_id[0] == 0)
+        catalog->member_offset += 1u + entry[0];
+    return false;
+}
+
 /* Returns false if uv_hrtime() has passed the deadline before the catalogue was complete. */
 static bool build_catalog(struct br_agent *agent, struct catalog *catalog, bruit_time deadline)
 {
@@ -123,15 +142,9 @@ static bool build_catalog(struct br_agent *agent, struct catalog *catalog, bruit
     apply_changes(agent, catalog);
     if (is_built(agent, catalog))
         return true;
-    while (agent->engine != NULL && catalog->member_offset < catalog->members.size) {
-        const uint8_t *entry = catalog->members.data + catalog->member_offset;
-        catalog->is_outdated |= !br_catalog_update_part(&catalog->model, agent->engine, br_bytes(entry + 1, entry[0]),
-                                                        catalog->last_id, BUILD_STEP_COUNT);
-        if (catalog->last_id[0] == 0)
-            catalog->member_offset += 1u + entry[0];
-        if (catalog->member_offset < catalog->members.size && uv_hrtime() > deadline)
+    while (agent->engine != NULL && catalog->members.size > 0 && !build_step(agent, catalog))
+        if (uv_hrtime() > deadline)
             return false;
-    }
     end_build(agent, catalog);
     return true;
 }

@@ -33,11 +33,11 @@ static bool update_external_service(struct br_catalog *catalog, const struct bru
     return true;
 }
 
-/* Reads the node and its service `id`; "" is none and NULL is all. A member of this name, in any case, hides it. */
-static bool update_external(struct br_catalog *catalog, struct bruit_engine *engine, const char *name, const char *id)
+/* Sets `out` if the node exists and no member hides it, and `is_new` if it was none before. Reads no services. */
+static bool update_bare_external(struct br_catalog *catalog, struct bruit_engine *engine, const char *name,
+                                 struct br_catalog_node **out, bool *is_new)
 {
     struct br_external_space space;
-    struct br_external_path path;
     size_t index;
     struct br_catalog_node *node =
         br_sorted_find(catalog->nodes, catalog->node_count, br_catalog_order_node_in_any_case, name, &index);
@@ -45,24 +45,37 @@ static bool update_external(struct br_catalog *catalog, struct bruit_engine *eng
         return true;
     const struct bruit_service *record = br_external_read(engine, name, "", &space);
     name = record == NULL ? "" : br_tagged_address(record->addresses, record->address_count, BR_TAG_NODE_NAME);
-    bool is_new = node == NULL || strcmp(node->name, name) != 0, is_complete = true;
-    if (node != NULL && is_new)
+    *is_new = node == NULL || strcmp(node->name, name) != 0;
+    if (node != NULL && *is_new)
         br_catalog_remove_node(catalog, index);
-    if (record == NULL || (is_new && (node = br_catalog_add_node(catalog, index, br_bytes_string(name))) == NULL))
+    if (record == NULL || (*is_new && (node = br_catalog_add_node(catalog, index, br_bytes_string(name))) == NULL))
         return record == NULL;
     node->is_external = true;
     catalog->alloc = br_service_alloc(engine);
     if (!br_catalog_set_external(catalog, node, record)) {
-        if (is_new)
+        if (*is_new)
             br_catalog_remove_node(catalog, index);
         return false;
     }
+    *out = node;
+    return true;
+}
+
+/* Reads the node and its service `id`; "" is none and NULL is all. A member of this name, in any case, hides it. */
+static bool update_external(struct br_catalog *catalog, struct bruit_engine *engine, const char *name, const char *id)
+{
+    struct br_external_space space;
+    struct br_external_path path;
+    struct br_catalog_node *node = NULL;
+    bool is_new = false, is_complete = update_bare_external(catalog, engine, name, &node, &is_new);
+    if (node == NULL)
+        return is_complete;
     if (id != NULL && !is_new)
         return id[0] == 0 || update_external_service(catalog, engine, node, id, &space);
     for (size_t i = node->instance_count; i-- > 0;)
-        if (br_external_read(engine, name, br_instance_id(node->instances[i]), &space) == NULL)
+        if (br_external_read(engine, node->name, br_instance_id(node->instances[i]), &space) == NULL)
             br_catalog_remove_instance(catalog, node, i);
-    const char *prefix = BR_EXTERNAL_KEY(name, NULL, NULL);
+    const char *prefix = BR_EXTERNAL_KEY(node->name, NULL, NULL);
     for (struct bruit_kv_entry entry = {0}; br_external_next(engine, prefix, &entry, &path);)
         if (path.service[0] != 0 && path.check[0] == 0)
             is_complete &= update_external_service(catalog, engine, node, path.service, &space);
@@ -98,6 +111,41 @@ bool br_catalog_update_external(struct br_catalog *catalog, struct bruit_engine 
                            update_external(catalog, engine, path.node, path.service);
     }
     catalog->kv_cursor = change.cursor;
+    return is_complete;
+}
+
+void br_catalog_skip_external(struct br_catalog *catalog, struct bruit_engine *engine)
+{
+    struct bruit_kv_change change;
+    (void)bruit_kv_next_change(engine, 0, br_bytes(NULL, 0), &change); /* a gap, with the newest cursor */
+    catalog->kv_cursor = change.cursor;
+}
+
+/* The walk comes to each service of the node by itself, so a node with thousands of them takes many steps. */
+static bool add_external_record(struct br_catalog *catalog, struct bruit_engine *engine,
+                                const struct br_external_path *path)
+{
+    struct br_external_space space;
+    if (path->check[0] != 0)
+        return br_external_index_check(catalog, engine, path);
+    struct br_catalog_node *node =
+        br_sorted_find(catalog->nodes, catalog->node_count, br_catalog_order_node_in_any_case, path->node, NULL);
+    if (node == NULL && !update_bare_external(catalog, engine, path->node, &node, &(bool){false}))
+        return false;
+    return node == NULL || !node->is_external || path->service[0] == 0 ||
+           update_external_service(catalog, engine, node, path->service, &space);
+}
+
+bool br_catalog_add_external(struct br_catalog *catalog, struct bruit_engine *engine, char after[BR_KV_KEY_MAX + 1],
+                             size_t count_max)
+{
+    struct bruit_kv_entry entry = {.key = br_bytes_string(after)};
+    struct br_external_path path;
+    bool is_complete = true;
+    BR_ASSERT(count_max > 0);
+    for (; count_max > 0 && br_external_next(engine, BR_EXTERNAL_PREFIX, &entry, &path); count_max--)
+        is_complete &= add_external_record(catalog, engine, &path);
+    (void)snprintf(after, BR_KV_KEY_MAX + 1, "%.*s", count_max > 0 ? 0 : (int)entry.key.size, entry.key.data);
     return is_complete;
 }
 

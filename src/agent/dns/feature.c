@@ -119,6 +119,8 @@ static int open_dns(struct br_agent *agent)
         error = load_zone(agent, options, agent->why);
     for (size_t i = 0; error == 0 && i < dns->binds.count; i++)
         error = listen_for_dns(agent, dns, dns->binds.items[i]);
+    if (error == 0) /* a build at the first query would keep all queries waiting, for a second with 150,000 instances */
+        (void)br_agent_prepare_catalog(agent);
     return error;
 }
 
@@ -158,7 +160,7 @@ const struct br_dns_stats *br_agent_dns_stats(const struct br_agent *agent)
 /* Returns the address of an instance that is a host name outside our domains, or NULL. */
 static const char *find_foreign_host(const struct br_dns_zone *zone, const struct br_catalog_service *service)
 {
-    for (size_t i = 0; i < service->instance_count; i++) {
+    for (size_t i = 0; service->host_count > 0 && i < service->instance_count; i++) {
         const char *address = br_instance_address(service->instances[i]);
         address = address[0] != 0 ? address : service->instances[i]->node->address;
         struct bruit_addr ip;

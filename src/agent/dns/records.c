@@ -3,7 +3,6 @@
 
 #include "agent/catalog/addresses.h"
 #include "agent/catalog/distances.h"
-#include "agent/catalog/external.h"
 #include "base/check.h"
 #include "base/text.h"
 #include "codec/addr.h"
@@ -87,19 +86,6 @@ struct selection {
     struct br_dns_written_set written;
 };
 
-/* Size 0 for a host name. */
-static struct bruit_addr parse_address(const char *text)
-{
-    struct bruit_addr addr;
-    return br_addr_parse_ip(&addr, text) == 0 ? br_addr_unmapped(&addr) : (struct bruit_addr){0};
-}
-
-static struct bruit_addr instance_address(const struct br_catalog_instance *instance)
-{
-    const char *address = br_instance_address(instance);
-    return address[0] == 0 ? instance->node->addr : parse_address(address);
-}
-
 /* An external node may have a host name in the place of an address, and its instances inherit that. */
 static const char *instance_host(const struct br_catalog_instance *instance)
 {
@@ -107,21 +93,10 @@ static const char *instance_host(const struct br_catalog_instance *instance)
     return address[0] == 0 ? instance->node->address : address;
 }
 
-/* The address in the other family than `own`, from the tag lan_ipv4 or lan_ipv6. Size 0 if there is none. */
-static struct bruit_addr second_address(const struct br_catalog_instance *instance, const struct bruit_addr *own)
-{
-    struct br_decoded_service space;
-    if (own->size == 0 || !br_service_has_encoded_addresses(br_instance_bytes(instance).data))
-        return (struct bruit_addr){0};
-    const struct bruit_service *service = br_instance_decode(instance, &space);
-    const char *tag = own->size == 4 ? "lan_ipv6" : "lan_ipv4";
-    return parse_address(br_tagged_address(service->addresses, service->address_count, tag));
-}
-
 /* A host name may lead to any type. */
 static bool may_answer(const struct br_catalog_instance *instance, uint16_t type)
 {
-    struct bruit_addr addr = instance_address(instance), second = second_address(instance, &addr);
+    struct bruit_addr addr = br_instance_ip(instance), second = br_instance_second_ip(instance, &addr);
     return (type != BR_DNS_A && type != BR_DNS_AAAA) || addr.size == 0 || br_dns_is_wanted_address(&addr, type) ||
            br_dns_is_wanted_address(&second, type);
 }
@@ -159,6 +134,27 @@ static enum br_dns_rcode gate_instances(const struct br_dns_request *request, ui
     return found == BRUIT_READ_EMPTY ? BR_DNS_NXDOMAIN : BR_DNS_NOERROR;
 }
 
+static bool is_selected(const struct br_catalog_instance *instance, const struct br_dns_subject *subject)
+{
+    return subject->tag == NULL || br_instance_has_tag(instance, subject->tag);
+}
+
+/*
+ * Resolvers ask for both families, and most services have only one. The empty answer for the other one needs no
+ * selection: one instance within reach shows that the name exists.
+ */
+static bool lacks_family(struct br_dns_reply *reply, const struct br_catalog_service *service,
+                         const struct br_dns_subject *subject, uint16_t type, enum bruit_health worst)
+{
+    if ((type != BR_DNS_A && type != BR_DNS_AAAA) || service->host_count > 0 ||
+        (type == BR_DNS_A ? service->ipv4_count : service->ipv6_count) > 0)
+        return false;
+    for (size_t i = 0; i < service->instance_count; i++, reply->visited_count++)
+        if (service->instances[i]->health <= worst && is_selected(service->instances[i], subject))
+            return true;
+    return false;
+}
+
 static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const struct br_dns_subject *subject,
                                           uint16_t type, struct selection *out)
 {
@@ -167,13 +163,15 @@ static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const stru
     enum bruit_health worst = request->zone->only_passing ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_WARNING;
     if (service == NULL)
         return gate_instances(request, BRUIT_READ_EMPTY);
+    if (lacks_family(reply, service, subject, type, worst))
+        return gate_instances(request, 0);
     out->instances = malloc(service->instance_count * sizeof(void *));
     if (out->instances == NULL || !br_dns_init_written_set(&out->written, service->instance_count))
         return BR_DNS_SERVFAIL;
     reply->visited_count += service->instance_count;
     for (size_t i = 0; i < service->instance_count; i++) {
         const struct br_catalog_instance *instance = service->instances[i];
-        if (instance->last_health <= worst && (subject->tag == NULL || br_instance_has_tag(instance, subject->tag)))
+        if (instance->last_health <= worst && is_selected(instance, subject))
             out->instances[out->count++] = instance;
     }
     if (out->count == 0)
@@ -217,7 +215,7 @@ static const char *add_instance_addresses(struct br_dns_reply *reply, struct sel
     bool has_address = false;
     while (selection->count > 0 && !reply->is_truncated && reply->counts[reply->section] < end) {
         const struct br_catalog_instance *instance = take_instance(reply, selection);
-        struct bruit_addr addr = instance_address(instance);
+        struct bruit_addr addr = br_instance_ip(instance);
         struct br_dns_name name;
         if (addr.size == 0 && is_own_alias(reply, instance, owner))
             addr = instance->node->addr;
@@ -226,7 +224,7 @@ static const char *add_instance_addresses(struct br_dns_reply *reply, struct sel
             br_dns_add_unique_record(reply, &selection->written, owner, br_dns_address_type(&addr), br_addr_ip(&addr));
         else if (!has_address && host == NULL && br_dns_host_parse(&name, instance_host(instance)))
             host = instance_host(instance);
-        struct bruit_addr second = second_address(instance, &addr);
+        struct bruit_addr second = br_instance_second_ip(instance, &addr);
         if (second.size != addr.size && br_dns_is_wanted_address(&second, type) && reply->counts[reply->section] < end)
             br_dns_add_unique_record(reply, &selection->written, owner, br_dns_address_type(&second),
                                      br_addr_ip(&second));
@@ -237,12 +235,11 @@ static const char *add_instance_addresses(struct br_dns_reply *reply, struct sel
 static bool make_target(const struct br_dns_reply *reply, const struct br_catalog_instance *instance,
                         struct br_dns_name *out)
 {
-    const char *address = instance_host(instance);
     if ((br_instance_address(instance)[0] == 0 && instance->node->addr.size != 0) ||
         is_own_alias(reply, instance, BR_DNS_QUESTION_NAME))
         return make_node_name(reply, instance->node, out);
-    struct bruit_addr addr = parse_address(address);
-    return addr.size != 0 ? make_address_name(reply, &addr, out) : br_dns_host_parse(out, address);
+    struct bruit_addr addr = br_instance_ip(instance);
+    return addr.size != 0 ? make_address_name(reply, &addr, out) : br_dns_host_parse(out, instance_host(instance));
 }
 
 /* RFC 2782 forbids pointers in the target, and some clients refuse them. */
@@ -267,7 +264,7 @@ static void add_srv_records(struct br_dns_reply *reply, struct selection *select
                                  br_bytes(data, SRV_TARGET_OFFSET + (size_t)target.size));
         /* No flag sends the client of a sample to TCP, so this answer must have room for the targets' addresses. */
         size_t needed = DATA_OFFSET + SRV_TARGET_OFFSET + (size_t)target.size +
-                        (reply->counts[BR_DNS_ANSWER] + 1u) * (DATA_OFFSET + (size_t)instance_address(instance).size);
+                        (reply->counts[BR_DNS_ANSWER] + 1u) * (DATA_OFFSET + (size_t)br_instance_ip(instance).size);
         bool is_datagram = br_writer_size(&reply->w) + br_writer_room(&reply->w) <= BR_DNS_POINTER_MAX;
         if (reply->request->zone->samples_services && is_datagram && br_writer_room(&reply->w) < needed)
             return;

@@ -2,8 +2,11 @@
  * The command `stats`, behind `bruit info`: maps of texts. Five maps are Serf's. bruit's own appear only when they
  * have something to report, so a healthy agent answers as Serf does.
  */
+#include "agent/catalog/external.h"
+#include "agent/catalog/feature.h"
 #include "agent/config/cautions.h"
 #include "agent/consul/feature.h"
+#include "agent/core/gate.h"
 #include "agent/dns/feature.h"
 #include "agent/events/feature.h"
 #include "agent/events/handler.h"
@@ -202,6 +205,9 @@ static const char *execute_stats(struct br_request *request)
     struct br_blob *out = request->out;
     struct bruit_stats stats;
     BR_ASSERT(out->size == 0);
+    /* The catalogue has the external checks that nobody runs. */
+    if (br_external_exists(agent->engine) && !br_catalog_gate_command(request))
+        return BR_GATE_UNSYNCED;
     bruit_stats_get(agent->engine, &stats);
     write_address_fault(out, agent->uv);
     br_pack_map(out, "agent", 1);
@@ -226,7 +232,7 @@ static const char *execute_stats(struct br_request *request)
     br_trust_write_stats(agent, out);
     br_topics_write_stats(agent, out);
     br_unapplied_write_stats(agent, out);
-    br_consul_write_stats(agent, out);
+    br_consul_write_stats(request->agent, out);
     br_rpc_end_map(out, 0);
     return NULL;
 }

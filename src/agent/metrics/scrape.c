@@ -74,12 +74,9 @@ static void on_counted_event(struct br_agent *agent, const struct bruit_event *e
 
 static void write_service(struct br_prom *prom, const struct br_catalog_service *service)
 {
-    uint64_t counts[BRUIT_HEALTH_CRITICAL + 1] = {0};
-    for (size_t i = 0; i < service->instance_count; i++)
-        counts[service->instances[i]->health]++;
     for (enum bruit_health health = BRUIT_HEALTH_PASSING; health <= BRUIT_HEALTH_CRITICAL; health++) {
         br_prom_label(prom, "service", br_bytes_string(service->name));
-        br_prom_sample(prom, "health", bruit_health_text(health), counts[health]);
+        br_prom_sample(prom, "health", bruit_health_text(health), service->health_counts[health]);
     }
 }
 

@@ -49,12 +49,25 @@ static struct result read_result(const struct br_catalog *from, size_t number)
     return result;
 }
 
+static void assert_health_is_counted(void)
+{
+    for (size_t i = 0; i < catalog.service_count; i++) {
+        const struct br_catalog_service *service = catalog.services[i];
+        uint32_t counts[BRUIT_HEALTH_CRITICAL + 1] = {0};
+        for (size_t k = 0; k < service->instance_count; k++)
+            counts[service->instances[k]->health]++;
+        assert_memory_equal(service->health_counts, counts, sizeof counts);
+        assert_int_equal(service->ipv4_count + service->ipv6_count + service->host_count, service->instance_count);
+    }
+}
+
 static void update_and_compare(struct bruit_bytes member)
 {
     struct result before[RESULTS];
     for (size_t i = 0; i < RESULTS; i++)
         before[i] = read_result(&catalog, i);
     assert_true(br_catalog_update(&catalog, engine_of(0), member));
+    assert_health_is_counted();
     for (size_t i = 0; i < RESULTS; i++) {
         struct result after = read_result(&catalog, i);
         if (after.hash != before[i].hash)
