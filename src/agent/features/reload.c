@@ -44,6 +44,7 @@ struct br_reload_attempt {
     const char *token_file, *keyring_file; /* or NULL */
     bool is_automatic;
     struct br_options fresh;
+    json_t *filed;                /* held: the services and checks of the last reload, or NULL */
     bool has_options;             /* `fresh` is whole, though it may be invalid */
     struct br_https_paths *https; /* those of `struct br_reload`, or NULL without HTTPS */
     struct br_tokens tokens;
@@ -142,6 +143,7 @@ static void read_fresh_options(void *context)
     read_fresh_trust(attempt);
     if (!attempt->has_options)
         return;
+    br_local_share_unchanged(attempt->fresh.files.definitions, attempt->filed);
     if (attempt->token_file != NULL && !attempt->has_tokens)
         (void)br_why(why, BRUIT_EINVAL, "Keeping %s: %s",
                      agent->options.token_file != NULL ? "the old tokens" : "the old HTTP tokens", tokens_why);
@@ -342,6 +344,7 @@ static void on_options_read(void *context)
     br_systemd_reloaded(agent);
     reload->attempt = NULL;
     br_options_release(&attempt->fresh);
+    json_decref(attempt->filed);
     br_tokens_release(&attempt->tokens);
     br_tls_release(attempt->tls);
     br_trust_files_release(&attempt->trust);
@@ -430,6 +433,7 @@ static void start_attempt(struct br_agent *agent)
         return;
     }
     attempt->agent = agent;
+    attempt->filed = json_incref(br_agent_local(agent)->filed);
     attempt->token_file = br_options_token_file(&agent->options);
     attempt->keyring_file = agent->options.keyring_file;
     if (br_trust_settings_of(agent) != NULL)

@@ -121,11 +121,13 @@ bool br_local_put_service(struct br_local *local, json_t *definition, enum br_or
 {
     struct bruit_service view;
     size_t index;
+    struct br_local_service *service = br_sorted_find(local->services, local->service_count, order_local_service,
+                                                      br_schema_text(definition, "id"), &index);
+    if (service != NULL && definition != NULL && service->definition == definition && service->origin == origin)
+        return true; /* br_local_share_unchanged() */
     void *lists = br_local_describe_service(definition, &view);
     if (lists == NULL)
         return false;
-    struct br_local_service *service =
-        br_sorted_find(local->services, local->service_count, order_local_service, view.id, &index);
     if (service == NULL) {
         service = calloc(1, sizeof *service);
         if (service == NULL || !br_sorted_insert(&local->services, &local->service_count, index, service)) {

@@ -97,12 +97,14 @@ int br_change_validate_limits(const struct br_local *local, const struct br_chan
     const char *id;
     json_t *value;
     json_object_foreach(change->services, id, value) {
-        size_t size = json_dumpb(value, NULL, 0, JSON_COMPACT);
+        const struct br_local_service *old = br_local_service(local, id);
+        size_t size = old != NULL && old->definition == value ? old->size : json_dumpb(value, NULL, 0, JSON_COMPACT);
         totals.size += size;
         add_to_record(&totals, id, size);
     }
     json_object_foreach(change->checks, id, value) {
-        totals.size += json_dumpb(value, NULL, 0, JSON_COMPACT);
+        const struct br_local_check *old = br_local_check(local, id);
+        totals.size += old != NULL && old->definition == value ? old->size : json_dumpb(value, NULL, 0, JSON_COMPACT);
         add_check_to_record(&totals, value);
     }
     count_remaining_entries(local, change, &totals);

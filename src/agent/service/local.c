@@ -82,6 +82,9 @@ static bool has_wrapper_keys(const json_t *check)
 static int validate_changed_check(const struct br_local *local, const struct br_change *change, json_t *check,
                                   const struct br_options *options, char *why)
 {
+    const struct br_local_check *old = br_local_check(local, br_schema_text(check, "id"));
+    if (old != NULL && old->definition == check && !br_schema_has(check, "args")) /* scripts may be forbidden now */
+        return 0;
     if (change->origin == BR_FROM_FILE && has_wrapper_keys(check))
         return br_why(why, BRUIT_EINVAL, FALSE_WRAPPER);
     int error = br_local_validate_check(check, change->origin, options, why);
@@ -224,13 +227,12 @@ static void apply_script_switches(struct br_local *local, const struct br_option
             br_local_start_check(local->checks[i]);
 }
 
+/* The options have passed br_local_validate_options(). */
 static int apply_options(struct br_local *local, const struct br_options *options, char *why)
 {
     struct br_change change = make_change(options->files.definitions, BR_FROM_FILE, false);
     json_t *node = NULL;
     int error = define_node(options, &node, why);
-    if (error == 0)
-        error = validate_change(local, &change, options, why);
     if (error == 0 && !br_local_put_service(local, node, BR_FROM_FILE))
         error = br_why(why, BRUIT_ENOMEM, "out of memory");
     json_decref(node);
@@ -246,7 +248,9 @@ int br_local_open(struct br_local *local, char why[BR_WHY_MAX])
 {
     BR_ASSERT(local->service_count == 0);
     local->timer_at = local->awake_by = local->aliases_at = local->hold_until = BRUIT_NEVER;
-    int error = apply_options(local, &local->agent->options, why);
+    int error = br_local_validate_options(local, &local->agent->options, why);
+    if (error == 0)
+        error = apply_options(local, &local->agent->options, why);
     if (error == 0 && br_options_has_data(&local->agent->options))
         error = br_local_restore(local, why);
     if (error == 0 && local->store != NULL)
@@ -254,6 +258,22 @@ int br_local_open(struct br_local *local, char why[BR_WHY_MAX])
     if (error == 0)
         br_local_publish(local);
     return error;
+}
+
+#ifndef JANSSON_THREAD_SAFE_REFCOUNT
+#error "A reload shares definitions between two threads, which needs Jansson 2.11 with atomic counts"
+#endif
+
+void br_local_share_unchanged(json_t *fresh, const json_t *filed)
+{
+    for (const char *const *name = (const char *const[]){"services", "checks", NULL}; *name != NULL; name++) {
+        json_t *group = json_object_get(fresh, *name);
+        for (void *at = json_object_iter(group); at != NULL; at = json_object_iter_next(group, at)) {
+            json_t *old = json_object_get(json_object_get(filed, *name), json_object_iter_key(at));
+            if (json_equal(old, json_object_iter_value(at)))
+                (void)json_object_iter_set(group, at, old); /* it needs no memory */
+        }
+    }
 }
 
 int br_local_reload(struct br_local *local, const struct br_options *fresh, char why[BR_WHY_MAX])

@@ -129,7 +129,15 @@ int br_local_validate_options(const struct br_local *local, const struct br_opti
 
 /* Starts with the definitions of the files and of -data-dir. `agent` and `catalog` are set, and the rest is zero. */
 int br_local_open(struct br_local *local, char why[BR_WHY_MAX]);
+
+/* `fresh` must have passed br_local_validate_options() in this turn of the loop. */
 int br_local_reload(struct br_local *local, const struct br_options *fresh, char why[BR_WHY_MAX]);
+
+/*
+ * Makes the set `fresh` share each definition that the set `filed` has too, so that a reload knows it by its pointer.
+ * Any thread may call it, because nobody changes a definition from a file. Both may be NULL.
+ */
+void br_local_share_unchanged(json_t *fresh, const json_t *filed);
 
 /* Registers `body`: the value of the key "service" or "check", or with `key` NULL a whole definition file. */
 int br_local_register(struct br_local *local, const char *key, struct bruit_bytes body, bool replaces_checks,
