@@ -1,6 +1,8 @@
 /* Members, distances and the diagnosis as JSON; see cluster.h. */
 #include "agent/api/cluster.h"
 
+#include "agent/catalog/external.h"
+#include "agent/catalog/feature.h"
 #include "agent/core/release.h"
 #include "agent/doctor/diagnosis.h"
 #include "codec/addr.h"
@@ -10,16 +12,14 @@
 
 #include <stdlib.h>
 
-static void write_member_services(struct br_json *json, const struct br_catalog *catalog, struct bruit_bytes name,
-                                  bool is_external)
+/* So many nodes with a few services each take some 50 microseconds. */
+#define STEP_NODE_COUNT 32
+
+/* NULL has none. */
+static void write_node_services(struct br_json *json, const struct br_catalog_node *node)
 {
-    char text[BRUIT_NAME_MAX + 1];
-    (void)snprintf(text, sizeof text, "%.*s", BR_PRINT_BYTES(name));
-    const struct br_catalog_node *node = catalog == NULL ? NULL : br_catalog_find_node(catalog, text);
-    bool is_same = node != NULL && node->is_external == is_external &&
-                   strcmp(node->name, text) == 0; /* the catalogue ignores case */
     br_json_array(json, "Services");
-    for (size_t i = 0; is_same && i < node->instance_count; i++) {
+    for (size_t i = 0; node != NULL && i < node->instance_count; i++) {
         br_json_object(json, NULL);
         br_json_string(json, "ID", br_instance_id(node->instances[i]));
         br_json_string(json, "Name", br_instance_name(node->instances[i]));
@@ -27,6 +27,15 @@ static void write_member_services(struct br_json *json, const struct br_catalog 
         br_json_close(json);
     }
     br_json_close(json);
+}
+
+static void write_member_services(struct br_json *json, const struct br_catalog *catalog, struct bruit_bytes name)
+{
+    char text[BRUIT_NAME_MAX + 1];
+    (void)snprintf(text, sizeof text, "%.*s", BR_PRINT_BYTES(name));
+    const struct br_catalog_node *node = catalog == NULL ? NULL : br_catalog_find_node(catalog, text);
+    bool is_same = node != NULL && !node->is_external && strcmp(node->name, text) == 0; /* the catalogue ignores case */
+    write_node_services(json, is_same ? node : NULL);
 }
 
 static void write_member_state(struct br_json *json, const struct br_agent *agent,
@@ -60,27 +69,49 @@ void br_api_write_member(struct br_json *json, const struct br_agent *agent, con
     br_json_text(json, "Name", name);
     if (bruit_status_find(agent->engine, name, &entry) == 0) {
         write_member_state(json, agent, &entry);
-        write_member_services(json, catalog, name, false);
+        write_member_services(json, catalog, name);
     } else {
         br_json_string(json, "Status", "none");
     }
     br_json_close(json);
 }
 
-void br_api_write_external_nodes(struct br_json *json, const struct br_catalog *catalog)
+/* The context has the name of the last node, because nodes come and go between two steps. */
+static bool write_next_external_nodes(struct br_http_request *request)
 {
-    br_json_array(json, NULL);
-    for (size_t i = 0; i < catalog->node_count; i++) {
+    struct br_json *json = &request->json;
+    const struct br_catalog *catalog = br_agent_catalog(request->agent);
+    size_t first = br_catalog_node_after(catalog, request->context), end = first + STEP_NODE_COUNT;
+    for (size_t i = first; i < end && i < catalog->node_count; i++) {
         const struct br_catalog_node *node = catalog->nodes[i];
         if (!node->is_external)
             continue;
         br_json_object(json, NULL);
         br_json_string(json, "Name", node->name);
         br_json_string(json, "Addr", node->address);
-        write_member_services(json, catalog, br_bytes_string(node->name), true);
+        write_node_services(json, node);
         br_json_close(json);
     }
-    br_json_close(json);
+    if (end < catalog->node_count)
+        (void)snprintf(request->context, BRUIT_NAME_MAX + 1, "%s", catalog->nodes[end - 1]->name);
+    return end >= catalog->node_count;
+}
+
+static void free_last_name(struct br_http_request *request)
+{
+    free(request->context);
+}
+
+void br_api_write_external_nodes(struct br_http_request *request)
+{
+    request->context = calloc(1, BRUIT_NAME_MAX + 1);
+    request->on_close = free_last_name;
+    if (request->context == NULL) {
+        br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
+        return;
+    }
+    br_json_array(&request->json, NULL);
+    br_http_write_in_slices(request, write_next_external_nodes);
 }
 
 void br_api_serve_distances(struct br_http_request *request)
@@ -154,15 +185,22 @@ static bool diagnose_answer(struct br_diagnosis *diagnosis, struct br_agent *age
     return has_answer && !decoder.is_invalid;
 }
 
+static void diagnose_stats(struct br_diagnosis *diagnosis, struct br_reply stats)
+{
+    br_diagnose_join(diagnosis, stats);
+    br_diagnose_network(diagnosis, stats);
+    br_diagnose_setup(diagnosis, stats);
+    br_diagnose_topics(diagnosis, stats);
+    br_diagnose_tls(diagnosis, stats);
+}
+
 void br_api_serve_doctor(struct br_http_request *request)
 {
     struct br_diagnosis diagnosis = {.peers = NULL};
     struct br_agent *agent = request->agent;
-    if (list_peers(&diagnosis, agent) && diagnose_answer(&diagnosis, agent, "stats", br_diagnose_join) &&
-        diagnose_answer(&diagnosis, agent, "stats", br_diagnose_network) &&
-        diagnose_answer(&diagnosis, agent, "stats", br_diagnose_setup) &&
-        diagnose_answer(&diagnosis, agent, "stats", br_diagnose_topics) &&
-        diagnose_answer(&diagnosis, agent, "stats", br_diagnose_tls) &&
+    if (br_external_exists(agent->engine) && !br_agent_prepare_catalog(agent) && br_http_retry_soon(request))
+        return; /* `stats` cannot wait for the catalogue over HTTP */
+    if (list_peers(&diagnosis, agent) && diagnose_answer(&diagnosis, agent, "stats", diagnose_stats) &&
         diagnose_answer(&diagnosis, agent, "why", br_diagnose_history) &&
         diagnose_answer(&diagnosis, agent, "kv-stat", br_diagnose_store)) {
         diagnose_failures(&diagnosis);

@@ -18,6 +18,7 @@ void br_api_serve_releases(struct br_http_request *request);
 /* Answers with the findings that need no packet, in the format of `bruit doctor`. */
 void br_api_serve_doctor(struct br_http_request *request);
 
-void br_api_write_external_nodes(struct br_json *json, const struct br_catalog *catalog);
+/* Answers with the external nodes. The catalogue must be built. */
+void br_api_write_external_nodes(struct br_http_request *request);
 
 #endif

@@ -130,27 +130,65 @@ static void write_version(struct br_json *json, uint64_t version)
     br_json_printf(json, "VersionText", "\"%" PRIu64 "\"", version);
 }
 
+/* NOLINTNEXTLINE(misc-no-recursion): as in br_api_write_json(). */
+static void write_json_field(struct br_json *json, struct bruit_bytes field, struct br_reader *r)
+{
+    char name[32];
+    if (br_mp_peek(r) == BR_MP_BINARY) { /* its key may get a suffix */
+        BR_ASSERT(field.size < sizeof name);
+        (void)snprintf(name, sizeof name, "%.*s", BR_PRINT_BYTES(field));
+        br_api_write_json(json, name, r);
+    } else if (br_mp_peek(r) == BR_MP_INTEGER && br_bytes_equal(field, br_bytes_text("Version"))) {
+        write_version(json, br_mp_read_uint(r, UINT64_MAX));
+    } else {
+        br_json_key(json, field);
+        br_api_write_json(json, NULL, r);
+    }
+}
+
+void br_api_begin_conversion(struct br_api_conversion *conversion, struct br_json *json, struct bruit_bytes answer)
+{
+    *conversion = (struct br_api_conversion){.is_in_array = false};
+    br_reader_init(&conversion->reader, answer);
+    conversion->fields_left = br_mp_read_map(&conversion->reader);
+    BR_ASSERT(!conversion->reader.failed);
+    br_json_object(json, NULL);
+}
+
+bool br_api_convert_next(struct br_api_conversion *conversion, struct br_json *json)
+{
+    struct br_reader *r = &conversion->reader;
+    if (conversion->items_left > 0) {
+        conversion->items_left--;
+        br_api_write_json(json, NULL, r);
+        return false;
+    }
+    if (conversion->is_in_array)
+        br_json_close(json);
+    if (conversion->fields_left == 0)
+        return true;
+    conversion->fields_left--;
+    struct bruit_bytes field = br_mp_read_bytes(r);
+    conversion->is_in_array = br_mp_peek(r) == BR_MP_ARRAY;
+    if (conversion->is_in_array) {
+        conversion->items_left = br_mp_read_array(r);
+        br_json_key(json, field);
+        br_json_array(json, NULL);
+    } else {
+        write_json_field(json, field, r);
+    }
+    return false;
+}
+
 /* NOLINTNEXTLINE(misc-no-recursion): the agent's own answers have at most four levels. */
 void br_api_write_json(struct br_json *json, const char *key, struct br_reader *r)
 {
-    char name[32];
     double number;
     switch (br_mp_peek(r)) {
     case BR_MP_MAP:
         br_json_object(json, key);
-        for (uint32_t left = br_mp_read_map(r); left > 0; left--) {
-            struct bruit_bytes field = br_mp_read_bytes(r);
-            if (br_mp_peek(r) == BR_MP_BINARY) { /* its key may get a suffix */
-                BR_ASSERT(field.size < sizeof name);
-                (void)snprintf(name, sizeof name, "%.*s", BR_PRINT_BYTES(field));
-                br_api_write_json(json, name, r);
-            } else if (br_mp_peek(r) == BR_MP_INTEGER && br_bytes_equal(field, br_bytes_text("Version"))) {
-                write_version(json, br_mp_read_uint(r, UINT64_MAX));
-            } else {
-                br_json_key(json, field);
-                br_api_write_json(json, NULL, r);
-            }
-        }
+        for (uint32_t left = br_mp_read_map(r); left > 0; left--)
+            write_json_field(json, br_mp_read_bytes(r), r);
         br_json_close(json);
         break;
     case BR_MP_ARRAY:

@@ -61,4 +61,16 @@ bool br_api_decode(struct br_request *request, const char *name, struct bruit_by
 /* Converts one value of an answer. `key` is as in text/json.h. */
 void br_api_write_json(struct br_json *json, const char *key, struct br_reader *r);
 
+/* The same for a whole answer, which is a map, in steps. */
+struct br_api_conversion {
+    struct br_reader reader; /* borrows the answer */
+    uint32_t fields_left, items_left;
+    bool is_in_array;
+};
+
+void br_api_begin_conversion(struct br_api_conversion *conversion, struct br_json *json, struct bruit_bytes answer);
+
+/* Converts one field, or one item of a field's array. Returns true at the end, where the object is still open. */
+bool br_api_convert_next(struct br_api_conversion *conversion, struct br_json *json);
+
 #endif

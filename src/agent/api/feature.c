@@ -10,8 +10,6 @@
 #include "text/reply.h"
 #include "text/spelling.h"
 
-#include <stdlib.h>
-
 #define DATAGRAM_SIZE_MAX 65536
 
 enum variant {
@@ -138,15 +136,10 @@ static bool write_next_member(struct br_http_request *request)
     bool shows_services = br_token_allows(br_http_token(request), BR_READ_SERVICES, br_bytes(NULL, 0), why);
     const struct br_catalog *catalog = shows_services ? br_agent_catalog(request->agent) : NULL;
     struct bruit_status_member member;
-    if (!bruit_status_next(request->agent->engine, request->context, &member))
+    if (!bruit_status_next(request->agent->engine, &request->position, &member))
         return true;
     br_api_write_member(&request->json, request->agent, catalog, member.name);
     return false;
-}
-
-static void free_position(struct br_http_request *request)
-{
-    free(request->context);
 }
 
 /* A member that joins meanwhile may be missing. The page has opened its stream before, and learns of it there. */
@@ -157,12 +150,6 @@ static void serve_members(struct br_http_request *request)
     struct br_agent *agent = request->agent;
     struct br_json *json = &request->json;
     const struct br_catalog *catalog = br_agent_catalog(agent);
-    request->context = calloc(1, sizeof(size_t));
-    request->on_close = free_position;
-    if (request->context == NULL) {
-        br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
-        return;
-    }
     br_json_object(json, NULL);
     br_json_text(json, "Self", br_agent_self(agent).name);
     br_json_string(json, "Datacenter", catalog->datacenter);
@@ -171,26 +158,18 @@ static void serve_members(struct br_http_request *request)
     br_http_write_in_slices(request, write_next_member);
 }
 
-static bool has_instances(const struct br_catalog *catalog)
-{
-    for (size_t i = 0; i < catalog->node_count; i++)
-        if (catalog->nodes[i]->instance_count > 0)
-            return true;
-    return false;
-}
-
 /* The page shows no service while this read fails, so it must fail whenever a list of services would be short. */
 static void serve_external(struct br_http_request *request)
 {
     if (!br_gate_http(request) || (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request)))
         return;
     const struct br_catalog *catalog = br_agent_catalog(request->agent);
-    uint32_t flags = has_instances(catalog) ? 0 : BRUIT_READ_EMPTY;
+    uint32_t flags = catalog->service_count > 0 ? 0 : BRUIT_READ_EMPTY;
     const char *doubt = br_gate_why(request->agent, BRUIT_READ_SERVICES, BR_GATE_NO_NAME, flags);
     if (doubt != NULL)
         br_http_fail(request, 503, "%s", BR_SPELLED(doubt));
     else
-        br_api_write_external_nodes(&request->json, catalog);
+        br_api_write_external_nodes(request);
 }
 
 /* Tells a client what its own token may do, so that the page offers and asks for nothing else. */

@@ -11,11 +11,16 @@
 
 #include <stdlib.h>
 
+/* A smaller answer becomes JSON within half a millisecond. */
+#define SLICED_SIZE_MIN 32768
+
 struct http_caller {
     struct br_caller caller;
     struct br_http_request *request;
     const struct br_api_command *command;
     struct br_list waiting; /* only `request` */
+    struct br_blob answer;  /* while it is converted in slices */
+    struct br_api_conversion conversion;
 };
 
 #define HTTP_CALLER_OF(pointer) BR_LIST_OF(pointer, struct http_caller, caller)
@@ -138,7 +143,20 @@ static void free_http_caller(struct br_http_request *request)
 {
     request->on_drained = NULL;
     br_caller_fini(request->context);
+    br_blob_release(&HTTP_CALLER_OF(request->context)->answer);
     free(HTTP_CALLER_OF(request->context));
+}
+
+static bool convert_next_part(struct br_http_request *request)
+{
+    return br_api_convert_next(&HTTP_CALLER_OF(request->context)->conversion, &request->json);
+}
+
+/* JSON takes several times as long as the command itself. */
+static bool needs_slices(const struct http_caller *http, const char *error, const struct br_blob *answer)
+{
+    return http->request->method == BR_HTTP_GET && http->request->status == 200 && error == NULL && !answer->failed &&
+           answer->size >= SLICED_SIZE_MIN && http->command->write_answer == NULL;
 }
 
 void br_api_call(struct br_http_request *request, const struct br_api_command *command, struct bruit_bytes body)
@@ -164,13 +182,21 @@ void br_api_call(struct br_http_request *request, const struct br_api_command *c
     http->caller.only_reads = !br_http_takes_writes(request);
     const char *error = call.command->execute(&call);
     http->caller.token = NULL; /* a reload may free it */
-    if (!call.has_call)
+    bool is_sliced = !call.has_call && needs_slices(http, error, &answer);
+    if (!call.has_call && !is_sliced)
         write_answer(http, error, &answer);
-    br_blob_release(&answer);
+    if (is_sliced)
+        http->answer = answer;
+    else
+        br_blob_release(&answer);
     /* Only now, because a command that stops the agent closes the request. */
     request->context = &http->caller;
     request->on_close = free_http_caller;
     request->on_drained = resume_http_caller;
     if (call.has_call) /* the server does this only after a write */
         br_agent_kick(request->agent);
+    if (is_sliced) {
+        br_api_begin_conversion(&http->conversion, &request->json, br_blob_bytes(&http->answer));
+        br_http_write_in_slices(request, convert_next_part);
+    }
 }

@@ -147,9 +147,17 @@ void br_consul_get_host(struct br_http_request *request)
     br_json_printf(json, "Errors", "null");
 }
 
-void br_consul_get_members(struct br_http_request *request)
+static bool write_next_agent_member(struct br_http_request *request)
 {
     struct bruit_status_member member;
+    if (!bruit_status_next(request->agent->engine, &request->position, &member))
+        return true;
+    write_member(request, NULL, &member);
+    return false;
+}
+
+void br_consul_get_members(struct br_http_request *request)
+{
     bool is_wan;
     if (!br_consul_read_flag(request, "wan", &is_wan))
         return;
@@ -158,8 +166,7 @@ void br_consul_get_members(struct br_http_request *request)
         return;
     }
     br_json_array(&request->json, NULL);
-    for (size_t at = 0; bruit_status_next(request->agent->engine, &at, &member);)
-        write_member(request, NULL, &member);
+    br_http_write_in_slices(request, write_next_agent_member);
 }
 
 void br_consul_get_datacenters(struct br_http_request *request)

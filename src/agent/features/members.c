@@ -2,7 +2,11 @@
 #include "agent/features/list.h"
 
 #include "agent/core/release.h"
+#include "agent/rpc/caller.h"
+#include "agent/rpc/slices.h"
 #include "base/pattern.h"
+
+#include <stdlib.h>
 
 /* Maximum number of tag patterns in one filter. */
 #define TAG_PATTERNS_MAX 64
@@ -33,6 +37,16 @@ struct filter {
     struct bruit_bytes tag_keys[TAG_PATTERNS_MAX];
     size_t tag_count;
     uint64_t cost; /* so far */
+};
+
+/* An answer that is being written. A member that joins meanwhile may be missing. */
+struct member_list {
+    struct br_slices slices;
+    struct filter filter;
+    struct br_blob tags; /* a copy of the request's, for `tag_keys` */
+    size_t position, start;
+    bool wants_releases;
+    struct br_blob releases;
 };
 
 /* Compiles ^TEXT$. Serf joins the parts as plain text, so a|b means ^a or b$. */
@@ -82,30 +96,49 @@ static bool member_matches(struct filter *filter, const struct bruit_status_memb
     return is_match;
 }
 
-/* Answers with the matching members, or disconnects a client whose patterns would block the loop. */
-static void list_members(struct br_request *request, struct filter *filter, bool wants_releases)
+static void end_member_list(struct member_list *list)
 {
+    struct br_blob *out = &list->slices.out;
+    br_rpc_end_array(out, list->start);
+    if (!list->wants_releases)
+        return;
+    size_t start = br_rpc_begin(out, "Releases");
+    out->failed |= list->releases.failed;
+    br_blob_add(out, br_blob_bytes(&list->releases));
+    br_rpc_end_array(out, start);
+}
+
+/* Writes the next member if it matches, or disconnects a client whose patterns take too long. */
+static bool list_next_member(struct br_slices *slices)
+{
+    struct member_list *list = BR_LIST_OF(slices, struct member_list, slices);
+    const struct bruit_engine *engine = slices->client->agent->engine;
     struct bruit_status_member member;
-    struct br_blob releases = BR_BLOB_EMPTY;
-    br_pack_map(request->out, NULL, 1 + (size_t)wants_releases);
-    size_t list = br_rpc_begin(request->out, "Members");
-    for (size_t at = 0; filter->cost <= COST_MAX && bruit_status_next(request->agent->engine, &at, &member);) {
-        if (!member_matches(filter, &member))
-            continue;
-        br_rpc_write_member(request->out, &member);
-        if (wants_releases)
-            br_pack_string(&releases, NULL, br_release_of(request->agent->engine, member.name));
+    if (list->filter.cost > COST_MAX) {
+        br_caller_reject(slices->client, BR_REJECT_TOO_BIG, "a filter whose patterns take too long");
+        return true;
     }
-    br_rpc_end_array(request->out, list);
-    if (wants_releases) {
-        list = br_rpc_begin(request->out, "Releases");
-        request->out->failed |= releases.failed;
-        br_blob_add(request->out, br_blob_bytes(&releases));
-        br_rpc_end_array(request->out, list);
+    if (!bruit_status_next(engine, &list->position, &member)) {
+        end_member_list(list);
+        return true;
     }
-    br_blob_release(&releases);
-    if (filter->cost > COST_MAX)
-        br_caller_reject(request->client, BR_REJECT_TOO_BIG, "a filter whose patterns take too long");
+    if (!member_matches(&list->filter, &member))
+        return false;
+    br_rpc_write_member(&slices->out, &member);
+    if (list->wants_releases)
+        br_pack_string(&list->releases, NULL, br_release_of(engine, member.name));
+    return false;
+}
+
+static void release_member_list(struct br_slices *slices)
+{
+    struct member_list *list = BR_LIST_OF(slices, struct member_list, slices);
+    br_pattern_free(list->filter.name);
+    br_pattern_free(list->filter.status);
+    for (size_t i = 0; i < list->filter.tag_count; i++)
+        br_pattern_free(list->filter.tag_values[i]);
+    br_blob_release(&list->tags);
+    br_blob_release(&list->releases);
 }
 
 /*
@@ -115,19 +148,26 @@ static void list_members(struct br_request *request, struct filter *filter, bool
 static const char *execute_members(struct br_request *request)
 {
     struct filter_args *args = request->args;
-    struct filter filter = {.cost = 0};
-    br_alloc_init(&filter.alloc, NULL, 0);
-    if (compile_filter(&filter, args)) {
-        list_members(request, &filter, args->wants_releases);
-    } else {
-        br_caller_reject(request->client, BR_REJECT_INVALID,
+    struct member_list *list = malloc(sizeof *list);
+    if (list == NULL)
+        return br_agent_strerror(BRUIT_ENOMEM);
+    *list = (struct member_list){.slices = {.step = list_next_member, .release = release_member_list},
+                                 .wants_releases = args->wants_releases};
+    br_alloc_init(&list->filter.alloc, NULL, 0);
+    if (args->tags.count > 0)
+        br_blob_add(&list->tags, args->tags.items);
+    args->tags.items = br_blob_bytes(&list->tags);
+    if (list->tags.failed || !compile_filter(&list->filter, args)) {
+        br_caller_reject(request->client, list->tags.failed ? BR_REJECT_NO_MEMORY : BR_REJECT_INVALID,
                          "Failed to compile regex: a pattern is invalid or too large, "
                          "or there are more than 64 for tags");
+        release_member_list(&list->slices);
+        free(list);
+        return NULL;
     }
-    br_pattern_free(filter.name);
-    br_pattern_free(filter.status);
-    for (size_t i = 0; i < filter.tag_count; i++)
-        br_pattern_free(filter.tag_values[i]);
+    br_pack_map(request->out, NULL, 1 + (size_t)args->wants_releases);
+    list->start = br_rpc_begin(request->out, "Members");
+    br_request_write_in_slices(request, &list->slices);
     return NULL;
 }
 
@@ -146,8 +186,9 @@ static int configure_status(struct br_agent *agent)
 }
 
 static const struct br_rpc_command commands[] = {
-    {"members", execute_members, BR_RPC_NO_BODY, .rule = {.right = BR_ANY_TOKEN}},
-    {"members-filtered", execute_members, BR_RPC_BODY(filter_fields), .rule = {.right = BR_ANY_TOKEN}},
+    {"members", execute_members, BR_RPC_NO_BODY, .rule = {.right = BR_ANY_TOKEN}, .cancel = br_slices_cancel},
+    {"members-filtered", execute_members, BR_RPC_BODY(filter_fields), .rule = {.right = BR_ANY_TOKEN},
+     .cancel = br_slices_cancel},
     {0},
 };
 

@@ -134,6 +134,7 @@ static void reset_request(struct br_http_connection *connection)
     br_blob_release(&connection->headers);
     br_blob_release(&connection->backlog);
     br_blob_release(&connection->request.json.out);
+    br_blob_release(&connection->pretty.out);
     br_http_answer_release(connection->answer);
     connection->answer = NULL;
     connection->was_postponed = connection->is_stream = false;

@@ -3,6 +3,7 @@
 #define BR_AGENT_HTTP_CONNECTION_H
 
 #include "agent/http/library.h"
+#include "agent/http/pretty.h"
 #include "agent/http/server.h"
 #include "base/check.h"
 #include "driver/uv/listener.h"
@@ -105,6 +106,7 @@ struct br_http_connection {
     size_t held;      /* the body's part of the server's `held` */
     br_http_fn *on_timeout;
     bool (*step)(struct br_http_request *request);
+    struct br_pretty pretty; /* what the steps have written, with ?pretty */
     bool was_postponed;
     bruit_time retries_since; /* of br_http_retry_within(); 0: none yet */
     struct br_blob headers;   /* of the answer: names and values as C strings */

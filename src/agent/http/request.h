@@ -84,6 +84,7 @@ struct br_http_request {
     /* For suspended requests and streams. */
     struct br_list link; /* in the feature's list, until the request is finished or its client has gone */
     void *context;       /* the feature's */
+    size_t position;     /* likewise, and 0 at first: a step of br_http_write_in_slices() may keep its place here */
     bool is_overdue;     /* `on_timeout` sets this if it has no answer yet; the feature then finishes the request */
     /* Optional. Called once before the request is freed, at the latest in the agent's stop. */
     br_http_fn *on_close;
@@ -186,7 +187,8 @@ bool br_http_retry_within(struct br_http_request *request, bruit_time patience);
 
 /*
  * At the end of a handler of GET: calls `step`, which appends a small part of the answer, until that returns true. The
- * loop runs every few milliseconds, so `step` must keep its place by a name or number, and not by a pointer.
+ * loop runs every few milliseconds, so `step` must keep its place by a name or number, and not by a pointer. It
+ * must not call br_http_fail().
  */
 void br_http_write_in_slices(struct br_http_request *request, bool (*step)(struct br_http_request *request));
 

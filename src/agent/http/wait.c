@@ -72,9 +72,19 @@ void br_http_resume_postponed(struct br_http *http)
 static bool write_slice(struct br_http_connection *connection)
 {
     uint64_t deadline = uv_hrtime() + SLICE_MS * BRUIT_MILLISECOND;
-    while (!connection->step(&connection->request))
+    struct br_http_request *request = &connection->request;
+    bool is_pretty = strcmp(request->content_type, BR_HTTP_JSON) == 0 && br_http_param(request, "pretty") != NULL;
+    while (!connection->step(request)) {
+        if (is_pretty)
+            br_pretty_take(&connection->pretty, &request->json.out);
         if (uv_hrtime() > deadline)
             return false;
+    }
+    if (is_pretty) {
+        br_json_close_all(&request->json);
+        br_pretty_finish(&connection->pretty, &request->json.out);
+        request->is_indented = true;
+    }
     return true;
 }
 
@@ -93,6 +103,7 @@ void br_http_write_in_slices(struct br_http_request *request, bool (*step)(struc
     struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
     BR_ASSERT(!br_http_is_local(request));
     connection->step = step;
+    connection->pretty = (struct br_pretty){.indent = 0};
     if (!write_slice(connection))
         br_http_suspend(request, &connection->http->sliced, 0, on_slice_due);
 }

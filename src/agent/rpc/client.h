@@ -33,7 +33,8 @@ struct br_rpc {
     struct br_list unflushed; /* the clients whose batches wait for a flusher */
     size_t unflushed_count, spare_count;
     struct br_blob spare_batches[BR_RPC_SPARE_BATCHES_MAX]; /* the buffers of recent bursts */
-    uv_timer_t spare_timer;
+    uv_timer_t spare_timer, slice_timer;
+    struct br_calls sliced;      /* of br_request_write_in_slices() */
     unsigned batched;            /* commands since the last after_command() */
     struct br_client *executing; /* the client whose input is being processed, or NULL */
     struct br_list turn_queue;   /* the clients in BR_CLIENT_QUEUED */

@@ -85,15 +85,17 @@ int br_rpc_new(struct br_rpc **out, uv_loop_t *loop, const struct br_rpc_options
     rpc->options = *options;
     rpc->options.table.groups[rpc->options.table.count++].commands = br_rpc_session_commands;
     rpc->clients_max = br_files_share(BR_FILES_RPC, BR_RPC_CLIENTS_MAX);
-    rpc->handle_count = options->bind.size == 0 ? 4 : 5;
+    rpc->handle_count = options->bind.size == 0 ? 5 : 6;
     br_list_init(&rpc->clients);
     br_list_init(&rpc->turn_queue);
     br_list_init(&rpc->unflushed);
     (void)uv_timer_init(loop, &rpc->turn_timer);
     (void)uv_timer_init(loop, &rpc->spare_timer);
+    (void)uv_timer_init(loop, &rpc->slice_timer);
     (void)uv_check_init(loop, &rpc->flusher);
     (void)uv_idle_init(loop, &rpc->early_flusher);
     rpc->turn_timer.data = rpc->spare_timer.data = rpc->flusher.data = rpc->early_flusher.data = rpc;
+    rpc->slice_timer.data = rpc;
     *out = rpc;
     return 0;
 }
@@ -138,6 +140,7 @@ void br_rpc_close(struct br_rpc *rpc)
     BR_ASSERT(rpc->stats.clients == 0);
     br_rpc_free_spare_batches(&rpc->spare_timer);
     uv_close((uv_handle_t *)&rpc->spare_timer, on_server_handle_closed);
+    uv_close((uv_handle_t *)&rpc->slice_timer, on_server_handle_closed);
     uv_close((uv_handle_t *)&rpc->turn_timer, on_server_handle_closed);
     uv_close((uv_handle_t *)&rpc->flusher, on_server_handle_closed);
     uv_close((uv_handle_t *)&rpc->early_flusher, on_server_handle_closed);

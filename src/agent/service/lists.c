@@ -2,14 +2,27 @@
 #include "agent/service/feature.h"
 
 #include "agent/catalog/feature.h"
+#include "agent/catalog/snapshot.h"
 #include "agent/core/gate.h"
+#include "agent/rpc/slices.h"
 #include "codec/service.h"
 #include "module/kv_hidden.h"
+
+#include <stdlib.h>
 
 struct show_args {
     struct bruit_bytes name;
     struct br_mp_list tags;
     bool only_passing, allows_stale;
+};
+
+/* The instances of an answer that is being written. */
+struct shown_service {
+    struct br_slices slices;
+    struct br_catalog_snapshot snapshot;
+    bool is_last_known, may_be_short;
+    size_t count, written_count;
+    const struct br_catalog_instance *instances[];
 };
 
 static const struct br_mp_field show_fields[] = {
@@ -42,9 +55,7 @@ static const char *execute_service_list(struct br_request *request)
     br_pack_array(request->out, "Services", catalog->service_count);
     for (size_t i = 0; i < catalog->service_count; i++) {
         const struct br_catalog_service *service = catalog->services[i];
-        size_t counts[BRUIT_HEALTH_CRITICAL + 1] = {0};
-        for (size_t j = 0; j < service->instance_count; j++)
-            counts[service->instances[j]->health]++;
+        const uint32_t *counts = service->health_counts;
         br_pack_map(request->out, NULL, 4);
         br_pack_uint(request->out, "Critical", counts[BRUIT_HEALTH_CRITICAL]);
         br_pack_string(request->out, "Name", service->name);
@@ -67,25 +78,63 @@ static void pack_checks(struct br_blob *out, const struct bruit_check *checks, s
     }
 }
 
-static void pack_instance(struct br_blob *out, const struct br_catalog_instance *instance, bool is_last_known)
+static void pack_instance(struct br_blob *out, const struct br_catalog_snapshot *snapshot,
+                          const struct br_catalog_instance *instance, bool is_last_known)
 {
     struct br_decoded_service space;
     const struct bruit_service *service = br_instance_decode(instance, &space);
-    size_t replaced = is_last_known && instance->node->is_out_of_reach;
+    const struct br_catalog_node *node = br_catalog_node_in(snapshot, instance);
+    size_t replaced = is_last_known && node->is_out_of_reach;
     br_pack_map(out, NULL, 8);
-    br_pack_string(out, "Address", service->address[0] != 0 ? service->address : instance->node->address);
-    br_pack_array(out, "Checks", instance->node->check_count + service->check_count);
+    br_pack_string(out, "Address", service->address[0] != 0 ? service->address : node->address);
+    br_pack_array(out, "Checks", node->check_count + service->check_count);
     pack_checks(out, &br_catalog_alive_check, replaced);
-    pack_checks(out, instance->node->checks + replaced, instance->node->check_count - replaced);
+    pack_checks(out, node->checks + replaced, node->check_count - replaced);
     pack_checks(out, service->checks, service->check_count);
     br_pack_string(out, "ID", service->id);
     br_pack_map(out, "Meta", service->meta_count);
     for (size_t i = 0; i < service->meta_count; i++)
         br_pack_string(out, service->meta[i].key, service->meta[i].value);
-    br_pack_string(out, "Node", instance->node->name);
+    br_pack_string(out, "Node", node->name);
     br_pack_uint(out, "Port", service->port);
-    br_pack_string(out, "Status", bruit_health_text(is_last_known ? instance->last_health : instance->health));
+    br_pack_string(out, "Status", bruit_health_text(br_catalog_health_in(snapshot, instance, is_last_known)));
     br_pack_strings(out, "Tags", service->tags, service->tag_count);
+}
+
+static bool show_next_instance(struct br_slices *slices)
+{
+    struct shown_service *shown = BR_LIST_OF(slices, struct shown_service, slices);
+    slices->out.failed |= shown->snapshot.is_lost;
+    if (slices->out.failed || shown->written_count == shown->count) {
+        pack_warning(&slices->out, shown->may_be_short);
+        return true;
+    }
+    pack_instance(&slices->out, &shown->snapshot, shown->instances[shown->written_count++], shown->is_last_known);
+    return false;
+}
+
+static void release_shown_service(struct br_slices *slices)
+{
+    br_catalog_close_snapshot(&BR_LIST_OF(slices, struct shown_service, slices)->snapshot);
+}
+
+static const char *show_instances(struct br_request *request, const struct br_catalog *catalog,
+                                  const struct br_catalog_service *service, bool is_last_known)
+{
+    size_t size = service->instance_count * sizeof(void *);
+    struct shown_service *shown = malloc(sizeof *shown + size);
+    if (shown == NULL)
+        return br_agent_strerror(BRUIT_ENOMEM);
+    *shown = (struct shown_service){.slices = {.step = show_next_instance, .release = release_shown_service},
+                                    .is_last_known = is_last_known,
+                                    .may_be_short = br_kv_is_too_small(request->agent->engine),
+                                    .count = service->instance_count};
+    br_catalog_open_snapshot(catalog, &shown->snapshot);
+    memcpy(shown->instances, service->instances, size);
+    br_pack_map(request->out, NULL, 1u + shown->may_be_short);
+    br_pack_array(request->out, "Instances", shown->count);
+    br_request_write_in_slices(request, &shown->slices);
+    return NULL;
 }
 
 static bool has_all_tags(const struct br_catalog_instance *instance, struct br_mp_list tags)
@@ -140,13 +189,7 @@ static const char *execute_service_show(struct br_request *request)
                    : br_request_error(request, "there is no service '%s': did you mean '%s'?", name,
                                       BR_ESCAPED(br_bytes_string(nearest)));
     }
-    bool may_be_short = br_kv_is_too_small(request->agent->engine);
-    br_pack_map(request->out, NULL, 1u + may_be_short);
-    br_pack_array(request->out, "Instances", service->instance_count);
-    for (size_t i = 0; i < service->instance_count; i++)
-        pack_instance(request->out, service->instances[i], is_hidden);
-    pack_warning(request->out, may_be_short);
-    return NULL;
+    return show_instances(request, catalog, service, is_hidden);
 }
 
 static const char *execute_service_local(struct br_request *request)
@@ -173,7 +216,8 @@ static const char *execute_service_local(struct br_request *request)
 static const struct br_rpc_command commands[] = {
     {"service-local", execute_service_local, BR_RPC_NO_BODY, .rule = {.right = BR_READ_SERVICES}},
     {"service-list", execute_service_list, BR_RPC_NO_BODY, .rule = {.right = BR_READ_SERVICES}},
-    {"service-show", execute_service_show, BR_RPC_BODY(show_fields), .rule = {.right = BR_READ_SERVICES}},
+    {"service-show", execute_service_show, BR_RPC_BODY(show_fields), .rule = {.right = BR_READ_SERVICES},
+     .cancel = br_slices_cancel},
     {0},
 };
 

@@ -132,7 +132,7 @@ static inline void turn(void)
 {
     for (unsigned idle = 0; idle < 3; idle++) {
         (void)uv_run(&f.agent.loop, UV_RUN_NOWAIT);
-        bool is_queued = f.agent.rpc != NULL && !br_list_is_empty(&f.rpc->turn_queue);
+        bool is_queued = f.agent.rpc != NULL && (!br_list_is_empty(&f.rpc->turn_queue) || f.rpc->sliced.count > 0);
         if (poll(&(struct pollfd){.fd = uv_backend_fd(&f.agent.loop), .events = POLLIN}, 1, is_queued) > 0 || is_queued)
             idle = 0;
     }
