@@ -8,7 +8,7 @@ package bruit
 import "C"
 
 // cgo does not expand macros with arguments, so this package calls the `_sized` function where there is one. The plain
-// name would compile too, and know only the fields of release 0.1.
+// name would compile too, but not link.
 
 import (
 	"context"

@@ -195,7 +195,7 @@ func (m *Member) newEntry(raw *C.struct_bruit_kv_entry) Entry {
 	return entry
 }
 
-// Put writes a key of 1 to 512 bytes with a value of up to 512 KiB, or 64 KiB beside members of older releases.
+// Put writes a key of 1 to 512 bytes with a value of up to 512 KiB, or 64 KiB beside members that hold no more.
 // It waits for the first sync, so that it replaces the cluster's value, and returns when a second member holds the write.
 // With Config.DataDir the write is on the disk too. Nothing was written after ErrBusy, which says that the sync has not
 // come, or after ErrUnreachable, at a member that is cut off or has lost its seeds. After ErrTimeout it may take effect.

@@ -11,8 +11,7 @@
  * check. Readers pass over a record that is malformed or does not match its key.
  *
  * PREFIX NODE//bruit:maker has the byte 0, and then texts that each end with a zero: the service with which the node
- * was made, or none, and the `service:` scopes that its maker could write. Release 0.6 takes it for a malformed check:
- * it shows nothing of it, keeps it when it updates the node, and removes it with the node.
+ * was made, or none, and the `service:` scopes that its maker could write.
  */
 #ifndef BR_AGENT_CATALOG_EXTERNAL_H
 #define BR_AGENT_CATALOG_EXTERNAL_H

@@ -159,7 +159,6 @@ bool br_local_put_service(struct br_local *local, json_t *definition, enum br_or
     service->size = json_dumpb(definition, NULL, 0, JSON_COMPACT);
     local->definitions_size += service->size;
     service->origin = origin;
-    service->may_have_lost_tie = false;
     return true;
 }
 

@@ -22,7 +22,7 @@
  * replicated state is a second source: others have seen nothing that it lacks, so the worse of the two states counts,
  * unless the record was held.
  *
- * A check that runs, and has no valid state, is *pending*: release 0.2 saved none, or the restart took long. It runs
+ * A check that runs, and has no valid state, is *pending*: the file is missing, or the restart took long. It runs
  * at once. Until its result, and for HOLD_TIME at most, the cluster keeps the record of the earlier life. The check
  * of a wrapper is pending too, until that has connected again, unless its command is known to have ended. A start
  * during that time does not renew it, or an agent that keeps crashing would keep a dead service passing. For the

@@ -51,7 +51,6 @@ struct br_local_service {
     bruit_time publish_at;                    /* BRUIT_NEVER: the cluster has all of it */
     uint8_t miss_count;                       /* attempts in a row after which the store lacked it; see entry.c */
     char untied_process[BR_PID_IDENTITY_MAX]; /* whom the results are about since its check has gone, or "" */
-    bool may_have_lost_tie;                   /* release 0.3 has saved it, and nobody has registered it since */
     bool has_untied_gap;                      /* that check had found no process */
     bool is_starting;                         /* a wrapper's new service is published only once it is healthy */
 };
@@ -98,7 +97,6 @@ struct br_local_store {
     uint64_t version, saving_version, saved_version; /* these count the changes by clients */
     uint64_t restored_version;                       /* up to this one, a failed save loses nothing */
     bruit_time due_at;                               /* the waiters give up, or a failed save is repeated */
-    bruit_time quiet_at;                             /* the file is rewritten without its patches */
     char path[];
 };
 
@@ -337,7 +335,6 @@ int br_local_restore(struct br_local *local, char why[BR_WHY_MAX]);
 /* Starts a save if one is needed and none is running. */
 void br_local_save(struct br_local *local);
 void br_local_on_store_due(struct br_local *local);
-void br_local_on_store_quiet(struct br_local *local);
 
 /* At the stop, when the clients are gone. If this save fails too, the log says so. */
 void br_local_save_last_changes(struct br_local *local);

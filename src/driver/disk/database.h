@@ -39,7 +39,7 @@ struct br_sqlite {
     bool is_scattered;        /* the keys of the last fold were spread over the table */
     bool is_filling;          /* and most of them were new */
     bool is_in_use;           /* it was opened without an error */
-    bool is_sealed;           /* false for a file of 0.3 or earlier, until its seal is written */
+    bool is_sealed;           /* false for a file that was stored without one, until its seal is written */
     bool is_unproven;         /* at the start: a file without a seal lay beside a write-ahead log */
     bool lacked_wal;          /* at the start, although the last user had not closed the file */
     bool had_damaged_wal;     /* at the start */

@@ -616,7 +616,7 @@ static int open_database_file(void)
     return open(path, O_RDWR);
 }
 
-/* Takes the first lock of SQLite's own locking, which releases up to 0.6 use. It ends when `fd` is closed. */
+/* Takes the first lock of SQLite's own locking, which the sqlite3 program uses. It ends when `fd` is closed. */
 static bool lock_as_sqlite(int fd)
 {
     return fcntl(fd, F_SETLK, &(struct flock){.l_type = F_RDLCK, .l_start = 0x40000000, .l_len = 1}) == 0;
@@ -639,7 +639,7 @@ static void test_the_directory_stays_locked_after_it_was_read(void **state)
     br_sqlite_close(store);
 }
 
-static void test_the_lock_of_an_earlier_release_is_respected(void **state)
+static void test_the_lock_of_sqlite_itself_is_respected(void **state)
 {
     (void)state;
     br_sqlite_close(open_store());
@@ -1040,7 +1040,7 @@ int main(void)
         TEST(test_a_disk_without_room_is_told),
         TEST(test_two_agents_cannot_have_one_directory),
         TEST(test_the_directory_stays_locked_after_it_was_read),
-        TEST(test_the_lock_of_an_earlier_release_is_respected),
+        TEST(test_the_lock_of_sqlite_itself_is_respected),
         TEST(test_a_forked_child_keeps_no_lock),
         TEST(test_refuses_what_is_no_store),
         TEST(test_refuses_what_a_newer_one_wrote),
