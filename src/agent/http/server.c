@@ -44,15 +44,23 @@ static void defer_silent_clients(const struct br_uv_listener *listener)
 #endif
 }
 
-/* Runs a daemon, and returns the milliseconds until it needs to run again. */
-static unsigned long long run_daemon(struct br_http *http, struct br_http_daemon *daemon)
+static unsigned long long delay_ms_of(const struct br_http_daemon *daemon)
 {
     unsigned long long delay_ms;
+    return br_mhd.get_timeout(daemon->handle, &delay_ms) == BR_MHD_YES ? delay_ms : ULLONG_MAX;
+}
+
+/* Runs a daemon that has work, since each run costs a system call. Returns the milliseconds until it has more. */
+static unsigned long long run_daemon(struct br_http *http, struct br_http_daemon *daemon)
+{
     if (daemon->handle == NULL || http->closing_handles > 0 || (daemon->count == 0 && !daemon->is_due))
         return ULLONG_MAX;
+    unsigned long long delay_ms = daemon->is_due ? 0 : delay_ms_of(daemon);
+    if (delay_ms > 0)
+        return delay_ms;
     daemon->is_due = false;
     (void)br_mhd.run(daemon->handle); /* fails only for a daemon with threads */
-    return br_mhd.get_timeout(daemon->handle, &delay_ms) == BR_MHD_YES ? delay_ms : ULLONG_MAX;
+    return delay_ms_of(daemon);
 }
 
 static unsigned long long run_daemons(struct br_http *http, bool is_tls)
@@ -106,11 +114,19 @@ static void on_library_readable(uv_poll_t *poll, int status, int events)
     run_library(http);
 }
 
-void br_http_schedule(struct br_http *http)
+static void schedule_turn(struct br_http *http)
 {
     http->quiet_turns = 0;
     if (http->closing_handles == 0)
         (void)uv_idle_start(&http->library_turn, on_library_turn);
+}
+
+/* The timeout of a daemon does not show that one of its connections was resumed. */
+void br_http_schedule(struct br_http *http)
+{
+    for (size_t i = 0; i < BR_HTTP_DAEMON_COUNT; i++)
+        http->daemons[i].is_due |= http->daemons[i].count > 0;
+    schedule_turn(http);
 }
 
 static void add_connection(struct br_http *http, bool is_tls, int fd)
@@ -127,7 +143,7 @@ static void add_connection(struct br_http *http, bool is_tls, int fd)
     daemon->is_due = true;
     if (fd < 0 || br_mhd.add_connection(daemon->handle, fd, &unused.any, sizeof unused.v4) != BR_MHD_YES)
         http->stats.refused++; /* the library has closed the socket */
-    br_http_schedule(http);
+    schedule_turn(http);
 }
 
 static void on_accepted(void *server, int fd)

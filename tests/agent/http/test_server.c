@@ -190,6 +190,33 @@ static void test_the_limit_of_memory_applies_after_a_wait(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start_server, stop_server)
 
+static int (*library_run)(struct MHD_Daemon *daemon);
+static unsigned roomy_runs;
+
+static int count_run(struct MHD_Daemon *daemon)
+{
+    roomy_runs += daemon == BR_HTTP_DAEMON(http, false, true)->handle;
+    return library_run(daemon);
+}
+
+/* A reader has a roomy connection, and a blocking query an ordinary one. Each run of a daemon is a system call. */
+static void test_a_request_runs_only_its_own_daemon(void **state)
+{
+    (void)state;
+    int idle = send_request("GET /none");
+    RUN_UNTIL(has_received(idle, " 404 ") && uv_backend_timeout(&loop) > 1000);
+    (void)uv_run(&loop, UV_RUN_NOWAIT);
+    assert_int_equal(BR_HTTP_DAEMON(http, false, true)->count, 1);
+    library_run = br_mhd.run;
+    br_mhd.run = count_run;
+    int busy = send_request("GET /none?index=1");
+    RUN_UNTIL(has_received(busy, " 404 "));
+    br_mhd.run = library_run;
+    assert_int_equal(roomy_runs, 0);
+    (void)close(idle);
+    (void)close(busy);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {TEST(test_a_stream_rests_between_events_and_ends_after_the_last),
@@ -197,6 +224,7 @@ int main(void)
                                        TEST(test_streams_are_limited_and_departures_noticed),
                                        TEST(test_a_small_read_passes_the_limits_of_rate_and_memory),
                                        TEST(test_the_limit_of_memory_applies_after_a_wait),
+                                       TEST(test_a_request_runs_only_its_own_daemon),
                                        TEST(test_slow_handlers_leave_turns_to_the_loop)};
     (void)signal(SIGPIPE, SIG_IGN);
     (void)alarm(120); /* ends a wait for something that never comes */
