@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 
+#include <limits.h>
 #include <stdlib.h>
 
 /* The first piece of memory taken: most answers and lines fit. Nothing special about 256. */
@@ -62,15 +63,18 @@ void br_blob_text(struct br_blob *blob, const char *text)
 void br_blob_vprintf(struct br_blob *blob, const char *format, va_list arguments)
 {
     va_list copy;
+    size_t room = blob->failed || blob->data == NULL ? 0 : blob->capacity - blob->size;
+    room = room < INT_MAX ? room : INT_MAX; /* musl refuses more */
     va_copy(copy, arguments);
-    int size = vsnprintf(NULL, 0, format, copy);
+    int size = vsnprintf(room == 0 ? NULL : (char *)blob->data + blob->size, room, format, copy);
     va_end(copy);
     uint8_t *place = size < 0 ? NULL : br_blob_reserve(blob, (size_t)size + 1);
     if (place == NULL) {
         blob->failed = true;
         return;
     }
-    (void)vsnprintf((char *)place, (size_t)size + 1, format, arguments);
+    if ((size_t)size >= room)
+        (void)vsnprintf((char *)place, (size_t)size + 1, format, arguments);
     blob->size += (size_t)size;
 }
 

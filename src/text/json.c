@@ -2,10 +2,26 @@
 #include "text/json.h"
 
 #include "base/check.h"
+#include "text/digits.h"
 #include "text/value.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
+
+/* As br_blob_reserve(), but without a call while there is room. */
+static inline uint8_t *room_for(struct br_json *json, size_t size)
+{
+    struct br_blob *out = &json->out;
+    return !out->failed && size < out->capacity - out->size ? out->data + out->size : br_blob_reserve(out, size);
+}
+
+static inline void write_byte(struct br_json *json, char byte)
+{
+    uint8_t *place = room_for(json, 1);
+    if (place == NULL)
+        return;
+    *place = (uint8_t)byte;
+    json->out.size++;
+}
 
 /* ------------------------------------------------------------------ strings */
 
@@ -22,37 +38,51 @@ static void write_escape(struct br_json *json, uint8_t c)
     }
 }
 
-/* The number of bytes at the start of `text` that are ASCII and need no escape. */
-static size_t plain_size(struct bruit_bytes text)
+/* Whether a byte is ASCII and needs no escape. */
+#define IS_PLAIN(c) ((c) >= 0x20 && (c) < 0x80 && (c) != '"' && (c) != '\\' && (c) != '<' && (c) != '>' && (c) != '&')
+#define FOUR(c) IS_PLAIN(c), IS_PLAIN((c) + 1), IS_PLAIN((c) + 2), IS_PLAIN((c) + 3)
+#define SIXTEEN(c) FOUR(c), FOUR((c) + 4), FOUR((c) + 8), FOUR((c) + 12)
+static const bool is_plain[256] = {SIXTEEN(0x00), SIXTEEN(0x10), SIXTEEN(0x20), SIXTEEN(0x30),
+                                   SIXTEEN(0x40), SIXTEEN(0x50), SIXTEEN(0x60), SIXTEEN(0x70)};
+
+/* Copies the plain bytes at the start of `text`, and returns their number. Most are too few to pay for a memcpy(). */
+static inline size_t write_plain(struct br_json *json, struct bruit_bytes text)
 {
+    uint8_t *place = room_for(json, text.size);
     size_t size = 0;
-    for (; size < text.size; size++) {
-        uint8_t c = text.data[size];
-        if (c < 0x20 || c >= 0x80 || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&')
-            break;
-    }
+    if (place == NULL)
+        return text.size;
+    for (; size < text.size && is_plain[text.data[size]]; size++)
+        place[size] = text.data[size];
+    json->out.size += size;
     return size;
+}
+
+/* Writes the first character of `text`, which is not plain. Returns the number of its bytes. */
+static size_t write_other(struct br_json *json, struct bruit_bytes text)
+{
+    size_t size = br_rune_size(text);
+    if (size == 0)
+        br_blob_text(&json->out, "\\ufffd");
+    else if (size == 1)
+        write_escape(json, text.data[0]);
+    else if (size == 3 && memcmp(text.data, "\xe2\x80\xa8", 3) == 0)
+        br_blob_text(&json->out, "\\u2028");
+    else if (size == 3 && memcmp(text.data, "\xe2\x80\xa9", 3) == 0)
+        br_blob_text(&json->out, "\\u2029");
+    else
+        br_blob_add(&json->out, br_bytes(text.data, size));
+    return size + (size == 0);
 }
 
 static void write_string(struct br_json *json, struct bruit_bytes text)
 {
-    br_blob_text(&json->out, "\"");
-    while (text.size > 0) {
-        size_t plain = plain_size(text), size = plain > 0 ? plain : br_rune_size(text);
-        if (size == 0)
-            br_blob_text(&json->out, "\\ufffd");
-        else if (size == 1 && plain == 0)
-            write_escape(json, text.data[0]);
-        else if (size == 3 && memcmp(text.data, "\xe2\x80\xa8", 3) == 0)
-            br_blob_text(&json->out, "\\u2028");
-        else if (size == 3 && memcmp(text.data, "\xe2\x80\xa9", 3) == 0)
-            br_blob_text(&json->out, "\\u2029");
-        else
-            br_blob_add(&json->out, br_bytes(text.data, size));
-        size += size == 0;
-        text = br_bytes(text.data + size, text.size - size);
+    write_byte(json, '"');
+    for (size_t at = write_plain(json, text); at < text.size;) {
+        at += write_other(json, br_bytes(text.data + at, text.size - at));
+        at += write_plain(json, br_bytes(text.data + at, text.size - at));
     }
-    br_blob_text(&json->out, "\"");
+    write_byte(json, '"');
 }
 
 static void write_base64(struct br_json *json, struct bruit_bytes bytes)
@@ -71,17 +101,23 @@ static void write_base64(struct br_json *json, struct bruit_bytes bytes)
 
 static void write_indented_line(struct br_json *json)
 {
-    if (json->layout == BR_JSON_INDENTED)
-        br_blob_printf(&json->out, "\n%*s", (int)(2 * json->depth), "");
+    if (json->layout != BR_JSON_INDENTED)
+        return;
+    write_byte(json, '\n');
+    for (unsigned i = 0; i < 2 * json->depth; i++)
+        write_byte(json, ' ');
 }
 
 /* Writes the comma and the white space before a member or an item. */
 static void write_separator(struct br_json *json)
 {
     bool has_comma = json->position == BR_JSON_AFTER_VALUE;
-    const char *blank = has_comma && json->layout == BR_JSON_SPACED ? " " : "";
-    br_blob_text(&json->out, has_comma ? "," : "");
-    br_blob_text(&json->out, json->next_break != NULL ? json->next_break : blank);
+    if (has_comma)
+        write_byte(json, ',');
+    if (json->next_break != NULL)
+        br_blob_text(&json->out, json->next_break);
+    else if (has_comma && json->layout == BR_JSON_SPACED)
+        write_byte(json, ' ');
     json->next_break = NULL;
     write_indented_line(json);
 }
@@ -92,7 +128,9 @@ void br_json_key(struct br_json *json, struct bruit_bytes key)
     BR_ASSERT(json->position != BR_JSON_AFTER_KEY);
     write_separator(json);
     write_string(json, key);
-    br_blob_text(&json->out, json->layout == BR_JSON_COMPACT ? ":" : ": ");
+    write_byte(json, ':');
+    if (json->layout != BR_JSON_COMPACT)
+        write_byte(json, ' ');
     json->position = BR_JSON_AFTER_KEY;
 }
 
@@ -111,7 +149,7 @@ static void open_level(struct br_json *json, const char *key, const char *bracke
 {
     BR_ASSERT(json->depth < BR_JSON_DEPTH_MAX);
     begin_value(json, key);
-    br_blob_add(&json->out, br_bytes(brackets, 1));
+    write_byte(json, brackets[0]);
     json->closers[json->depth++] = brackets[1];
     json->position = BR_JSON_AT_START;
 }
@@ -132,7 +170,7 @@ void br_json_close(struct br_json *json)
     json->depth--;
     if (json->position == BR_JSON_AFTER_VALUE)
         write_indented_line(json);
-    br_blob_add(&json->out, br_bytes(&json->closers[json->depth], 1));
+    write_byte(json, json->closers[json->depth]);
     json->position = BR_JSON_AFTER_VALUE;
 }
 
@@ -176,17 +214,22 @@ void br_json_base64(struct br_json *json, const char *key, struct bruit_bytes by
 void br_json_printf(struct br_json *json, const char *key, const char *format, ...)
 {
     begin_value(json, key);
-    BR_BLOB_FORMAT(&json->out, format);
+    if (strchr(format, '%') == NULL) /* such as "null", which each row of some lists has */
+        br_blob_text(&json->out, format);
+    else
+        BR_BLOB_FORMAT(&json->out, format);
 }
 
 void br_json_uint(struct br_json *json, const char *key, uint64_t number)
 {
-    br_json_printf(json, key, "%" PRIu64, number);
+    begin_value(json, key);
+    (void)write_plain(json, BR_DECIMAL(number));
 }
 
 void br_json_bool(struct br_json *json, const char *key, bool value)
 {
-    br_json_printf(json, key, "%s", value ? "true" : "false");
+    begin_value(json, key);
+    (void)write_plain(json, value ? br_bytes_text("true") : br_bytes_text("false"));
 }
 
 void br_json_double(struct br_json *json, const char *key, double number)

@@ -2,12 +2,25 @@
 #include "agent/metrics/prometheus.h"
 
 #include "base/check.h"
+#include "text/digits.h"
 #include "text/json.h"
+
+/* A double holds each whole number below this, and "%.15g" writes all its digits. */
+#define WHOLE_MAX 1e15
+
+/* As a printf() with only "%s", which would take most of the time of a scrape. */
+#define WRITE(prom, ...) write_texts(prom, (const char *const[]){__VA_ARGS__, NULL})
+
+static void write_texts(struct br_prom *prom, const char *const *texts)
+{
+    for (; *texts != NULL; texts++)
+        br_blob_text(prom->out, *texts);
+}
 
 static void begin_family(struct br_prom *prom, const char *name, const char *type, const char *help)
 {
     BR_ASSERT(!prom->has_labels);
-    br_blob_printf(prom->out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
+    WRITE(prom, "# HELP ", name, " ", help, "\n# TYPE ", name, " ", type, "\n");
     prom->family = name;
     prom->suffix = "";
 }
@@ -27,11 +40,15 @@ void br_prom_histogram(struct br_prom *prom, const char *name, const char *help)
 void br_prom_label(struct br_prom *prom, const char *label, struct bruit_bytes text)
 {
     if (prom->has_labels)
-        br_blob_printf(prom->out, ",%s=\"", label);
+        WRITE(prom, ",", label, "=\"");
     else
-        br_blob_printf(prom->out, "%s%s{%s=\"", prom->family, prom->suffix, label);
+        WRITE(prom, prom->family, prom->suffix, "{", label, "=\"");
     prom->has_labels = true;
-    for (size_t i = 0, size; i < text.size; i += size > 0 ? size : 1) {
+    size_t plain = 0;
+    while (plain < text.size && text.data[plain] > '"' && text.data[plain] < 0x80 && text.data[plain] != '\\')
+        plain++;
+    br_blob_add(prom->out, br_bytes(text.data, plain));
+    for (size_t i = plain, size; i < text.size; i += size > 0 ? size : 1) {
         uint8_t first = text.data[i];
         size = br_rune_size(br_bytes(text.data + i, text.size - i));
         bool looks_escaped = first == '\\' && i + 1 < text.size && text.data[i + 1] == 'x';
@@ -48,9 +65,14 @@ void br_prom_label(struct br_prom *prom, const char *label, struct bruit_bytes t
 void br_prom_value(struct br_prom *prom, double value)
 {
     if (prom->has_labels)
-        br_blob_printf(prom->out, "} %.15g\n", value);
+        WRITE(prom, "} ");
     else
-        br_blob_printf(prom->out, "%s%s %.15g\n", prom->family, prom->suffix, value);
+        WRITE(prom, prom->family, prom->suffix, " ");
+    if (value >= 0 && value < WHOLE_MAX && value == (double)(uint64_t)value)
+        br_blob_add(prom->out, BR_DECIMAL((uint64_t)value));
+    else
+        br_blob_printf(prom->out, "%.15g", value);
+    WRITE(prom, "\n");
     prom->has_labels = false;
 }
 

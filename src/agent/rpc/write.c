@@ -5,9 +5,7 @@
 #include "base/check.h"
 #include "codec/addr.h"
 #include "codec/msgpack.h"
-
-#include <inttypes.h>
-#include <stdio.h>
+#include "text/digits.h"
 
 /* The longest head of an array or map, as text/pack.c reserves it. */
 #define HEAD_MAX 9
@@ -58,16 +56,12 @@ void br_rpc_write_bytes(struct br_blob *out, const char *key, struct bruit_bytes
 
 void br_rpc_write_decimal(struct br_blob *out, const char *key, uint64_t number)
 {
-    char text[24];
-    (void)snprintf(text, sizeof text, "%" PRIu64, number);
-    br_pack_string(out, key, text);
+    br_pack_text(out, key, BR_DECIMAL(number));
 }
 
 void br_rpc_write_hex(struct br_blob *out, const char *key, uint64_t number)
 {
-    char text[17];
-    (void)snprintf(text, sizeof text, "%016" PRIx64, number);
-    br_pack_string(out, key, text);
+    br_pack_text(out, key, BR_HEX64(number));
 }
 
 void br_rpc_write_tags(struct br_blob *out, const char *key, struct bruit_bytes meta)
