@@ -420,6 +420,10 @@ static void visit_checks(struct view *view, const struct br_catalog_instance *it
         view->is_last_known = !view->is_last_known;
         return;
     }
+    /* Monitors ask for the few checks that fail. A passing item has none, and need not be decoded. */
+    enum bruit_health worst = br_catalog_health_in(&view->snapshot, item, false);
+    if (worst == BRUIT_HEALTH_PASSING && strcmp(state, "any") != 0 && strcmp(state, "passing") != 0)
+        return;
     for (uint16_t i = 0, count = decode_item(view, item)->check_count; i < count; i++)
         if (strcmp(state, "any") == 0 ||
             strcmp(state, bruit_health_text(make_row(view, item, i, view->is_last_known).check->health)) == 0)
