@@ -98,27 +98,29 @@ bool br_listing_next(const struct br_http_request *request, struct bruit_bytes a
     return next_readable(request, br_bytes_string(request->rest), after, out);
 }
 
-static bool wants_only_keys(const struct br_http_request *request)
+/* Each key needs these parameters several times, so a step looks them up once. */
+static void read_form(struct br_listing *listing, const struct br_http_request *request)
 {
-    return br_http_param(request, "keys") != NULL;
+    const char *separator = br_http_param(request, "separator");
+    separator = separator != NULL ? separator : br_http_param(request, "seperator"); /* Consul reads both */
+    listing->form.is_keys_only = br_http_param(request, "keys") != NULL;
+    listing->form.separator = br_bytes_string(separator != NULL && listing->form.is_keys_only ? separator : "");
+    listing->form.prefix_size = strlen(request->rest);
 }
 
 /* With ?keys: the key up to the end of the first ?separator that follows the prefix. Empty if there is none. */
-static struct bruit_bytes listed_folder(const struct br_http_request *request, struct bruit_bytes key)
+static struct bruit_bytes listed_folder(const struct br_listing *listing, struct bruit_bytes key)
 {
-    if (!wants_only_keys(request))
-        return br_bytes(key.data, 0);
-    const char *separator = br_http_param(request, "separator");
-    separator = separator != NULL ? separator : br_http_param(request, "seperator"); /* Consul reads both */
-    size_t start = strlen(request->rest), size = separator == NULL ? 0 : strlen(separator);
+    const uint8_t *separator = listing->form.separator.data;
+    size_t start = listing->form.prefix_size, size = listing->form.separator.size;
     BR_ASSERT(start <= key.size);
     const uint8_t *found = size == 0 ? NULL : memmem(key.data + start, key.size - start, separator, size);
     return br_bytes(key.data, found == NULL ? 0 : (size_t)(found - key.data) + size);
 }
 
-static struct bruit_bytes listed_name(const struct br_http_request *request, struct bruit_bytes key)
+static struct bruit_bytes listed_name(const struct br_listing *listing, struct bruit_bytes key)
 {
-    struct bruit_bytes folder = listed_folder(request, key);
+    struct bruit_bytes folder = listed_folder(listing, key);
     return folder.size > 0 ? folder : key;
 }
 
@@ -130,9 +132,9 @@ static int order_kv_row(const void *key, const void *row)
 }
 
 /* A lower bound, so that a list which is too large fails before all of it is copied. */
-static size_t json_size_min(const struct br_http_request *request, const struct br_kv_row *row)
+static size_t json_size_min(const struct br_listing *listing, const struct br_kv_row *row)
 {
-    const char *frame = wants_only_keys(request)
+    const char *frame = listing->form.is_keys_only
                             ? "'',"
                             : "{'LockIndex':0,'Key':'','Flags':0,'Value':'','CreateIndex':1,'ModifyIndex':1},";
     return strlen(frame) + row->key.size + row->value.size / 3 * 4;
@@ -146,12 +148,13 @@ static bool admit_listing_size(struct br_http_request *request, size_t size)
 }
 
 /* Returns one block with the row and its bytes, or NULL. */
-static struct br_kv_row *copy_kv_row(const struct br_http_request *request, const struct bruit_kv_entry *entry)
+static struct br_kv_row *copy_kv_row(const struct br_listing *listing, const struct br_http_request *request,
+                                     const struct bruit_kv_entry *entry)
 {
     const struct br_indexes *indexes = &((const struct br_consul *)request->state)->indexes;
     const struct bruit_engine *engine = request->agent->engine;
-    struct br_kv_row row = wants_only_keys(request)
-                               ? (struct br_kv_row){.key = listed_name(request, entry->key),
+    struct br_kv_row row = listing->form.is_keys_only
+                               ? (struct br_kv_row){.key = listed_name(listing, entry->key),
                                                     .modify_index = br_index_of_key(indexes, engine, entry->key)}
                                : br_kv_row_of(indexes, engine, entry);
     struct br_kv_row *copy = malloc(sizeof row + row.key.size + row.value.size);
@@ -171,7 +174,7 @@ static void set_kv_row(struct br_listing *listing, struct br_http_request *reque
     size_t index = listing->count;
     bool is_last = index == 0 || order_kv_row(&name, listing->rows[index - 1]) > 0;
     struct br_kv_row *old = is_last ? NULL : br_sorted_find(listing->rows, listing->count, order_kv_row, &name, &index);
-    struct br_kv_row *row = entry == NULL ? NULL : copy_kv_row(request, entry);
+    struct br_kv_row *row = entry == NULL ? NULL : copy_kv_row(listing, request, entry);
     if (old != NULL && row != NULL) {
         listing->rows[index] = row;
     } else if (old != NULL) {
@@ -183,8 +186,8 @@ static void set_kv_row(struct br_listing *listing, struct br_http_request *reque
     if (row != NULL && row->modify_index > listing->index_max)
         listing->index_max = row->modify_index;
     request->json.out.failed |= entry != NULL && row == NULL;
-    listing->size_min += row == NULL ? 0 : json_size_min(request, row);
-    listing->size_min -= old == NULL ? 0 : json_size_min(request, old);
+    listing->size_min += row == NULL ? 0 : json_size_min(listing, row);
+    listing->size_min -= old == NULL ? 0 : json_size_min(listing, old);
     free(old);
 }
 
@@ -200,7 +203,7 @@ static void restart_walk(struct br_listing *listing)
 {
     size_t copies = listing->copies_per_step == 0 ? COPIES_PER_STEP : listing->copies_per_step * RESTART_FACTOR;
     free_kv_rows(listing);
-    *listing = (struct br_listing){.copies_per_step = copies};
+    *listing = (struct br_listing){.form = listing->form, .copies_per_step = copies};
 }
 
 /* Brings the rows up to date. Returns the number of changes that lie ahead of the walk. */
@@ -218,10 +221,10 @@ static size_t follow_key_changes(struct br_listing *listing, struct br_http_requ
             key = br_bytes(key.data + BR_KV_FLAGS_PREFIX_SIZE, key.size - BR_KV_FLAGS_PREFIX_SIZE);
         if (key.size == 0 || !br_bytes_has_prefix(key, br_bytes_string(request->rest)))
             continue;
-        struct bruit_bytes name = listed_name(request, key);
+        struct bruit_bytes name = listed_name(listing, key);
         if (br_bytes_compare(name, br_bytes(listing->walked, listing->walked_size)) > 0)
             ahead_count++;
-        else if (next_readable(request, name, none, &entry) && br_bytes_equal(listed_name(request, entry.key), name))
+        else if (next_readable(request, name, none, &entry) && br_bytes_equal(listed_name(listing, entry.key), name))
             set_kv_row(listing, request, name, &entry);
         else
             set_kv_row(listing, request, name, NULL);
@@ -231,9 +234,9 @@ static size_t follow_key_changes(struct br_listing *listing, struct br_http_requ
 }
 
 /* Moves the walk behind the key, or behind its whole folder. */
-static void walk_past(struct br_listing *listing, const struct br_http_request *request, struct bruit_bytes key)
+static void walk_past(struct br_listing *listing, struct bruit_bytes key)
 {
-    struct bruit_bytes folder = listed_folder(request, key);
+    struct bruit_bytes folder = listed_folder(listing, key);
     memcpy(listing->walked, key.data, key.size);
     listing->walked_size = folder.size == 0 ? key.size : greatest_key_below(folder, listing->walked).size;
 }
@@ -242,14 +245,15 @@ bool br_listing_copy(struct br_listing *listing, struct br_http_request *request
 {
     struct bruit_kv_entry entry;
     BR_ASSERT(!listing->is_copied);
+    read_form(listing, request);
     /* Each change ahead lengthens the step, or a writer that appends keys could outrun the walk. */
     size_t ahead_count = follow_key_changes(listing, request);
     for (size_t copies = 0; copies < listing->copies_per_step + ahead_count && listing->size_min <= LISTING_SIZE_MAX;) {
         listing->is_copied = !br_listing_next(request, br_bytes(listing->walked, listing->walked_size), &entry);
         if (listing->is_copied)
             break;
-        set_kv_row(listing, request, listed_name(request, entry.key), &entry);
-        walk_past(listing, request, entry.key);
+        set_kv_row(listing, request, listed_name(listing, entry.key), &entry);
+        walk_past(listing, entry.key);
         copies += 1 + entry.value.size / COPY_SIZE;
     }
     return !request->json.out.failed && admit_listing_size(request, listing->size_min);
@@ -264,7 +268,7 @@ bool br_listing_write(struct br_listing *listing, struct br_http_request *reques
     BR_ASSERT(listing->is_copied);
     while (listing->written_count < listing->count && json->out.size - start < WRITTEN_PER_STEP) {
         struct br_kv_row *row = listing->rows[listing->written_count++];
-        if (wants_only_keys(request))
+        if (listing->form.is_keys_only)
             br_json_text(json, NULL, row->key);
         else
             br_kv_row_write(json, row);

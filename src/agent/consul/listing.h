@@ -24,6 +24,11 @@ bool br_listing_next(const struct br_http_request *request, struct bruit_bytes a
 
 /* From calloc(). Each step may get another request, but with the same parameters and the same key filter. */
 struct br_listing {
+    struct {
+        struct bruit_bytes separator; /* borrowed from the request of a step that copies */
+        size_t prefix_size;
+        bool is_keys_only;
+    } form;
     struct br_kv_row **rows; /* owned, sorted by key; the first `written_count` are freed */
     size_t count, written_count;
     size_t size_min, written_size; /* of the rows as compact JSON */
