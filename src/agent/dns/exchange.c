@@ -111,6 +111,10 @@ struct br_dns_exchange *br_dns_exchange_start(uv_loop_t *loop, const struct br_d
     (void)uv_timer_init(loop, &exchange->timer);
     exchange->poll.data = exchange->timer.data = exchange;
     (void)uv_timer_start(&exchange->timer, on_recursor_timeout, options->timeout_ms, 0);
-    (void)uv_poll_start(&exchange->poll, UV_WRITABLE, on_recursor_writable);
+    /* A datagram can leave at once. If that fails, the callback tries again, and reports the error. */
+    if (!options->is_tcp && br_dns_stream_write(fd, &exchange->buffer) == BR_DNS_COMPLETE)
+        (void)uv_poll_start(&exchange->poll, UV_READABLE, on_recursor_readable);
+    else
+        (void)uv_poll_start(&exchange->poll, UV_WRITABLE, on_recursor_writable);
     return exchange;
 }
