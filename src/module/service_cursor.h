@@ -23,6 +23,9 @@ bool br_service_last_follows_process(const struct bruit_engine *engine);
 /* Deletes a record of another member, which restores it if it returns. False: the store cannot write now. */
 bool br_service_remove_foreign(struct bruit_engine *engine, struct bruit_bytes member, const char *id, bruit_time now);
 
+/* Call it at each BRUIT_EVENT_STATUS, so that bruit_service_next_changed_name() also reports a removed member. */
+void br_service_note_status(struct bruit_engine *engine, struct bruit_bytes member);
+
 struct br_service_listener {
     /* A record comes or goes. With an empty `id` the member has changed, and with an empty `member` any may have.
      * The store is in mid-change, so the listener must not use the engine. */

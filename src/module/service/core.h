@@ -9,6 +9,7 @@
  *
  *     own.c        our services, and the repair of our records
  *     read.c       the services of all members, and which of them changed
+ *     names.c      the index of services by name, and which names changed
  *     presence.c   whether the services of a member count: failures, restarts, and partitions
  *     partition.c  when a partition begins and ends, and whom it hides
  *     tied.c       services that end with the process of their member
@@ -81,6 +82,7 @@ struct br_services {
     struct br_buf **own; /* owned; the values that our records should have, sorted by ID */
     uint32_t own_count, own_capacity;
     struct br_service_reader *reader; /* owned, or NULL */
+    struct br_service_names *names;   /* owned, or NULL */
     struct br_absence *absences;      /* owned; sorted by name */
     uint32_t absence_count, absence_capacity;
     bruit_time grace;     /* of bruit_service_set_grace() */
@@ -90,13 +92,14 @@ struct br_services {
     bruit_time hold_until; /* of bruit_service_hold(), or 0 */
     uint32_t write_count;  /* may wrap */
     bool is_leaving;
-    bool is_ending;      /* our process stops, so it takes no tied services */
-    bool is_unannounced; /* we wrote while no peer could hear it */
-    bool is_unhealthy;   /* a check in the member's own record does not pass */
-    bool is_withdrawn;   /* the store has no room for that record, so we publish no service */
-    bool is_writing;     /* the change that the store reports is our own */
-    bool is_tracking;    /* `changed` is complete; otherwise any member may have changed */
-    bool must_notify;    /* the next change emits an event */
+    bool is_ending;         /* our process stops, so it takes no tied services */
+    bool is_unannounced;    /* we wrote while no peer could hear it */
+    bool is_unhealthy;      /* a check in the member's own record does not pass */
+    bool is_withdrawn;      /* the store has no room for that record, so we publish no service */
+    bool is_writing;        /* the change that the store reports is our own */
+    bool is_tracking;       /* `changed` is complete; otherwise any member may have changed */
+    bool is_tracking_names; /* the same for the changed names of `names` */
+    bool must_notify;       /* the next change emits an event */
 };
 
 static inline struct bruit_bytes br_service_key_bytes(const struct br_service_key *key)
@@ -142,6 +145,15 @@ void br_service_repair_soon(struct br_services *services);
 void br_service_note_change(struct br_services *services, struct bruit_bytes member);
 void br_service_note_record(struct br_services *services, struct bruit_bytes member, struct bruit_bytes id);
 void br_service_note_all_changed(struct br_services *services);
+
+/* names.c. A record has changed; with an empty `id` anything about the member, and with an empty `member` anything. */
+void br_service_names_note(struct br_services *services, struct bruit_bytes member, struct bruit_bytes id);
+/* Builds the index, or reads the changes into it. Call it before a lookup. */
+void br_service_names_update(struct br_services *services);
+/* As br_service_key_next(), but passes over records that the index knows to have another name. */
+bool br_service_key_next_named(const struct br_services *services, struct bruit_bytes name, struct br_service_key *key);
+void br_service_names_drop(struct br_services *services);
+size_t br_service_names_verify(const struct br_services *services);
 
 /* presence.c: what the hooks report, and its timer `review_at`. */
 void br_service_follow_member(struct br_services *services, bruit_node node, uint32_t changes);

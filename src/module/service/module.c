@@ -272,6 +272,7 @@ static void fini_services(void *self)
     br_kv_reserved_listen(services->kv, NULL, NULL);
     br_service_own_fini(services);
     br_service_reader_fini(services);
+    br_service_names_drop(services);
     br_service_absences_fini(services);
 }
 

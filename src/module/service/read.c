@@ -172,6 +172,38 @@ const struct bruit_instance *bruit_service_next(struct bruit_engine *engine, str
     return NULL;
 }
 
+/* As read_current_instance(), for any record. */
+static bool read_instance_at(struct br_services *services, const struct br_service_key *key)
+{
+    struct br_service_reader *reader = services->reader;
+    struct bruit_bytes id, member = br_service_key_split(br_service_key_bytes(key), &id);
+    reader->instance.member.size = 0;
+    br_service_key_make(&reader->key, member, "");
+    (void)read_current_instance(services); /* the member's own checks count, if it has any */
+    memcpy(reader->key.bytes, key->bytes, key->size);
+    reader->key.size = key->size;
+    return read_current_instance(services);
+}
+
+const struct bruit_instance *bruit_service_next_named(struct bruit_engine *engine, const char *name,
+                                                      const struct bruit_instance *previous)
+{
+    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    struct br_service_reader *reader = services == NULL ? NULL : open_service_reader(services);
+    struct br_service_key key;
+    if (reader == NULL)
+        return NULL;
+    BR_ASSERT(previous == NULL || previous == &reader->instance);
+    if (previous == NULL)
+        br_service_names_update(services);
+    key.size = previous == NULL ? 0 : reader->key.size;
+    memcpy(key.bytes, reader->key.bytes, key.size);
+    while (br_service_key_next_named(services, br_bytes_string(name), &key))
+        if (read_instance_at(services, &key) && reader->service.id[0] != 0 && strcmp(reader->service.name, name) == 0)
+            return &reader->instance;
+    return NULL;
+}
+
 bool bruit_service_is_synced(const struct bruit_engine *engine)
 {
     const struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
@@ -189,9 +221,7 @@ int bruit_service_count(struct bruit_engine *engine, const char *name, enum brui
     if (open_service_reader(services) == NULL)
         return BRUIT_ENOMEM;
     services->reader->has_skipped = false;
-    for (const struct bruit_instance *i = NULL; (i = bruit_service_next(engine, br_bytes(NULL, 0), i)) != NULL;) {
-        if (i->service->id[0] == 0 || strcmp(i->service->name, name) != 0)
-            continue;
+    for (const struct bruit_instance *i = NULL; (i = bruit_service_next_named(engine, name, i)) != NULL;) {
         count += i->health <= worst;
         was_healthy |= i->last_health <= worst;
     }
@@ -208,11 +238,9 @@ const struct bruit_instance *bruit_service_find(struct bruit_engine *engine, str
     struct br_service_reader *reader = services == NULL ? NULL : open_service_reader(services);
     if (reader == NULL || member.size == 0 || member.size > BRUIT_NAME_MAX || strlen(id) > BRUIT_SERVICE_ID_MAX)
         return NULL;
-    reader->instance.member.size = 0;
-    br_service_key_make(&reader->key, member, "");
-    (void)read_current_instance(services); /* the member's own checks count, if it has any */
-    br_service_key_make(&reader->key, member, id);
-    return read_current_instance(services) ? &reader->instance : NULL;
+    struct br_service_key key;
+    br_service_key_make(&key, member, id);
+    return read_instance_at(services, &key) ? &reader->instance : NULL;
 }
 
 const struct bruit_instance *br_service_first_after(struct bruit_engine *engine, struct bruit_bytes member,
@@ -294,6 +322,7 @@ void br_service_note_record(struct br_services *services, struct bruit_bytes mem
 {
     if (services->listener.on_record != NULL)
         services->listener.on_record(services->listener.context, member, id);
+    br_service_names_note(services, member, id);
     if (services->must_notify)
         services->must_notify =
             br_host_conclude(services->host, &(struct bruit_event){.type = BRUIT_EVENT_SERVICE_CHANGED}) != 0;

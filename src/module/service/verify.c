@@ -49,5 +49,5 @@ size_t br_services_verify(const struct br_services *services)
     verify_absences(services);
     verify_changes(services);
     verify_own_records(services);
-    return (size_t)services->absence_count + 4 * (size_t)services->own_count;
+    return (size_t)services->absence_count + 4 * (size_t)services->own_count + br_service_names_verify(services);
 }

@@ -57,7 +57,7 @@ struct br_topic_feed *br_topic_feed_find(const struct br_topic *t, uint64_t id)
 {
     uint8_t key[8];
     br_store_u64(key, id);
-    return br_topic_index_find(&t->feeds, br_bytes(key, sizeof key));
+    return br_set_find(&t->feeds, br_bytes(key, sizeof key));
 }
 
 void br_topic_feed_touch(struct br_topic_feed *feed, int64_t born)
@@ -252,8 +252,8 @@ void br_topic_note_refusal(struct br_topic *t, struct bruit_bytes topic, struct 
 
 static struct br_topic_subject *obtain_subject(struct br_topic *t, struct bruit_bytes name)
 {
-    struct br_topic_subject *subject = br_topic_index_find(&t->subjects, name);
-    if (subject == NULL && (subject = br_topic_index_add(&t->subjects, name, sizeof *subject)) != NULL) {
+    struct br_topic_subject *subject = br_set_find(&t->subjects, name);
+    if (subject == NULL && (subject = br_set_add(&t->subjects, name, sizeof *subject)) != NULL) {
         br_list_init(&subject->feeds);
         subject->is_checked = br_topic_is_checked(t, name);
     }
@@ -262,8 +262,8 @@ static struct br_topic_subject *obtain_subject(struct br_topic *t, struct bruit_
 
 static struct br_topic_publisher *obtain_publisher(struct br_topic *t, struct bruit_bytes name)
 {
-    struct br_topic_publisher *publisher = br_topic_index_find(&t->publishers, name);
-    if (publisher == NULL && (publisher = br_topic_index_add(&t->publishers, name, sizeof *publisher)) != NULL)
+    struct br_topic_publisher *publisher = br_set_find(&t->publishers, name);
+    if (publisher == NULL && (publisher = br_set_add(&t->publishers, name, sizeof *publisher)) != NULL)
         publisher->born = INT64_MIN;
     return publisher;
 }
@@ -272,9 +272,9 @@ static void free_unused_names(struct br_topic *t, struct br_topic_subject *subje
                               struct br_topic_publisher *publisher)
 {
     if (subject != NULL && br_list_is_empty(&subject->feeds))
-        br_topic_index_remove(&t->subjects, &subject->item, sizeof *subject);
+        br_set_remove(&t->subjects, &subject->item, sizeof *subject);
     if (publisher != NULL && publisher->feeds == 0)
-        br_topic_index_remove(&t->publishers, &publisher->item, sizeof *publisher);
+        br_set_remove(&t->publishers, &publisher->item, sizeof *publisher);
 }
 
 static void init_feed(struct br_topic *t, struct br_topic_feed *feed, int64_t born)
@@ -301,7 +301,7 @@ static bool make_table_room(struct br_topic *t, const struct br_topic_frame *nam
     uint32_t limit = feed_table_max(t);
     if (t->feeds.count < limit - FEED_TABLE_MARGIN)
         return true;
-    const struct br_topic_publisher *publisher = br_topic_index_find(&t->publishers, names->publisher);
+    const struct br_topic_publisher *publisher = br_set_find(&t->publishers, names->publisher);
     uint32_t modest = br_topic_busiest(t, false)->feeds / 2;
     bool is_busy = publisher != NULL && publisher->feeds > modest;
     if (!is_busy)
@@ -335,7 +335,7 @@ int br_topic_feed_new(struct br_topic *t, const struct br_topic_frame *names, in
     struct br_topic_publisher *publisher = obtain_publisher(t, names->publisher);
     struct br_topic_feed *feed = NULL;
     if (subject != NULL && publisher != NULL)
-        feed = br_topic_index_add(&t->feeds, br_bytes(key, sizeof key), sizeof *feed);
+        feed = br_set_add(&t->feeds, br_bytes(key, sizeof key), sizeof *feed);
     if (feed == NULL) {
         free_unused_names(t, subject, publisher);
         return BRUIT_ENOMEM;
@@ -373,6 +373,6 @@ void br_topic_feed_free(struct br_topic *t, struct br_topic_feed *feed)
     if (feed->is_admitted)
         retire_feed(t, feed);
     publisher->feeds--;
-    br_topic_index_remove(&t->feeds, &feed->item, sizeof *feed);
+    br_set_remove(&t->feeds, &feed->item, sizeof *feed);
     free_unused_names(t, subject, publisher);
 }

@@ -137,7 +137,7 @@ bool bruit_topic_awaits_neighbour(struct bruit_engine *engine, struct bruit_byte
     if (t == NULL || t->stats.backlog_bytes == 0)
         return false;
     bruit_host_input(t->host, now);
-    const struct br_topic_subject *subject = br_topic_index_find(&t->subjects, topic);
+    const struct br_topic_subject *subject = br_set_find(&t->subjects, topic);
     const struct br_topic_feed *feed = subject == NULL ? NULL : subject->own;
     if (feed == NULL || feed->kept.count == 0 || has_any_child(t, feed) || !has_any_peer(t) ||
         !br_topic_entry_at(&feed->kept, feed->kept.count - 1)->is_untaken)

@@ -214,9 +214,9 @@ static int topic_init(void *self, struct bruit_host *host)
     br_ring_init(&t->log, &t->alloc, sizeof(struct br_topic_entry *), UINT32_MAX / 2);
     br_ring_init(&t->tickets, &t->alloc, sizeof(struct br_topic_entry *), UINT32_C(1) << 22);
     br_ring_init(&t->forgotten, &t->alloc, sizeof(struct br_topic_mark), TOPIC_FORGOTTEN_MAX);
-    br_topic_index_init(&t->feeds, &t->alloc, bruit_host_random(host));
-    br_topic_index_init(&t->subjects, &t->alloc, bruit_host_random(host));
-    br_topic_index_init(&t->publishers, &t->alloc, bruit_host_random(host));
+    br_set_init(&t->feeds, &t->alloc, bruit_host_random(host));
+    br_set_init(&t->subjects, &t->alloc, bruit_host_random(host));
+    br_set_init(&t->publishers, &t->alloc, bruit_host_random(host));
     br_list_init(&t->changed);
     br_list_init(&t->watched);
     t->origin = t->evicted = (bruit_host_random(host) + t->started) % (BR_TOPIC_NUMBER_MAX / 2) + 1;
@@ -244,9 +244,9 @@ static void topic_fini(void *self)
     br_topic_log_fini(t);
     while (t->feeds.count > 0)
         br_topic_feed_free(t, br_topic_feed_at(t, 0));
-    br_topic_index_fini(&t->feeds);
-    br_topic_index_fini(&t->subjects);
-    br_topic_index_fini(&t->publishers);
+    br_set_fini(&t->feeds);
+    br_set_fini(&t->subjects);
+    br_set_fini(&t->publishers);
     br_ring_fini(&t->tickets);
     br_ring_fini(&t->forgotten);
     if (t->bookmarks != NULL)
@@ -306,7 +306,7 @@ size_t bruit_topic_keep_bytes(const struct bruit_engine *engine)
 static int obtain_own_feed(struct br_topic *t, struct bruit_bytes topic, struct br_topic_feed **out)
 {
     const struct bruit_engine *engine = bruit_host_engine(t->host);
-    const struct br_topic_subject *subject = br_topic_index_find(&t->subjects, topic);
+    const struct br_topic_subject *subject = br_set_find(&t->subjects, topic);
     if (subject != NULL && subject->own != NULL) {
         *out = subject->own;
         return 0;

@@ -37,7 +37,7 @@
 
 #include "base/list.h"
 #include "base/ring.h"
-#include "module/topic/index.h"
+#include "module/set/set.h"
 #include "module/topic/wire.h"
 
 #define BR_TOPIC_MS INT64_C(1000000)
@@ -72,7 +72,7 @@ struct br_topic_entry {
 
 /* A topic. */
 struct br_topic_subject {
-    struct br_topic_item item; /* the key is the name */
+    struct br_set_item item; /* the key is the name */
     struct br_list feeds;
     struct br_topic_feed *own;
     uint64_t messages;
@@ -82,9 +82,9 @@ struct br_topic_subject {
 };
 
 struct br_topic_publisher {
-    struct br_topic_item item; /* the key is the name */
-    uint64_t life;             /* the run ID of the process that published last */
-    int64_t born;              /* when it did so */
+    struct br_set_item item; /* the key is the name */
+    uint64_t life;           /* the run ID of the process that published last */
+    int64_t born;            /* when it did so */
     uint32_t feeds;
     uint32_t admitted; /* how many of its feeds are admitted */
 };
@@ -125,7 +125,7 @@ struct br_topic_meter {
 };
 
 struct br_topic_feed {
-    struct br_topic_item item; /* the key is the ID, big-endian */
+    struct br_set_item item; /* the key is the ID, big-endian */
     uint64_t id;
     uint64_t life;
     struct br_topic_subject *subject;
@@ -353,9 +353,9 @@ struct br_topic {
     uint32_t check_capacity;
 
     /* feed.c */
-    struct br_topic_index feeds;
-    struct br_topic_index subjects;
-    struct br_topic_index publishers;
+    struct br_set feeds;
+    struct br_set subjects;
+    struct br_set publishers;
     int64_t swept_at; /* when a search for room last found none */
     int64_t refusal_traced_at;
     int64_t refused_at;        /* when a feed last found no room */

@@ -17,6 +17,7 @@
 #define MS BRUIT_MILLISECOND
 #define NODES 5
 #define IDS 3
+#define NAMES 3
 #define STEPS 40
 
 static const char *const ids[IDS] = {"", "plain", "tied"};
@@ -25,6 +26,8 @@ static struct br_rng rng;
 static uint16_t copies[NODES][NODES][IDS]; /* ports, by reader and owner; 0: it does not pass */
 static uint16_t ports[NODES][IDS];         /* as the running process has put them; 0: not */
 static uint16_t port_count;
+static const char *const names[NAMES] = {"web", "db", "cache"};
+static uint64_t named_copies[NODES][NAMES]; /* hashes of the passing instances, by reader */
 
 static uint32_t below(uint32_t bound)
 {
@@ -54,8 +57,30 @@ static void read_again(uint32_t node, struct bruit_bytes member, struct bruit_by
                 copies[node][owner][id] = look(node, owner, id);
 }
 
+static uint64_t hash_passing(uint32_t node, const char *name, bool by_index)
+{
+    struct bruit_engine *engine = w->nodes[node].engine;
+    uint64_t hash = 0;
+    for (const struct bruit_instance *i = NULL;
+         (i = by_index ? bruit_service_next_named(engine, name, i) : bruit_service_next(engine, bruit_text(""), i));) {
+        assert_true(!by_index || strcmp(i->service->name, name) == 0);
+        if (strcmp(i->service->name, name) == 0 && i->health == BRUIT_HEALTH_PASSING)
+            hash = br_mix64(hash + i->service->port);
+    }
+    return hash;
+}
+
+static void read_changed_names(uint32_t node)
+{
+    for (struct bruit_bytes name; bruit_service_next_changed_name(w->nodes[node].engine, &name);)
+        for (uint32_t i = 0; i < NAMES; i++)
+            if (name.size == 0 || br_bytes_equal(name, bruit_text(names[i])))
+                named_copies[node][i] = hash_passing(node, names[i], true);
+}
+
 static void read_changes(uint32_t node)
 {
+    read_changed_names(node);
     for (struct bruit_bytes member; bruit_service_next_change(w->nodes[node].engine, &member);)
         read_again(node, member, bruit_service_changed_ids(w->nodes[node].engine));
 }
@@ -75,6 +100,10 @@ static bool compare_copies(const struct world *world)
         if (look(node, i / IDS, i % IDS) != copies[node][i / IDS][i % IDS])
             fail_msg("seed %llu, %.3f s: n%u was not told that \"%s\" of n%u has changed",
                      (unsigned long long)world->seed, (double)world->now / 1e9, node, ids[i % IDS], i / IDS);
+    uint32_t name = (uint32_t)(world->now / 11 % NAMES);
+    if (world->nodes[node].engine != NULL && hash_passing(node, names[name], false) != named_copies[node][name])
+        fail_msg("seed %llu, %.3f s: n%u has a wrong copy of \"%s\"", (unsigned long long)world->seed,
+                 (double)world->now / 1e9, node, names[name]);
     return false;
 }
 
@@ -89,7 +118,7 @@ static void put(uint32_t node, uint32_t id)
 {
     struct bruit_service service = {.struct_size = sizeof service,
                                     .id = ids[id],
-                                    .name = id == 0 ? NULL : "web",
+                                    .name = id == 0 ? NULL : names[port_count % NAMES],
                                     .port = ports[node][id] = ++port_count,
                                     .flags = id == 2 ? BRUIT_SERVICE_TIED : 0};
     assert_int_equal(bruit_service_put(w->nodes[node].engine, &service, w->now), 0);
