@@ -5,7 +5,11 @@
  * The table is rebuilt when somebody asks for an owner and members have joined, gone or changed since the last time. So
  * many changes at once cost one table. Suspects stay in it, so that a suspicion moves no keys. Members that are
  * leaving stay in it too, because no hook tells of that status: each lookup passes over them.
+ *
+ * A lookup with tags gets a table of the members that have them, so that it need not read any member's tags again.
  */
+#include "base/buf.h"
+#include "base/check.h"
 #include "base/siphash.h"
 #include "module/host.h"
 #include "module/owner/map.h"
@@ -15,17 +19,91 @@
 #include <bruit/gate.h>
 #include <bruit/error.h>
 
-#define CHANGES_THAT_COUNT \
-    (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_UPDATED | BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)
+#define CHANGES_THAT_COUNT (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_UPDATED | BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)
+
+/* The tables for so many sets of tags are kept. Each has at most the size of the whole table. */
+#define TAGGED_MAPS_MAX 16
+
+struct tagged_map {
+    struct br_buf *tags; /* owned; each key and value behind its size */
+    struct br_owner_map map;
+    struct tagged_map *next; /* owned; the one that was used before */
+};
 
 struct owner {
     struct bruit_host *host;
     bruit_owner_site_fn site;
     void *context;
     struct br_owner_map map;
-    uint32_t capacity; /* of its entries */
+    uint32_t capacity;         /* of its entries */
+    struct tagged_map *tagged; /* owned; the one that was used last */
     bool is_stale;
 };
+
+/* ---- the tables for tags ---- */
+
+/* Frees the list that begins at `link`. */
+static void drop_tagged_maps(struct owner *o, struct tagged_map **link)
+{
+    struct br_alloc *alloc = br_host_alloc(o->host);
+    for (struct tagged_map *tagged; (tagged = *link) != NULL;) {
+        *link = tagged->next;
+        br_buf_drop(alloc, tagged->tags);
+        br_alloc_free(alloc, tagged->map.entries, tagged->map.count * sizeof tagged->map.entries[0]);
+        br_alloc_free(alloc, tagged, sizeof *tagged);
+    }
+}
+
+static struct tagged_map *new_tagged_map(struct owner *o, const struct br_owner_filter *filter, struct bruit_bytes tags)
+{
+    struct br_alloc *alloc = br_host_alloc(o->host);
+    struct tagged_map *tagged = br_alloc_new(alloc, sizeof *tagged);
+    uint32_t count = 0;
+    if (tagged == NULL)
+        return NULL;
+    for (uint32_t i = 0; i < o->map.count; i++)
+        count += br_owner_filter_admits(filter, o->map.entries[i].node);
+    tagged->tags = br_buf_new(alloc, tags);
+    tagged->map.entries = count > 0 ? br_alloc_array(alloc, count, sizeof tagged->map.entries[0]) : NULL;
+    for (uint32_t i = 0; tagged->map.entries != NULL && tagged->map.count < count; i++)
+        if (br_owner_filter_admits(filter, o->map.entries[i].node))
+            tagged->map.entries[tagged->map.count++] = o->map.entries[i];
+    br_owner_map_finish(&tagged->map);
+    if (tagged->tags == NULL || tagged->map.count < count)
+        drop_tagged_maps(o, &tagged);
+    return tagged;
+}
+
+/* NULL without memory, or for tags that are too long to keep. The whole table must be fresh. */
+static const struct br_owner_map *find_tagged_map(struct owner *o, const struct br_owner_filter *filter)
+{
+    uint8_t bytes[BRUIT_META_MAX];
+    struct br_writer w;
+    BR_ASSERT(!o->is_stale);
+    br_writer_init(&w, bytes, sizeof bytes);
+    for (size_t i = 0; i < 2 * filter->count; i++) {
+        struct bruit_bytes text = i % 2 == 0 ? filter->tags[i / 2].key : filter->tags[i / 2].value;
+        br_write_u16(&w, (uint16_t)text.size);
+        br_write_bytes(&w, text);
+    }
+    if (w.failed)
+        return NULL;
+    struct bruit_bytes tags = br_bytes(bytes, br_writer_size(&w));
+    struct tagged_map **link = &o->tagged;
+    for (size_t count = 1; *link != NULL && !br_bytes_equal(br_buf_bytes((*link)->tags), tags); count++) {
+        if (count == TAGGED_MAPS_MAX)
+            drop_tagged_maps(o, link);
+        else
+            link = &(*link)->next;
+    }
+    struct tagged_map *tagged = *link != NULL ? *link : new_tagged_map(o, filter, tags);
+    if (tagged == NULL)
+        return NULL;
+    *link = tagged->next;
+    tagged->next = o->tagged;
+    o->tagged = tagged;
+    return &tagged->map;
+}
 
 /* ---- the table ---- */
 
@@ -50,8 +128,8 @@ static int reserve_owners(struct owner *o, size_t count)
     if (count <= o->capacity && o->capacity <= 4 * count + 16)
         return 0;
     size_t capacity = count + count / 8 + 4;
-    struct br_owner_entry *entries = bruit_host_resize(
-        o->host, o->map.entries, o->capacity * sizeof entries[0], capacity * sizeof entries[0]);
+    struct br_owner_entry *entries =
+        bruit_host_resize(o->host, o->map.entries, o->capacity * sizeof entries[0], capacity * sizeof entries[0]);
     if (entries == NULL)
         return count <= o->capacity ? 0 : BRUIT_ENOMEM;
     o->map.entries = entries;
@@ -74,6 +152,7 @@ static int refresh(struct owner *o)
     const struct bruit_engine *engine = bruit_host_engine(o->host);
     if (!o->is_stale)
         return 0;
+    drop_tagged_maps(o, &o->tagged);
     int error = reserve_owners(o, bruit_member_alive_count(engine));
     if (error != 0)
         return error;
@@ -98,6 +177,8 @@ static int owner_init(void *self, struct bruit_host *host)
 static void owner_fini(void *self)
 {
     struct owner *o = self;
+    if (o->tagged != NULL)
+        drop_tagged_maps(o, &o->tagged);
     (void)bruit_host_resize(o->host, o->map.entries, o->capacity * sizeof o->map.entries[0], 0); /* frees */
 }
 
@@ -159,9 +240,14 @@ int bruit_owner_find_among(struct bruit_engine *engine, struct bruit_bytes key, 
     int error = bruit_gate(engine, BRUIT_READ_MEMBERS, key, 0); /* or a newcomer would own every key */
     if (error != 0 || (error = refresh(o)) != 0)
         return error;
+    const struct br_owner_map *map = tag_count > 0 ? find_tagged_map(o, &filter) : NULL;
+    if (map != NULL)
+        filter.count = 0;
+    else
+        map = &o->map;
     bool has_leaving = br_status_next_leaving(engine, &(uint32_t){0}) != 0;
-    size_t found = has_leaving ? br_owner_map_find(&o->map, key, &staying, owners, count) : 0;
-    return (int)(found > 0 ? found : br_owner_map_find(&o->map, key, tag_count > 0 ? &tagged : NULL, owners, count));
+    size_t found = has_leaving ? br_owner_map_find(map, key, &staying, owners, count) : 0;
+    return (int)(found > 0 ? found : br_owner_map_find(map, key, filter.count > 0 ? &tagged : NULL, owners, count));
 }
 
 uint64_t br_owner_view_checksum(const struct bruit_engine *engine)

@@ -479,6 +479,29 @@ static void test_planted_bugs_are_found(void **state)
     expect_test_finds(IGNORES_ZONES, test_tags_decide_weight_and_zone, "owners[0] == n2");
 }
 
+/* There are more sets of tags than the module keeps tables for, and each member then takes the next one's tag. */
+static void test_owners_among_some_follow_the_tags(void **state)
+{
+    (void)state;
+    struct world *w = owner_cluster(1, 4);
+    struct bruit_engine *engine = w->nodes[0].engine;
+    for (uint32_t shift = 0; shift < 3; shift++) {
+        for (uint32_t node = 0; node < w->count; node++)
+            set_meta(w, node, meta_of((char[]){(char)('a' + node + shift), 0}, NULL));
+        world_run(w, 10 * S);
+        for (uint32_t round = 0; round < 60; round++) {
+            uint32_t letter = round < 40 ? round % 20 : round % 6;
+            const struct bruit_owner_tag tag = {bruit_text("zone"), br_bytes(&(char){(char)('a' + letter)}, 1)};
+            bruit_node owners[2];
+            bool has_owner = letter - shift < w->count;
+            assert_int_equal(bruit_owner_find_among(engine, key_of(round), &tag, 1, owners, 2), has_owner);
+            if (has_owner)
+                assert_int_equal(owners[0], bruit_member_find(engine, bruit_text(w->nodes[letter - shift].name)));
+        }
+    }
+    world_free(w);
+}
+
 static void test_owners_among_some_are_those_of_a_cluster_without_the_others(void **state)
 {
     (void)state;
@@ -505,6 +528,7 @@ static void test_owners_among_some_are_those_of_a_cluster_without_the_others(voi
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_owners_among_some_follow_the_tags),
         cmocka_unit_test(test_owners_among_some_are_those_of_a_cluster_without_the_others),
         cmocka_unit_test(test_equal_checksums_mean_equal_owners),
         cmocka_unit_test(test_the_zone_of_a_member_follows_its_tag),
