@@ -184,6 +184,13 @@ int bruit_thread_call(struct bruit_thread *thread, bruit_thread_call_fn fn, void
     return br_thread_call_run(thread, &(struct br_thread_call){.start = fn, .context = context});
 }
 
+/* A read may allocate an index, and the program's allocator must not run on two threads. */
+int bruit_thread_inspect(struct bruit_thread *thread, bruit_thread_call_fn fn, void *context)
+{
+    enum br_thread_access access = thread->has_input_hooks ? BR_THREAD_POSTS : BR_THREAD_READS;
+    return br_thread_call_run(thread, &(struct br_thread_call){.start = fn, .context = context, .access = access});
+}
+
 void br_thread_on_event(struct bruit_uv *uv, void *context, const struct bruit_event *event)
 {
     struct bruit_thread *thread = context;

@@ -246,7 +246,8 @@ static int list_members(void *context, struct bruit_engine *engine, bruit_time n
 
 int bruit_thread_members(struct bruit_thread *thread, bruit_thread_member_fn each, void *context)
 {
-    return bruit_thread_call(thread, list_members, &(struct listing){each, context});
+    struct listing listing = {each, context}; /* `each` is a callback, and so belongs on the member's thread */
+    return (each == NULL ? bruit_thread_inspect : bruit_thread_call)(thread, list_members, &listing);
 }
 
 /* ---- stop ---- */

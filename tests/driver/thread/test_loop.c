@@ -79,6 +79,12 @@ static void on_trace(void *count, const struct bruit_trace_record *record)
 
 static const struct bruit_env traced = {.context = &warnings, .trace = on_trace, .trace_level = BRUIT_TRACE_DEBUG};
 
+static int count_web_instances(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    (void)context, (void)now;
+    return bruit_service_count(engine, "web", BRUIT_HEALTH_PASSING);
+}
+
 static void test_gets_publishes_and_reads_do_not_sleep(void **state)
 {
     struct bruit_thread *member = start("a", (struct bruit_thread_options){.env = &traced});
@@ -95,6 +101,8 @@ static void test_gets_publishes_and_reads_do_not_sleep(void **state)
     long before = count_sleeps();
     for (int i = 0; i < CALLS; i++) {
         assert_int_equal(bruit_thread_get(member, KEY, NULL, 0), 3);
+        assert_int_equal(bruit_thread_inspect(member, count_web_instances, NULL), 0);
+        assert_int_equal(bruit_thread_members(member, NULL, NULL), 1);
         assert_int_equal(bruit_thread_topic_read(member, &reader, PATIENCE, &message), 0);
         free(message);
         assert_int_equal(bruit_thread_read(member, &cursor, "t", PATIENCE, &message), 0);
@@ -184,6 +192,7 @@ static void test_the_programs_allocator_and_modules_stay_on_the_members_thread(v
         struct bruit_thread *member = start("a", options[i]);
         for (int k = 0; k < 10; k++, uv_sleep(2))
             assert_int_equal(bruit_thread_publish(member, "t", KEY, PATIENCE), 0);
+        (void)bruit_thread_inspect(member, count_web_instances, NULL); /* it allocates an index */
         bruit_thread_free(member);
         assert_true(callbacks > 0);
         assert_int_equal(stray_callbacks, 0);
