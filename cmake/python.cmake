@@ -3,7 +3,7 @@
 file(GLOB sources CONFIGURE_DEPENDS python/native/*.c)
 add_library(br-python STATIC ${sources})
 target_compile_definitions(br-python PRIVATE _GNU_SOURCE=)
-target_link_libraries(br-python PRIVATE bruit-flags PUBLIC br-thread br-sim br-text br-cipher)
+target_link_libraries(br-python PRIVATE bruit-flags PUBLIC br-thread br-readers br-sim br-text br-cipher)
 if(NOT BRUIT_PYTHON)
     return()
 endif()

@@ -3,7 +3,7 @@ package bruit
 // #include <bruit/bruit.h>
 import "C"
 
-// The ways in which a method of Member uses the engine: read, call, until and await.
+// The ways in which a method of Member uses the engine: read, call, untilRead, until and await; parking.go adds watch.
 
 import (
 	"context"
@@ -35,26 +35,53 @@ func (m *Member) until(ctx context.Context, state string, try func(now C.bruit_t
 	for {
 		var err error = ErrClosed
 		var changed chan struct{}
-		m.input(func(now C.bruit_time) {
-			var isDone bool
-			if isDone, err = try(now); isDone || err != nil {
-				return
-			}
-			if m.changed == nil {
-				m.changed = make(chan struct{})
-			}
-			changed = m.changed
+		m.input(func(now C.bruit_time) { changed, err = m.unlessDone(try(now)) })
+		if changed == nil {
+			return err
+		}
+		if err := m.waitFor(ctx, changed, state); err != nil {
+			return err
+		}
+	}
+}
+
+// untilRead is until for a look that passes no input, and so needs no turn.
+func (m *Member) untilRead(ctx context.Context, state string, look func() (bool, error)) error {
+	for {
+		var changed chan struct{}
+		err := m.read(func() (err error) {
+			changed, err = m.unlessDone(look())
+			return err
 		})
 		if changed == nil {
 			return err
 		}
-		select {
-		case <-changed:
-		case <-m.life.Done():
-		case <-ctx.Done():
-			return interrupted(ctx, m.explain(state))
+		if err := m.waitFor(ctx, changed, state); err != nil {
+			return err
 		}
 	}
+}
+
+// unlessDone returns the channel that the next event closes, or nil if the call has ended.
+func (m *Member) unlessDone(isDone bool, err error) (chan struct{}, error) {
+	if isDone || err != nil {
+		return nil, err
+	}
+	if m.changed == nil {
+		m.changed = make(chan struct{})
+	}
+	return m.changed, nil
+}
+
+// waitFor returns nil also when the member closes, which the caller's next attempt reports.
+func (m *Member) waitFor(ctx context.Context, news <-chan struct{}, state string) error {
+	select {
+	case <-news:
+	case <-m.life.Done():
+	case <-ctx.Done():
+		return interrupted(ctx, m.explain(state))
+	}
+	return nil
 }
 
 // request is a call that the engine ends with an event. Its functions run with the lock.

@@ -18,6 +18,8 @@ import (
 	"strings"
 	"time"
 	"unsafe"
+
+	"bruit/golang/internal/core"
 )
 
 // lend passes a buffer of this package to C without a copy.
@@ -97,11 +99,7 @@ func addrToC(addr netip.AddrPort) C.struct_bruit_addr {
 }
 
 func addrFromC(addr C.struct_bruit_addr) netip.AddrPort {
-	ip, _ := netip.AddrFromSlice((*[16]byte)(unsafe.Pointer(&addr.ip))[:addr.size])
-	if addr.scope != 0 {
-		ip = ip.WithZone(strconv.Itoa(int(addr.scope)))
-	}
-	return netip.AddrPortFrom(ip.Unmap(), uint16(addr.port))
+	return core.AddrPortOf(unsafe.Pointer(&addr))
 }
 
 func unmapped(addr netip.AddrPort) netip.AddrPort {

@@ -3,6 +3,8 @@ package bruit
 // #include <bruit/bruit.h>
 import "C"
 
+import "unsafe"
+
 // Event is one of the types below, or a [UserEvent], [Query] or [RemoteState]. Later releases may add types.
 type Event interface{ isEvent() }
 
@@ -77,6 +79,7 @@ func (m *Member) pullEvents() (hadAny bool) {
 	hasChanged := false // a message of a topic must cost nothing for the calls that wait for something else
 	for event := m.events.pulled; C.bruit_next_event_sized(m.engine, event, C.sizeof_struct_bruit_event); {
 		hadAny, hasChanged = true, hasChanged || event._type != C.BRUIT_EVENT_TOPIC
+		m.parking.Follow(unsafe.Pointer(m.engine), unsafe.Pointer(event))
 		m.passToRequest(event)
 		m.takeEvent(event)
 	}
@@ -95,10 +98,8 @@ var statusChanges = map[C.uint32_t]Change{
 func (m *Member) takeEvent(event *C.struct_bruit_event) {
 	switch event._type {
 	case C.BRUIT_EVENT_STATUS:
-		m.serviceChanges++ // the service module does not report the removal of a member
-		var member C.struct_bruit_status_member
-		if C.bruit_status_event_sized(event, &member, C.sizeof_struct_bruit_status_member) == 0 {
-			m.events.add(MemberEvent{statusChanges[event.changes], m.newPeer(&member)})
+		for _, peer := range newPeers(m.peers.OfEvent(unsafe.Pointer(m.engine), unsafe.Pointer(event))) {
+			m.events.add(MemberEvent{statusChanges[event.changes], peer})
 		}
 	case C.BRUIT_EVENT_MEMBER:
 		if m.isPlain {
@@ -110,8 +111,6 @@ func (m *Member) takeEvent(event *C.struct_bruit_event) {
 		m.takeQuery(event)
 	case C.BRUIT_EVENT_DELEGATE_STATE:
 		m.takeRemoteState(RemoteState{copyBytes(event.data), event.changes != 0})
-	case C.BRUIT_EVENT_TOPIC:
-		m.parking.route(m.engine)
 	case C.BRUIT_EVENT_CUT_OFF:
 		m.events.add(CutOff{event.changes != 0})
 	case C.BRUIT_EVENT_KV_SYNCED:

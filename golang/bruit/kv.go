@@ -70,7 +70,7 @@ func (m *Member) explain(state string) string {
 // this reason: a key that is missing or outdated here, a listing, or a service that may lack instances. A member that is shut out returns
 // ErrExpired or ErrRevoked, as do its reads that find nothing.
 func (m *Member) WaitSynced(ctx context.Context) error {
-	return inOp("wait", m.until(ctx, unsynced, func(C.bruit_time) (bool, error) { return m.hasState() }))
+	return inOp("wait", m.untilRead(ctx, unsynced, func() (bool, error) { return m.hasState() }))
 }
 
 // hasState reports whether a key that this member lacks does not exist. It fails if waiting does not help.
@@ -138,7 +138,7 @@ func (m *Member) Get(ctx context.Context, key string) (Entry, error) {
 }
 
 func (m *Member) get(ctx context.Context, key string, flags C.uint32_t) (entry Entry, err error) {
-	err = m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
+	err = m.untilRead(ctx, unsynced, func() (bool, error) {
 		held, isFound := m.entryOf(key)
 		if mayAnswer, err := m.mayAnswer(C.BRUIT_READ_KEY, key, flags|emptyIf(!isFound)); !mayAnswer {
 			return false, err
@@ -153,7 +153,7 @@ func (m *Member) get(ctx context.Context, key string, flags C.uint32_t) (entry E
 
 // List returns the entries whose keys begin with prefix, in byte order.
 func (m *Member) List(ctx context.Context, prefix string) (entries []Entry, err error) {
-	err = m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
+	err = m.untilRead(ctx, unsynced, func() (bool, error) {
 		if mayAnswer, err := m.mayAnswer(C.BRUIT_READ_KEYS, prefix, 0); !mayAnswer {
 			return false, err
 		}
@@ -234,7 +234,7 @@ func (m *Member) write(ctx context.Context, key string, value []byte, isDelete b
 	}
 	if how.mode == C.BRUIT_KV_COMPARE {
 		// A full store can still compare the version of a key that it holds.
-		err := m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
+		err := m.untilRead(ctx, unsynced, func() (bool, error) {
 			_, isHeld := m.entryOf(key)
 			mayAnswer, err := m.mayAnswer(C.BRUIT_READ_KEY, key, C.BRUIT_READ_STALE|emptyIf(!isHeld))
 			return mayAnswer && bool(C.bruit_kv_is_synced(m.engine)), err

@@ -55,13 +55,12 @@ type Member struct {
 	seeds     seeds
 	lastJoin  lastJoin
 	events    eventQueue
-	parking   parking
+	parking   core.Parking
+	peers     core.PeerReader
 	requests  map[requestKey]*request
 	flushes   map[*flush]struct{}
 	ending    ending
 	changed   chan struct{} // closed at the next event; nil if no call waits
-
-	serviceChanges uint64
 }
 
 // Start opens the sockets and returns a running member. End it with Leave or Close. The context bounds only the start.
@@ -78,7 +77,7 @@ func Start(ctx context.Context, config Config) (*Member, error) {
 		eventSize: config.EventSize, log: newLogQueue(config.Logger),
 		origin: time.Now().Add(-time.Hour), // the engine gives the time 0 other meanings
 		events: newEventQueue(config.Backlog), requests: map[requestKey]*request{}, flushes: map[*flush]struct{}{},
-		parking: parking{byName: map[string]map[*Subscription]struct{}{}}, writeTurns: make(chan struct{}, writesMax),
+		peers: core.PeerReader{IsPlain: config.Memberlist}, writeTurns: make(chan struct{}, writesMax),
 	}
 	m.lastJoin = lastJoin{running: map[string]int{}, awaited: map[string]bool{}}
 	m.life, m.endLife = context.WithCancel(context.Background())

@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 	"unsafe"
@@ -73,89 +72,45 @@ func (e Evidence) String() string {
 	return strings.Join(phrases, ", ")
 }
 
-const tagsMagic = 0xff // the first byte of Serf's tags
-
-func (m *Member) newPeer(member *C.struct_bruit_status_member) Peer {
-	peer := Peer{
-		Name: copyText(member.name), Addr: addrFromC(member.addr), Meta: copyBytes(member.meta),
-		Status: Status(C.GoString(C.bruit_status_text(member.status))),
-		Cause:  Cause(C.GoString(C.bruit_cause_text(member.cause))), Evidence: Evidence(member.evidence),
+func newPeers(list core.PeerList) []Peer {
+	if list.Len() == 0 {
+		return nil
 	}
-	var present C.struct_bruit_member
-	if node := C.bruit_member_find(m.engine, member.name); peer.Status == StatusAlive &&
-		C.bruit_member_get_sized(m.engine, node, &present, C.sizeof_struct_bruit_member) == 0 {
-		peer.Life = uint32(present.life)
+	peers := make([]Peer, list.Len())
+	for i := range peers {
+		raw := list.At(i)
+		peers[i] = Peer{Name: raw.Name, Addr: raw.Addr, Tags: raw.Tags, Meta: raw.Meta, Status: Status(raw.Status),
+			Life: raw.Life, Cause: Cause(raw.Cause), Evidence: Evidence(raw.Evidence)}
 	}
-	if m.isPlain && (len(peer.Meta) == 0 || peer.Meta[0] != tagsMagic) {
-		return peer
-	}
-	peer.Tags = map[string]string{}
-	var key, value C.struct_bruit_bytes
-	for i := C.size_t(0); C.bruit_wire_tag(member.meta, i, &key, &value) == 0; i++ {
-		peer.Tags[copyText(key)] = copyText(value)
-	}
-	return peer
-}
-
-var statusOfState = map[C.enum_bruit_state]C.enum_bruit_status{
-	C.BRUIT_ALIVE: C.BRUIT_STATUS_ALIVE, C.BRUIT_SUSPECT: C.BRUIT_STATUS_ALIVE,
-	C.BRUIT_DEAD: C.BRUIT_STATUS_FAILED, C.BRUIT_LEFT: C.BRUIT_STATUS_LEFT,
+	return peers
 }
 
 // peerAt reads a member from the engine's view, which a memberlist cluster has too.
 func (m *Member) peerAt(node C.bruit_node) (Peer, bool) {
-	var member C.struct_bruit_member
-	if C.bruit_member_get_sized(m.engine, node, &member, C.sizeof_struct_bruit_member) != 0 {
-		return Peer{}, false
+	if peers := newPeers(m.peers.OfNode(unsafe.Pointer(m.engine), uint32(node))); len(peers) > 0 {
+		return peers[0], true
 	}
-	return m.newPeer(&C.struct_bruit_status_member{name: member.name, meta: member.meta, addr: member.addr,
-		status: statusOfState[member.state], cause: member.cause, evidence: member.evidence}), true
+	return Peer{}, false
 }
 
-func (m *Member) viewPeers() (peers []Peer) {
-	for node := C.bruit_member_next(m.engine, 0); node != 0; node = C.bruit_member_next(m.engine, node) {
-		if peer, ok := m.peerAt(node); ok {
-			peers = append(peers, peer)
-		}
-	}
-	return peers
-}
-
-func sortPeers(peers []Peer) []Peer {
-	slices.SortFunc(peers, func(a, b Peer) int { return strings.Compare(a.Name, b.Name) })
-	return peers
+func (m *Member) listPeers(isOnlyLive bool) (peers []Peer, err error) {
+	err = m.read(func() error {
+		peers = newPeers(m.peers.List(unsafe.Pointer(m.engine), isOnlyLive))
+		return nil
+	})
+	return peers, inOp("members", err)
 }
 
 // Members returns the live members by name, including this one.
-func (m *Member) Members() (peers []Peer, err error) {
-	err = m.read(func() error {
-		peers = slices.DeleteFunc(m.viewPeers(), func(peer Peer) bool { return peer.Status != StatusAlive })
-		return nil
-	})
-	return sortPeers(peers), inOp("members", err)
-}
+func (m *Member) Members() (peers []Peer, err error) { return m.listPeers(true) }
 
 // AllMembers also returns those that failed or left: for a day, and in a memberlist cluster for half a minute.
-func (m *Member) AllMembers() (peers []Peer, err error) {
-	err = m.read(func() error {
-		if m.isPlain {
-			peers = m.viewPeers()
-			return nil
-		}
-		var position C.size_t
-		var member C.struct_bruit_status_member
-		for C.bruit_status_next_sized(m.engine, &position, &member, C.sizeof_struct_bruit_status_member) {
-			peers = append(peers, m.newPeer(&member))
-		}
-		return nil
-	})
-	return sortPeers(peers), inOp("members", err)
-}
+func (m *Member) AllMembers() (peers []Peer, err error) { return m.listPeers(false) }
 
 // WaitMembers returns when at least count members are live, including this one.
 func (m *Member) WaitMembers(ctx context.Context, count int) error {
-	return inOp("wait", m.until(ctx, fmt.Sprintf("fewer than %d members are live", count),
-		func(C.bruit_time) (bool, error) { return int(C.bruit_member_alive_count(m.engine)) >= count, nil }))
+	return inOp("wait", m.untilRead(ctx, fmt.Sprintf("fewer than %d members are live", count),
+		func() (bool, error) { return int(C.bruit_member_alive_count(m.engine)) >= count, nil }))
 }
 
 // SetTags replaces the tags of this member. It does not wait until the others have them.
@@ -259,25 +214,17 @@ func (m *Member) OwnersAmong(ctx context.Context, key string, count int, tags ma
 	if count < 1 || count > C.BRUIT_OWNERS_MAX {
 		return nil, inOp("owners", fail(ErrInvalid, "count is %d: write 1 to %d", count, C.BRUIT_OWNERS_MAX))
 	}
-	var a arena
-	defer a.free()
-	var wanted []C.struct_bruit_owner_tag
-	for name, value := range tags {
-		wanted = append(wanted, C.struct_bruit_owner_tag{key: a.bytes([]byte(name)), value: a.bytes([]byte(value))})
-	}
 	var owners []Peer
-	err := m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
-		if mayAnswer, err := m.mayAnswer(C.BRUIT_READ_MEMBERS, "", 0); !mayAnswer {
+	err := m.untilRead(ctx, unsynced, func() (bool, error) {
+		if err := m.needModules(); err != nil {
 			return false, err
 		}
-		nodes := make([]C.bruit_node, count)
-		found := C.bruit_owner_find_among(m.engine, borrow(key), unsafe.SliceData(wanted), C.size_t(len(wanted)),
-			&nodes[0], C.size_t(count))
-		for _, node := range nodes[:max(found, 0)] {
-			peer, _ := m.peerAt(node)
-			owners = append(owners, peer)
+		found, code := m.peers.Owners(unsafe.Pointer(m.engine), key, count, tags)
+		if code == C.BRUIT_EBUSY {
+			return false, nil
 		}
-		return true, check(found, nil)
+		owners = newPeers(found)
+		return true, check(C.int(code), nil)
 	})
 	return owners, inOp("owners", err)
 }

@@ -148,7 +148,7 @@ func (m *Member) Deregister(ctx context.Context, id string) error {
 // Instances returns the instances of a service in any health, by member and ID; with an empty name, of all services.
 // It waits for the first sync.
 func (m *Member) Instances(ctx context.Context, name string) (instances []Instance, err error) {
-	err = m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
+	err = m.untilRead(ctx, unsynced, func() (bool, error) {
 		held := m.instancesOf(name)
 		mayAnswer, err := m.mayAnswer(C.BRUIT_READ_SERVICES, "", emptyIf(len(held) == 0))
 		if mayAnswer {
@@ -162,7 +162,7 @@ func (m *Member) Instances(ctx context.Context, name string) (instances []Instan
 // Lookup returns the instances of a service that are not critical. It waits for the first sync. An empty result means
 // that there is none. If this member is cut off from all that were healthy, the error is ErrUnreachable.
 func (m *Member) Lookup(ctx context.Context, name string) (healthy []Instance, err error) {
-	err = m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
+	err = m.untilRead(ctx, unsynced, func() (bool, error) {
 		held := m.instancesOf(name)
 		wasHealthy := slices.ContainsFunc(held, func(i Instance) bool { return i.OutOfReach })
 		held = slices.DeleteFunc(held, func(i Instance) bool { return i.Health == Critical })
@@ -183,9 +183,18 @@ func (m *Member) Lookup(ctx context.Context, name string) (healthy []Instance, e
 }
 
 func (m *Member) instancesOf(name string) (instances []Instance) {
-	var all C.struct_bruit_bytes
-	for raw := C.bruit_service_next(m.engine, all, nil); raw != nil; raw = C.bruit_service_next(m.engine, all, raw) {
-		if found := C.GoString(raw.service.name); found != "" && (name == "" || found == name) {
+	if strings.ContainsRune(name, 0) { // C would cut the name there
+		return nil
+	}
+	text := (*C.char)(unsafe.Pointer(unsafe.StringData(name + "\x00")))
+	next := func(raw *C.struct_bruit_instance) *C.struct_bruit_instance {
+		if name == "" {
+			return C.bruit_service_next(m.engine, C.struct_bruit_bytes{}, raw)
+		}
+		return C.bruit_service_next_named(m.engine, text, raw)
+	}
+	for raw := next(nil); raw != nil; raw = next(raw) {
+		if *raw.service.name != 0 {
 			instances = append(instances, newInstance(raw))
 		}
 	}
@@ -214,9 +223,8 @@ func newInstance(raw *C.struct_bruit_instance) Instance {
 		OutOfReach: raw.health == C.BRUIT_HEALTH_CRITICAL && raw.last_health != C.BRUIT_HEALTH_CRITICAL}
 }
 
-// takeServiceChanges empties the engine's list, because only then does it report the next change.
+// takeServiceChanges empties the engine's list. Only then does it report the next change, or that the store is full.
 func (m *Member) takeServiceChanges() {
-	m.serviceChanges++
 	for member := new(C.struct_bruit_bytes); C.bruit_service_next_change(m.engine, member); {
 	}
 }
@@ -227,7 +235,6 @@ type ServiceWatcher struct {
 	name      string
 	hasResult bool
 	wasFull   bool
-	changes   uint64 // Member.serviceChanges at the last look
 	last      []Instance
 }
 
@@ -240,20 +247,15 @@ func (m *Member) WatchService(name string) *ServiceWatcher {
 // When instances find no room in Config.KVMemory, one call returns ErrFull; the next waits until they do.
 func (w *ServiceWatcher) Next(ctx context.Context) (instances []Instance, err error) {
 	m := w.member
-	err = m.until(ctx, "no instance has changed", func(C.bruit_time) (bool, error) {
-		present := w.last
-		if !w.hasResult || w.changes != m.serviceChanges {
-			present = m.instancesOf(w.name)
-		}
+	interest := core.Interest{Subject: core.Service, Name: w.name, IsPrefix: w.name == ""}
+	err = m.watch(ctx, "no instance has changed", interest, new(C.uint64_t), func() (bool, error) {
+		present := m.instancesOf(w.name)
 		if mayAnswer, err := m.watchMayAnswer(C.BRUIT_READ_SERVICES, "", emptyIf(len(present) == 0), &w.wasFull); !mayAnswer {
 			w.hasResult = w.hasResult && !w.wasFull // otherwise the last list stands
 			return false, err
 		}
-		if w.hasResult && w.changes == m.serviceChanges {
-			return false, nil
-		}
 		isNew := !w.hasResult || !reflect.DeepEqual(present, w.last)
-		w.hasResult, w.changes, w.last = true, m.serviceChanges, present
+		w.hasResult, w.last = true, present
 		if isNew {
 			instances = m.instancesOf(w.name) // the caller may change its copy
 		}

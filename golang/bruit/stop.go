@@ -195,6 +195,8 @@ func (m *Member) halt() {
 	m.closeSockets()
 	m.endLife()
 	m.clock.stop()
+	m.parking.Free()
+	m.peers.Free()
 	m.ending.engine, m.engine = m.engine, nil
 	close(m.events.channel)
 	for f := range m.flushes {

@@ -78,12 +78,10 @@ func (m *Member) Publish(ctx context.Context, topic string, payload []byte) erro
 // Subscription reads the topics with a prefix. One goroutine at a time may use it. It needs no closing, and a slow one
 // delays nobody. One that waits costs nothing when other topics have messages.
 type Subscription struct {
-	member  *Member
-	name    string
-	isExact bool
-	reader  *C.struct_bruit_topic_reader
-	ready   chan struct{} // says that it is no longer parked
-	err     error         // of subscribing; Next reports it
+	member   *Member
+	interest core.Interest
+	reader   *C.struct_bruit_topic_reader
+	err      error // of subscribing; Next reports it
 }
 
 // SubscribeOptions say which messages a subscription gets besides those that are published from now on.
@@ -116,8 +114,8 @@ func (m *Member) SubscribeWith(name string, options SubscribeOptions) *Subscript
 	if options.Newest {
 		flags |= C.BRUIT_TOPIC_NEWEST
 	}
-	s := &Subscription{member: m, name: name, isExact: options.Exact, reader: new(C.struct_bruit_topic_reader),
-		ready: make(chan struct{}, 1)}
+	s := &Subscription{member: m, reader: new(C.struct_bruit_topic_reader),
+		interest: core.Interest{Subject: core.Topic, Name: name, IsPrefix: !options.Exact}}
 	s.err = m.read(func() error {
 		if err := m.needModules(); err != nil {
 			return err
@@ -131,35 +129,21 @@ func (m *Member) SubscribeWith(name string, options SubscribeOptions) *Subscript
 
 // Next waits for the next message. If messages were missed, the error is a [*Gap].
 func (s *Subscription) Next(ctx context.Context) (message TopicMessage, err error) {
-	m := s.member
-	for s.err == nil {
-		var isFound bool
-		if err = m.read(func() (err error) {
-			message, isFound, err = s.readOrPark()
-			return err
-		}); isFound || err != nil {
-			return message, inOp("subscription", err)
-		}
-		select {
-		case <-s.ready:
-		case <-m.life.Done():
-		case <-ctx.Done():
-			m.lock.Lock()
-			m.parking.remove(s)
-			m.lock.Unlock()
-			return message, inOp("subscription", interrupted(ctx, "no message has come"))
-		}
+	if s.err != nil {
+		return message, inOp("subscription", s.err)
 	}
-	return message, inOp("subscription", s.err)
+	err = s.member.watch(ctx, "no message has come", s.interest, &s.reader.cursor, func() (isFound bool, err error) {
+		message, isFound, err = s.read()
+		return isFound, err
+	})
+	return message, inOp("subscription", err)
 }
 
-func (s *Subscription) readOrPark() (message TopicMessage, isFound bool, err error) {
+func (s *Subscription) read() (message TopicMessage, isFound bool, err error) {
 	m := s.member
 	var raw C.struct_bruit_topic_message
-	m.parking.remove(s)
 	switch {
 	case !bool(C.bruit_topic_read_sized(m.engine, s.reader, &raw, m.now(), C.sizeof_struct_bruit_topic_message)):
-		m.parking.add(s)
 		return message, false, nil
 	case raw.gap != C.BRUIT_GAP_NONE:
 		return message, true, &Gap{C.GoString(C.bruit_gap_text(raw.gap)), copyText(raw.topic), copyText(raw.publisher),

@@ -3,7 +3,11 @@ package bruit
 // #include <bruit/bruit.h>
 import "C"
 
-import "context"
+import (
+	"context"
+
+	"bruit/golang/internal/core"
+)
 
 // Watcher follows the keys with a prefix. One goroutine at a time may use it. It needs no closing.
 type Watcher struct {
@@ -11,6 +15,8 @@ type Watcher struct {
 	prefix  string
 	cursor  C.uint64_t
 	wasFull bool
+
+	isCurrent bool // its last look has read all changes, so the cursor counts
 }
 
 // Changes are the keys that have changed, each with its present value.
@@ -27,15 +33,14 @@ func (m *Member) Watch(prefix string) *Watcher { return &Watcher{member: m, pref
 // fitting into Config.KVMemory, one call returns ErrFull; the next waits until it fits, and returns all keys again.
 func (w *Watcher) Next(ctx context.Context) (changes Changes, err error) {
 	m := w.member
-	err = m.until(ctx, "no key has changed", func(C.bruit_time) (bool, error) {
-		if mayAnswer, err := m.watchMayAnswer(C.BRUIT_READ_KEYS, w.prefix, 0, &w.wasFull); !mayAnswer {
-			if w.wasFull {
-				w.cursor = 0
-			}
-			return false, err
+	interest := core.Interest{Subject: core.Key, Name: w.prefix, IsPrefix: true}
+	err = m.watch(ctx, "no key has changed", interest, &w.cursor, func() (bool, error) {
+		mayAnswer, err := m.watchMayAnswer(C.BRUIT_READ_KEYS, w.prefix, 0, &w.wasFull)
+		if !w.isCurrent {
+			w.cursor = 0
 		}
-		if !C.bruit_kv_is_synced(m.engine) { // the keys on our disk will not do
-			return false, nil
+		if w.isCurrent = mayAnswer && bool(C.bruit_kv_is_synced(m.engine)); !w.isCurrent { // our disk will not do
+			return false, err
 		}
 		changes = w.collect()
 		return changes.All || len(changes.Entries)+len(changes.Deleted) > 0, nil

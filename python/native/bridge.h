@@ -8,8 +8,7 @@
 #ifndef BR_PYTHON_BRIDGE_H
 #define BR_PYTHON_BRIDGE_H
 
-#include "parking.h"
-
+#include "driver/readers/parking.h"
 #include "text/blob.h"
 
 #include <bruit/bruit.h>
@@ -18,19 +17,6 @@
 #include <bruit/uv.h>
 
 struct br_py_member;
-
-/* The arguments of an operation; the tables of operations.h say which ones each takes. */
-struct br_py_call {
-    const char *operation;
-    struct bruit_bytes name;
-    struct bruit_bytes value;
-    uint64_t number;
-    double real;
-    const void *options;
-    bool is_read; /* the operation is no input to the engine, so the caller's thread may run it */
-    /* The results, one value after the other. After an error: a sentence, or nothing. The caller releases it. */
-    struct br_blob out;
-};
 
 /* Adapts a profile to plain memberlist, with the modules that send those programs nothing unasked. */
 void br_py_config_memberlist(struct bruit_config *config);
@@ -49,11 +35,19 @@ void br_py_free(struct br_py_member *member);
 /* The text of bruit_stop_remains(), also once the flush or the stop has ended. Empty after br_py_stop(). */
 void br_py_remains(struct br_py_member *member, char *text, size_t size);
 
-/* Runs an operation on the member's engine, and returns 0 or an error. No operation waits for the network. */
-int br_py_call(struct br_py_member *member, struct br_py_call *call);
+/*
+ * Runs an operation on the member's engine; the tables of operations.h say which arguments each takes. It returns 0
+ * with an array of the results in `out`, or an error with a sentence or nothing. The caller releases `out`. No
+ * operation waits for the network, and those that only read run on the caller's thread.
+ */
+int br_py_call(struct br_py_member *member, struct br_blob *out, const char *operation, const char *name,
+               size_t name_size, const char *value, size_t value_size, uint64_t number, double real,
+               const void *options);
 
 /* The same for an engine of the calling thread. */
-int br_py_execute(void *call, struct bruit_engine *engine, bruit_time now);
+int br_py_call_engine(struct bruit_engine *engine, bruit_time now, struct br_blob *out, const char *operation,
+                      const char *name, size_t name_size, const char *value, size_t value_size, uint64_t number,
+                      double real, const void *options);
 
 /* Starts one attempt to join. The news ["joined", ticket, ...] ends it. Returns as bruit_uv_join_names(). */
 int br_py_join(struct br_py_member *member, const char *name, bool replay, bool is_trusted, uint32_t ticket);
@@ -81,14 +75,26 @@ uint64_t br_py_take_news(struct br_py_member *member, struct br_blob *out);
 int br_py_publish(struct br_py_member *member, const char *topic, size_t topic_size, const char *payload,
                   size_t payload_size);
 
+/* ---- readers that wait (driver/readers/parking.h) ---- */
+
+/* Python owns it, and begins with zeros. The news ["ready", ticket] say that a parked reader should look again. */
+struct br_py_reader {
+    struct bruit_topic_reader place; /* a watcher uses only the cursor */
+    uint64_t ticket;
+    struct br_parked *parked; /* or NULL; the member frees it at its end */
+};
+
 /*
  * Writes an array of the reader's next messages to `page`, which the caller releases, and returns 1. If there is
- * none, it returns 0, and with `may_park` it parks the reader (parking.h). Or it returns an error.
- *
- * The memory of a parked reader must stay until a read has not parked it again, br_py_unpark() has succeeded, or the
- * member has stopped. The news ["ready", ticket] say that it should read.
+ * none, it returns 0, and with `may_park` it parks the reader. Or it returns an error.
  */
 int br_py_read(struct br_py_member *member, struct br_py_reader *reader, bool may_park, struct br_blob *page);
+
+/* Parks a watcher of the keys that begin with `name`, or of the service `name`. Returns 0 or an error. */
+int br_py_park(struct br_py_member *member, struct br_py_reader *reader, enum br_park_subject subject, const char *name,
+               size_t name_size);
+
+/* Moves the reader's cursor past what has not concerned it. Does nothing if it is not parked. */
 int br_py_unpark(struct br_py_member *member, struct br_py_reader *reader);
 
 /* ---- simulations ---- */

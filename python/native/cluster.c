@@ -149,6 +149,12 @@ static int hurry_stop(struct br_py_context *c)
     return 0;
 }
 
+static int do_nothing(struct br_py_context *c)
+{
+    (void)c;
+    return 0;
+}
+
 static int force_leave(struct br_py_context *c)
 {
     uint32_t request = 0;
@@ -166,21 +172,22 @@ static int ask_keyring(struct br_py_context *c)
 }
 
 const struct br_py_operation br_py_cluster_operations[] = {
-    {"members", list_members, NULL},                    /* -> members */
-    {"self", find_self, NULL},                          /* -> member */
-    {"count live", count_live, NULL},                   /* -> number */
-    {"reach", measure_reach, &bruit_status_module},     /* -> the fields of struct bruit_reach */
-    {"stats", read_counters, NULL},                     /* -> a map */
-    {"rtt", estimate_rtt, &bruit_coord_module},         /* name -> seconds, or nothing */
-    {"owners", find_owners, &bruit_owner_module},       /* name, number: count -> members */
-    {"set meta", set_meta, NULL},                       /* value */
-    {"flush", start_flush, NULL},                       /* number: limit -> request, whether it still runs */
-    {"leave", start_leave, NULL},                       /* number: timeout */
-    {"stop to leave", stop_to_leave, NULL},             /* number: timeout of the goodbye */
-    {"stop to restart", stop_to_restart, NULL},         /* number: limit */
-    {"stop to fail", stop_to_fail, NULL},               /* nothing */
-    {"hurry stop", hurry_stop, NULL},                   /* nothing */
-    {"force leave", force_leave, &bruit_status_module}, /* name, number: prune -> request */
-    {"keyring", ask_keyring, &bruit_keys_module},       /* number: command, value: key -> request */
+    {"members", list_members, NULL, BR_PY_READ},                /* -> members */
+    {"self", find_self, NULL, BR_PY_READ},                      /* -> member */
+    {"count live", count_live, NULL, BR_PY_READ},               /* -> number */
+    {"reach", measure_reach, &bruit_status_module, BR_PY_READ}, /* -> the fields of struct bruit_reach */
+    {"stats", read_counters, NULL, BR_PY_READ},                 /* -> a map */
+    {"rtt", estimate_rtt, &bruit_coord_module, BR_PY_READ},     /* name -> seconds, or nothing */
+    {"owners", find_owners, &bruit_owner_module, BR_PY_READ},   /* name, number: count -> members */
+    {"set meta", set_meta, NULL, BR_PY_INPUT},                  /* value */
+    {"flush", start_flush, NULL, BR_PY_INPUT},                  /* number: limit -> request, whether it still runs */
+    {"leave", start_leave, NULL, BR_PY_INPUT},                  /* number: timeout */
+    {"stop to leave", stop_to_leave, NULL, BR_PY_INPUT},        /* number: timeout of the goodbye */
+    {"stop to restart", stop_to_restart, NULL, BR_PY_INPUT},    /* number: limit */
+    {"stop to fail", stop_to_fail, NULL, BR_PY_INPUT},          /* nothing */
+    {"nothing", do_nothing, NULL, BR_PY_INPUT},
+    {"hurry stop", hurry_stop, NULL, BR_PY_INPUT},                   /* nothing */
+    {"force leave", force_leave, &bruit_status_module, BR_PY_INPUT}, /* name, number: prune -> request */
+    {"keyring", ask_keyring, &bruit_keys_module, BR_PY_INPUT},       /* number: command, value: key -> request */
     {0},
 };

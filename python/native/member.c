@@ -17,7 +17,7 @@ struct br_py_member {
     bool has_cipher;
     int wakeup;
 
-    struct br_py_parking parking; /* under the lock of thread->lender */
+    struct br_parking parking; /* under the lock of thread->lender */
 
     uv_mutex_t lock; /* guards the fields below */
     struct br_blob news;
@@ -45,10 +45,13 @@ static void unlock_news(struct br_py_member *member)
     }
 }
 
-static void report_ready(void *news, uint64_t ticket)
+/* The caller holds the lock of the news. */
+static void report_ready_readers(struct br_py_member *member)
 {
-    br_py_pack_head(news, "ready", 1);
-    br_pack_uint(news, NULL, ticket);
+    for (uint64_t ticket; (ticket = br_parking_next(&member->parking)) != 0;) {
+        br_py_pack_head(&member->news, "ready", 1);
+        br_pack_uint(&member->news, NULL, ticket);
+    }
 }
 
 static void on_event(struct bruit_thread *thread, void *context, const struct bruit_event *event)
@@ -59,10 +62,10 @@ static void on_event(struct bruit_thread *thread, void *context, const struct br
                     event->type == BRUIT_EVENT_DELEGATE_STATE;
     struct bruit_engine *engine = bruit_uv_engine(thread->uv);
     may_drop |= event->type == BRUIT_EVENT_MEMBER && br_py_is_plain(engine);
+    br_parking_follow(&member->parking, engine, event);
     uv_mutex_lock(&member->lock);
-    if (event->type == BRUIT_EVENT_TOPIC)
-        br_py_parking_route(&member->parking, engine, report_ready, &member->news);
-    else if (may_drop && member->news.size > NEWS_SIZE_MAX)
+    report_ready_readers(member);
+    if (may_drop && member->news.size > NEWS_SIZE_MAX)
         member->dropped_count++;
     else
         br_py_pack_event(&member->news, engine, event);
@@ -119,7 +122,6 @@ static struct br_py_member *new_member(int wakeup)
         return NULL;
     *member = (struct br_py_member){
         .call_lock = PTHREAD_MUTEX_INITIALIZER, .wakeup = wakeup, .lock = PTHREAD_MUTEX_INITIALIZER};
-    br_py_parking_init(&member->parking);
     return member;
 }
 
@@ -168,7 +170,7 @@ void br_py_free(struct br_py_member *member)
 {
     br_py_stop(member);
     br_blob_release(&member->news);
-    br_py_parking_fini(&member->parking);
+    br_parking_fini(&member->parking);
     free(member);
 }
 
@@ -199,14 +201,23 @@ static void give_back(struct br_py_member *member)
     uv_mutex_unlock(&member->call_lock);
 }
 
-int br_py_call(struct br_py_member *member, struct br_py_call *call)
+int br_py_call(struct br_py_member *member, struct br_blob *out, const char *operation, const char *name,
+               size_t name_size, const char *value, size_t value_size, uint64_t number, double real,
+               const void *options)
 {
-    if (!call->is_read)
-        return call_unless_stopped(member, br_py_execute, call);
+    struct br_py_call call = {br_py_find_operation(operation),
+                              out,
+                              br_bytes(name, name_size),
+                              br_bytes(value, value_size),
+                              number,
+                              real,
+                              options};
+    if (call.operation->access == BR_PY_INPUT)
+        return call_unless_stopped(member, br_py_execute, &call);
     struct bruit_uv *uv = borrow_driver(member);
     if (uv == NULL)
         return BRUIT_ECLOSED;
-    int error = br_py_execute(call, bruit_uv_engine(uv), bruit_uv_now(uv));
+    int error = br_py_execute(&call, bruit_uv_engine(uv), bruit_uv_now(uv));
     give_back(member);
     return error;
 }
@@ -257,24 +268,55 @@ int br_py_publish(struct br_py_member *member, const char *topic, size_t topic_s
     return error;
 }
 
+/* ---- readers that wait ---- */
+
+static void unpark_reader(struct br_py_reader *reader)
+{
+    uint64_t cursor = reader->parked == NULL ? 0 : br_unpark(reader->parked);
+    reader->parked = NULL;
+    if (reader->place.cursor < cursor)
+        reader->place.cursor = cursor;
+}
+
 int br_py_read(struct br_py_member *member, struct br_py_reader *reader, bool may_park, struct br_blob *page)
 {
+    struct bruit_topic_reader *place = &reader->place;
     struct bruit_uv *uv = borrow_driver(member);
     if (uv == NULL)
         return BRUIT_ECLOSED;
-    br_py_parking_remove(&member->parking, reader);
-    int result = br_py_pack_messages(page, bruit_uv_engine(uv), &reader->place, bruit_uv_now(uv));
-    if (result == 0 && may_park)
-        result = br_py_parking_add(&member->parking, reader);
+    unpark_reader(reader);
+    int result = br_py_pack_messages(page, bruit_uv_engine(uv), place, bruit_uv_now(uv));
+    if (result == 0 && may_park) {
+        reader->parked =
+            br_park(&member->parking, bruit_uv_engine(uv), BR_PARK_TOPIC, br_bytes(place->name, place->name_size),
+                    (place->flags & BRUIT_TOPIC_EXACT) == 0, place->cursor, reader->ticket);
+        result = reader->parked == NULL ? BRUIT_ENOMEM : 0;
+    }
     give_back(member);
     return result;
+}
+
+int br_py_park(struct br_py_member *member, struct br_py_reader *reader, enum br_park_subject subject, const char *name,
+               size_t name_size)
+{
+    BR_ASSERT(reader->parked == NULL);
+    struct bruit_uv *uv = borrow_driver(member);
+    if (uv == NULL)
+        return BRUIT_ECLOSED;
+    reader->parked = br_park(&member->parking, bruit_uv_engine(uv), subject, br_bytes(name, name_size),
+                             subject == BR_PARK_KEY, 0, reader->ticket);
+    uv_mutex_lock(&member->lock);
+    report_ready_readers(member);
+    unlock_news(member);
+    give_back(member);
+    return reader->parked == NULL ? BRUIT_ENOMEM : 0;
 }
 
 int br_py_unpark(struct br_py_member *member, struct br_py_reader *reader)
 {
     if (borrow_driver(member) == NULL)
         return BRUIT_ECLOSED;
-    br_py_parking_remove(&member->parking, reader);
+    unpark_reader(reader);
     give_back(member);
     return 0;
 }

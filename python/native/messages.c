@@ -45,17 +45,15 @@ static void pack_message(struct br_blob *out, const struct bruit_topic_message *
 bool br_py_pack_messages(struct br_blob *out, struct bruit_engine *engine, struct bruit_topic_reader *reader,
                          bruit_time now)
 {
-    BR_ASSERT(out->size == 0);
-    static const uint8_t array32[5] = {0xdd}; /* MessagePack's header with a count of four bytes */
     struct bruit_topic_message message;
     uint32_t count = 0;
     while (out->size < BR_PY_PAGE_SIZE && bruit_topic_read(engine, reader, &message, now)) {
         if (count++ == 0)
-            br_blob_add(out, br_bytes(array32, sizeof array32));
+            br_py_begin_array(out);
         pack_message(out, &message);
     }
-    if (count > 0 && !out->failed)
-        br_store_u32(out->data + 1, count);
+    if (count > 0)
+        br_py_end_array(out, count);
     return count > 0;
 }
 
@@ -190,22 +188,23 @@ static int set_plain_state(struct br_py_context *c)
 }
 
 const struct br_py_operation br_py_message_operations[] = {
-    {"publish", publish_message, &bruit_topic_module},    /* name, value -> false for back-pressure */
-    {"subscribe", subscribe_reader, &bruit_topic_module}, /* name, number: how long ago, options: reader */
-    {"check", set_checked, &bruit_topic_module},          /* name, number: is checked, options: reader's flags */
-    {"unchecked", take_unchecked, &bruit_topic_module},   /* -> ticket and message, or nothing */
-    {"judge", judge_message, &bruit_topic_module},        /* number: ticket, options: verdict */
-    {"topics", list_topics, &bruit_topic_module},         /* -> topics */
+    {"publish", publish_message, &bruit_topic_module, BR_PY_INPUT},   /* name, value -> false for back-pressure */
+    {"subscribe", subscribe_reader, &bruit_topic_module, BR_PY_READ}, /* name, number: how long ago, options: reader */
+    {"check", set_checked, &bruit_topic_module, BR_PY_INPUT}, /* name, number: is checked, options: reader's flags */
+    {"unchecked", take_unchecked, &bruit_topic_module, BR_PY_INPUT}, /* -> ticket and message, or nothing */
+    {"judge", judge_message, &bruit_topic_module, BR_PY_INPUT},      /* number: ticket, options: verdict */
+    {"topics", list_topics, &bruit_topic_module, BR_PY_READ},        /* -> topics */
 
-    {"send direct", send_direct, &bruit_direct_module},       /* name, value, number: timeout -> error, request */
-    {"request direct", request_direct, &bruit_direct_module}, /* the same */
-    {"cancel direct", cancel_direct, &bruit_direct_module},   /* number: request */
-    {"listen", set_listening, &bruit_direct_module},          /* number: is listening */
-    {"take direct", take_direct, &bruit_direct_module},       /* -> the message's fields, or nothing */
-    {"answer direct", answer_direct, &bruit_direct_module},   /* number: handle, value -> is the link up */
-    {"fail direct", fail_direct, &bruit_direct_module},       /* the same */
+    /* name, value, number: timeout -> error, request */
+    {"send direct", send_direct, &bruit_direct_module, BR_PY_INPUT},
+    {"request direct", request_direct, &bruit_direct_module, BR_PY_INPUT}, /* the same */
+    {"cancel direct", cancel_direct, &bruit_direct_module, BR_PY_INPUT},   /* number: request */
+    {"listen", set_listening, &bruit_direct_module, BR_PY_INPUT},          /* number: is listening */
+    {"take direct", take_direct, &bruit_direct_module, BR_PY_INPUT},       /* -> the message's fields, or nothing */
+    {"answer direct", answer_direct, &bruit_direct_module, BR_PY_INPUT},   /* number: handle, value -> is the link up */
+    {"fail direct", fail_direct, &bruit_direct_module, BR_PY_INPUT},       /* the same */
 
-    {"broadcast", broadcast_plain, &bruit_delegate_module}, /* name, value */
-    {"set state", set_plain_state, &bruit_delegate_module}, /* value */
+    {"broadcast", broadcast_plain, &bruit_delegate_module, BR_PY_INPUT}, /* name, value */
+    {"set state", set_plain_state, &bruit_delegate_module, BR_PY_INPUT}, /* value */
     {0},
 };

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/pattern.h"
+#include "codec/msgpack.h"
 
 #include <stdlib.h>
 
@@ -99,11 +100,6 @@ static int require_whole_prefix(struct br_py_context *c)
     return ask_gate(c, BRUIT_READ_KEYS, !bruit_kv_list(c->engine, c->call->name, bruit_text(""), &entry));
 }
 
-static int require_services(struct br_py_context *c)
-{
-    return br_thread_gate(c->engine, BRUIT_READ_SERVICES, c->call->name, (uint32_t)c->call->number, c->why);
-}
-
 static int tell_completeness(struct br_py_context *c)
 {
     br_pack_bool(c->out, NULL, bruit_kv_is_complete(c->engine));
@@ -131,9 +127,10 @@ static void pack_entry(struct br_blob *out, const struct bruit_kv_entry *entry)
 static int read_key(struct br_py_context *c)
 {
     struct bruit_kv_entry entry;
-    for (uint32_t sibling = 0; bruit_kv_get(c->engine, c->call->name, sibling, &entry) == 0; sibling++)
+    uint32_t sibling = 0;
+    for (; bruit_kv_get(c->engine, c->call->name, sibling, &entry) == 0; sibling++)
         pack_entry(c->out, &entry);
-    return c->call->number != 0 ? ask_gate(c, BRUIT_READ_KEY, c->out->size == 0) : 0;
+    return c->call->number != 0 ? ask_gate(c, BRUIT_READ_KEY, sibling == 0) : 0;
 }
 
 static int list_keys(struct br_py_context *c)
@@ -253,51 +250,51 @@ static int list_top(struct br_py_context *c)
 /* ---- the table ---- */
 
 static const struct br_py_operation operations[] = {
-    {"send", send_event, &bruit_event_module}, /* name, value, number: coalesce */
-    {"held", count_held, &bruit_event_module}, /* -> the number of our events that wait for gossip */
+    {"send", send_event, &bruit_event_module, BR_PY_INPUT}, /* name, value, number: coalesce */
+    {"held", count_held, &bruit_event_module, BR_PY_READ},  /* -> the number of our events that wait for gossip */
 
-    {"query", start_query, &bruit_query_module},        /* options: bruit_query_params -> request */
-    {"stop query", stop_query, &bruit_query_module},    /* number: request */
-    {"respond", respond_to_query, &bruit_query_module}, /* number: handle, value */
+    {"query", start_query, &bruit_query_module, BR_PY_INPUT},        /* options: bruit_query_params -> request */
+    {"stop query", stop_query, &bruit_query_module, BR_PY_INPUT},    /* number: request */
+    {"respond", respond_to_query, &bruit_query_module, BR_PY_INPUT}, /* number: handle, value */
 
     /* name, number: a miss must be certain -> entries, the winner first */
-    {"get", read_key, &bruit_kv_module},
+    {"get", read_key, &bruit_kv_module, BR_PY_READ},
     /*
      * name, value, options: bruit_kv_write, real: seconds waited, number: only while the store is not synced
      * -> request or nil for BRUIT_KV_AGAIN, is synced.
      * Without options it is the engine's own write, for simulated members.
      */
-    {"put", put_key, &bruit_kv_module},
-    {"delete", delete_key, &bruit_kv_module},         /* the same without a value */
-    {"forget write", forget_write, &bruit_kv_module}, /* number: request */
-    {"list", list_keys, &bruit_kv_module},            /* name: prefix, value: the last key -> entries */
+    {"put", put_key, &bruit_kv_module, BR_PY_INPUT},
+    {"delete", delete_key, &bruit_kv_module, BR_PY_INPUT},         /* the same without a value */
+    {"forget write", forget_write, &bruit_kv_module, BR_PY_INPUT}, /* number: request */
+    {"list", list_keys, &bruit_kv_module, BR_PY_READ},             /* name: prefix, value: the last key -> entries */
     /* name: prefix, number: cursor -> keys or nil for a gap, cursor */
-    {"changes", list_changes, &bruit_kv_module},
-    {"join ended", note_join_ended, NULL},
-    {"expect no join", expect_no_join, NULL},
-    {"require state", require_whole_state, NULL},   /* fails while a key that we lack may exist */
-    {"require prefix", require_whole_prefix, NULL}, /* name: the same for a listing */
-    {"require services", require_services, NULL},   /* number: the flags of bruit_gate() */
-    {"is complete", tell_completeness, NULL},
-    {"add note", add_note, NULL}, /* value */
+    {"changes", list_changes, &bruit_kv_module, BR_PY_READ},
+    {"join ended", note_join_ended, NULL, BR_PY_INPUT},
+    {"expect no join", expect_no_join, NULL, BR_PY_INPUT},
+    {"require state", require_whole_state, NULL, BR_PY_READ},   /* fails while a key that we lack may exist */
+    {"require prefix", require_whole_prefix, NULL, BR_PY_READ}, /* name: the same for a listing */
+    {"is complete", tell_completeness, NULL, BR_PY_READ},
+    {"add note", add_note, NULL, BR_PY_INPUT}, /* value */
 
-    {"publish number", publish_number, &bruit_aggregate_module}, /* name, real */
-    {"publish text", publish_text, &bruit_aggregate_module},     /* name, value */
-    {"withdraw", withdraw_value, &bruit_aggregate_module},       /* name */
+    {"publish number", publish_number, &bruit_aggregate_module, BR_PY_INPUT}, /* name, real */
+    {"publish text", publish_text, &bruit_aggregate_module, BR_PY_INPUT},     /* name, value */
+    {"withdraw", withdraw_value, &bruit_aggregate_module, BR_PY_INPUT},       /* name */
     /* name, number: what, real -> the answer's fields, or nothing */
-    {"aggregate", compute_aggregate, &bruit_aggregate_module},
-    {"top", list_top, &bruit_aggregate_module}, /* name, number: count -> pairs */
+    {"aggregate", compute_aggregate, &bruit_aggregate_module, BR_PY_READ},
+    {"top", list_top, &bruit_aggregate_module, BR_PY_READ}, /* name, number: count -> pairs */
     {0},
 };
 
-static const struct br_py_operation *find_operation(const char *name)
+const struct br_py_operation *br_py_find_operation(const char *name)
 {
     static const struct br_py_operation *const tables[] = {operations, br_py_cluster_operations,
                                                            br_py_message_operations, br_py_service_operations};
     for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++)
         for (const struct br_py_operation *operation = tables[i]; operation->name != NULL; operation++)
-            if (strcmp(operation->name, name) == 0)
+            if (operation->name[0] == name[0] && strcmp(operation->name, name) == 0)
                 return operation;
+    BR_ASSERT(false);
     return NULL;
 }
 
@@ -311,18 +308,44 @@ static int require_module(struct br_py_context *c, const struct bruit_module *mo
     return BRUIT_ENOSYS;
 }
 
+static uint32_t count_values(struct bruit_bytes packed)
+{
+    struct br_reader r;
+    uint32_t count = 0;
+    for (br_reader_init(&r, packed); br_reader_left(&r) > 0 && !r.failed; count++)
+        br_mp_skip(&r);
+    BR_ASSERT(!r.failed);
+    return count;
+}
+
 int br_py_execute(void *argument, struct bruit_engine *engine, bruit_time now)
 {
-    struct br_py_call *call = argument;
-    struct br_py_context context = {.call = call, .out = &call->out, .engine = engine, .now = now};
-    const struct br_py_operation *operation = find_operation(call->operation);
-    BR_ASSERT(operation != NULL);
-    int error = require_module(&context, operation->module);
+    const struct br_py_call *call = argument;
+    struct br_blob *out = call->out;
+    struct br_py_context context = {.call = call, .out = out, .engine = engine, .now = now};
+    br_py_begin_array(out);
+    int error = require_module(&context, call->operation->module);
     if (error == 0)
-        error = operation->execute(&context);
-    if (error == 0 && !call->out.failed)
+        error = call->operation->execute(&context);
+    if (error == 0 && !out->failed) {
+        br_py_end_array(out, count_values(br_bytes(out->data + BR_PY_ARRAY_HEAD, out->size - BR_PY_ARRAY_HEAD)));
         return 0;
-    br_blob_release(&call->out);
-    br_blob_text(&call->out, context.why);
+    }
+    br_blob_release(out);
+    br_blob_text(out, context.why);
     return error != 0 ? error : BRUIT_ENOMEM;
+}
+
+int br_py_call_engine(struct bruit_engine *engine, bruit_time now, struct br_blob *out, const char *operation,
+                      const char *name, size_t name_size, const char *value, size_t value_size, uint64_t number,
+                      double real, const void *options)
+{
+    struct br_py_call call = {br_py_find_operation(operation),
+                              out,
+                              br_bytes(name, name_size),
+                              br_bytes(value, value_size),
+                              number,
+                              real,
+                              options};
+    return br_py_execute(&call, engine, now);
 }

@@ -3,11 +3,25 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "codec/serf.h"
 
 void br_py_pack_head(struct br_blob *out, const char *kind, size_t count)
 {
     br_pack_array(out, NULL, 1 + count);
     br_pack_string(out, NULL, kind);
+}
+
+void br_py_begin_array(struct br_blob *out)
+{
+    static const uint8_t array32[BR_PY_ARRAY_HEAD] = {0xdd}; /* MessagePack's head with a count of four bytes */
+    BR_ASSERT(out->size == 0);
+    br_blob_add(out, br_bytes(array32, sizeof array32));
+}
+
+void br_py_end_array(struct br_blob *out, uint32_t count)
+{
+    if (!out->failed)
+        br_store_u32(out->data + 1, count);
 }
 
 void br_py_pack_bytes(struct br_blob *out, struct bruit_bytes bytes)
@@ -18,14 +32,15 @@ void br_py_pack_bytes(struct br_blob *out, struct bruit_bytes bytes)
 
 static void pack_tags(struct br_blob *out, struct bruit_bytes meta)
 {
-    struct bruit_bytes key, value;
+    struct br_serf_tags tags;
+    struct br_serf_tag tag;
     size_t count = 0;
-    while (bruit_wire_tag(meta, count, &key, &value) == 0)
+    for (br_serf_tags_open(&tags, meta); br_serf_tags_next(&tags, &tag);)
         count++;
     br_pack_map(out, NULL, count);
-    for (size_t i = 0; bruit_wire_tag(meta, i, &key, &value) == 0; i++) {
-        br_pack_text(out, NULL, key);
-        br_pack_text(out, NULL, value);
+    for (br_serf_tags_open(&tags, meta); br_serf_tags_next(&tags, &tag);) {
+        br_pack_text(out, NULL, tag.key);
+        br_pack_text(out, NULL, tag.value);
     }
 }
 
@@ -295,9 +310,7 @@ void br_py_pack_event(struct br_blob *out, const struct bruit_engine *engine, co
     case BRUIT_EVENT_STOP_DONE: pack_stopped(out, engine); break;
     case BRUIT_EVENT_KV_DONE: pack_written(out, engine, event); break;
     case BRUIT_EVENT_KV_AGAIN: br_py_pack_head(out, "write again", 0); break;
-    case BRUIT_EVENT_SERVICE_CHANGED:
-    case BRUIT_EVENT_KV_SYNCED: pack_signal(out, "services"); break;
-    case BRUIT_EVENT_KV_CHANGED: br_py_pack_head(out, "changed", 0); break;
+    case BRUIT_EVENT_KV_SYNCED: br_py_pack_head(out, "synced", 0); break;
     case BRUIT_EVENT_NAME_LOST: br_py_pack_head(out, "name lost", 0); break;
     default: break;
     }

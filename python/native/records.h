@@ -21,6 +21,11 @@ bool br_py_is_plain(const struct bruit_engine *engine);
 /* Fills `out` from Serf's table, or else from the engine's. Returns 0, or BRUIT_ENOENT. */
 int br_py_find_member(const struct bruit_engine *engine, bruit_node node, struct bruit_status_member *out);
 
+/* Begins `out` with the head of an array whose size is not known yet, and sets that size. */
+#define BR_PY_ARRAY_HEAD 5
+void br_py_begin_array(struct br_blob *out);
+void br_py_end_array(struct br_blob *out, uint32_t count);
+
 /* The fields of a Peer. */
 void br_py_pack_member(struct br_blob *out, const struct bruit_engine *engine,
                        const struct bruit_status_member *member);

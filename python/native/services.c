@@ -35,10 +35,10 @@ static int set_grace(struct br_py_context *c)
 static void pack_instance(struct br_blob *out, const struct bruit_instance *instance)
 {
     const struct bruit_service *service = instance->service;
-    br_pack_array(out, NULL, 10);
-    br_pack_string(out, NULL, service->name);
+    br_pack_array(out, NULL, 9);
     br_pack_text(out, NULL, instance->member);
     br_pack_string(out, NULL, service->id);
+    br_pack_string(out, NULL, service->name);
     br_py_pack_addr(out, &instance->member_addr);
     br_pack_string(out, NULL, service->address);
     br_pack_uint(out, NULL, service->port);
@@ -51,26 +51,55 @@ static void pack_instance(struct br_blob *out, const struct bruit_instance *inst
         br_pack_string(out, NULL, service->meta[i].value);
     }
     br_pack_string(out, NULL, bruit_health_text(instance->health));
-    br_pack_string(out, NULL, bruit_health_text(instance->last_health));
+}
+
+/* `tag` has its zero byte, because a tag may be empty. Without any byte, it admits all. */
+static bool has_tag(const struct bruit_service *service, struct bruit_bytes tag)
+{
+    for (size_t i = 0; tag.size > 0 && i < service->tag_count; i++)
+        if (br_bytes_equal(br_bytes(service->tags[i], strlen(service->tags[i]) + 1), tag))
+            return true;
+    return tag.size == 0;
 }
 
 static int list_instances(struct br_py_context *c)
 {
-    struct bruit_bytes changed, all = {0};
-    while (bruit_service_next_change(c->engine, &changed))
-        continue; /* only then does the next change cause an event */
-    for (const struct bruit_instance *i = NULL; (i = bruit_service_next(c->engine, all, i)) != NULL;) {
-        struct bruit_bytes name = bruit_text(i->service->name); /* empty for the member's own checks */
-        if (name.size > 0 && (c->call->name.size == 0 || br_bytes_equal(name, c->call->name)))
+    const struct br_py_call *call = c->call;
+    char name[BRUIT_SERVICE_ID_MAX + 1] = ""; /* stays so for a name that no service can have */
+    bool is_healthy = false, was_healthy = false;
+    if (call->name.size < sizeof name && memchr(call->name.data, 0, call->name.size) == NULL)
+        memcpy(name, call->name.data, call->name.size);
+    for (const struct bruit_instance *i = NULL; (i = bruit_service_next_named(c->engine, name, i)) != NULL;) {
+        if (!has_tag(i->service, call->value))
+            continue;
+        is_healthy |= i->health <= call->number;
+        was_healthy |= i->last_health <= call->number;
+        if (i->health <= call->number)
             pack_instance(c->out, i);
     }
-    return br_thread_gate(c->engine, BRUIT_READ_SERVICES, all, 0, c->why);
+    uint32_t found = is_healthy ? 0 : was_healthy ? BRUIT_READ_OUT_OF_REACH : BRUIT_READ_EMPTY;
+    return br_thread_gate(c->engine, BRUIT_READ_SERVICES, br_bytes(NULL, 0), found, c->why);
+}
+
+static int list_service_names(struct br_py_context *c)
+{
+    struct bruit_bytes all = {0};
+    uint32_t found = BRUIT_READ_EMPTY;
+    for (const struct bruit_instance *i = NULL; (i = bruit_service_next(c->engine, all, i)) != NULL;) {
+        if (i->service->name[0] == 0) /* the member's own checks */
+            continue;
+        br_pack_string(c->out, NULL, i->service->name);
+        found = 0;
+    }
+    return br_thread_gate(c->engine, BRUIT_READ_SERVICES, all, found, c->why);
 }
 
 const struct br_py_operation br_py_service_operations[] = {
-    {"put service", put_service, &bruit_service_module},       /* options: bruit_service */
-    {"remove service", remove_service, &bruit_service_module}, /* options: the ID -> whether it existed */
-    {"service grace", set_grace, &bruit_service_module},       /* number: duration */
-    {"instances", list_instances, &bruit_service_module},      /* name, or all -> instances */
+    {"put service", put_service, &bruit_service_module, BR_PY_INPUT},       /* options: bruit_service */
+    {"remove service", remove_service, &bruit_service_module, BR_PY_INPUT}, /* options: the ID -> whether it existed */
+    {"service grace", set_grace, &bruit_service_module, BR_PY_INPUT},       /* number: duration */
+    /* name, value: a tag, number: the worst health -> instances */
+    {"instances", list_instances, &bruit_service_module, BR_PY_READ},
+    {"service names", list_service_names, &bruit_service_module, BR_PY_READ}, /* -> the name of each instance */
     {0},
 };

@@ -13,6 +13,8 @@ package core
 // #include "driver/disk/sqlite.c"
 // #include "driver/disk/tables.c"
 // #include "driver/disk/wal.c"
+// #include "driver/readers/interest.c"
+// #include "driver/readers/parking.c"
 // #include "driver/thread/modules.c"
 // #include "driver/uv/advertise.c"
 // #include "driver/uv/advertise/bridges.c"

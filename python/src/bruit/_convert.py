@@ -11,6 +11,7 @@ from ._errors import Error, Invalid, Unsynced, check
 from ._ffi import ffi, lib
 
 Data = str | bytes | bytearray | memoryview
+BLOB = ffi.typeof("struct br_blob *")
 SECONDS_MAX = 10 * 365 * 86400
 
 
@@ -90,6 +91,11 @@ def take_blob(blob: Any) -> bytes:
     return data
 
 
+def take_array(blob: Any) -> tuple[Any, ...]:
+    items: tuple[Any, ...] = msgpack.unpackb(take_blob(blob), use_list=False, unicode_errors="surrogateescape")
+    return items
+
+
 def unpack(data: bytes) -> list[Any]:
     if not data:
         return []
@@ -101,19 +107,17 @@ def unpack(data: bytes) -> list[Any]:
 class Engine:
     """An engine that runs the operations of python/native/operations.h."""
 
-    def execute(self, call: Any) -> int:
+    def execute(self, *arguments: Any) -> int:
+        """Takes the arguments of br_py_call() from `out` on."""
         raise NotImplementedError
 
     def call(self, operation: str, name: Data = b"", value: Data = b"", *, number: int = 0, real: float = 0,
-             options: Any = ffi.NULL, is_read: bool = False) -> list[Any]:
-        arena = Arena()
-        call = ffi.new("struct br_py_call *", (arena.new("char[]", operation.encode()), arena.borrow(name),
-                                               arena.borrow(value), number, real, options, is_read))
-        code = self.execute(call)
-        out = take_blob(ffi.addressof(call, "out"))
+             options: Any = ffi.NULL) -> list[Any]:
+        name, value, out = to_bytes(name), to_bytes(value), ffi.new(BLOB)
+        code = self.execute(out, operation.encode(), name, len(name), value, len(value), number, real, options)
         if code < 0:
-            check(code, out.decode(errors="replace"))
-        return unpack(out)
+            check(code, take_blob(out).decode(errors="replace"))
+        return list(take_array(out))
 
     def await_sync(self, since: float) -> bool:
         """Sleeps for a moment and returns True, if a wait for the sync that began at `since` may end soon."""

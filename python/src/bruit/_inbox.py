@@ -47,7 +47,7 @@ class Inbox:
         self.backlog = Backlog(backlog)
         self.responses: dict[int, dict[str, bytes]] = {}
         self.keys_answers: dict[int, dict[str, tuple[Any, ...]]] = {}
-        self.parked: dict[int, Callable[[], None]] = {}  # wakes a reader of topics, by its ticket
+        self.parked: dict[int, Callable[[], None]] = {}  # wakes a reader of _reader.py, by its ticket
         self.waiting_publishers = 0
         self.waiting_calls: dict[object, str] = {}  # see before_engine()
         self.writes = Writes(engine, self.waiting_calls)
@@ -192,7 +192,7 @@ class Inbox:
 
     def _read_news(self) -> None:
         records, dropped = self.engine.take_news()
-        has_other_news = False  # a message of a topic must cost nothing for those who wait for events or keys
+        has_other_news = False  # a message or a write must cost nothing for those who wait for events
         for record in records:
             if record[0] != "ready":
                 has_other_news = True
@@ -201,7 +201,6 @@ class Inbox:
                 wake()
         if dropped:
             self.backlog.add(Lost(dropped))
-            self.wake("services")
             self._wake_readers()
         if has_other_news or dropped:
             self.wake("")
@@ -226,7 +225,6 @@ class Inbox:
                 self.backlog.add(UserEvent(name, payload, ltime))
             case "member", change, peer:
                 self.backlog.add(MEMBER_EVENTS[change](Peer(*peer)))
-                self.wake("services")
             case "cut", is_cut_off, reached, total:
                 self.backlog.add(CutOff(reached, total) if is_cut_off else Reconnected(reached, total))
             case "state", state, is_join:

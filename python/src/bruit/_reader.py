@@ -1,15 +1,44 @@
-"""A position in the messages that a member keeps, and the wait for the next one; see python/native/parking.h."""
+"""Waits for news of one topic, prefix of keys or service; see src/driver/readers/parking.h."""
 import asyncio
 import contextlib
-from typing import Any
+from collections.abc import Callable
+from typing import Any, TypeVar
 
 from ._errors import Closed
 from ._ffi import ffi
 from ._inbox import Inbox
 
+T = TypeVar("T")
+
+
+async def watch_until(inbox: Inbox, subject: int, name: bytes, look: Callable[[], T | None],
+                      skip_to: Callable[[int], None] | None = None) -> T:
+    """Repeats `look` after each change that may concern `name`, until it has a result.
+
+    After each wait, `skip_to` gets the cursor up to which all changes of keys were those of other names.
+    """
+    reader = ffi.new("struct br_py_reader *")
+    reader.ticket = ticket = id(reader)
+    while True:
+        woken = asyncio.Event()
+        inbox.engine.park(reader, subject, name)  # before the look, or a change between the two would wake nobody
+        inbox.parked[ticket], has_waited = woken.set, False
+        try:
+            if (result := look()) is not None:
+                return result
+            inbox.require_open()
+            has_waited = True
+            await woken.wait()
+        finally:
+            del inbox.parked[ticket]
+            with contextlib.suppress(Closed):
+                inbox.engine.unpark(reader)
+            if has_waited and skip_to is not None:
+                skip_to(reader.place.cursor)
+
 
 class Reader:
-    """All tasks that wait on it are woken together, and only by a message that it may want."""
+    """A position in the messages. All tasks that wait on it are woken together, by a message that it may want."""
 
     def __init__(self, inbox: Inbox, flags: int) -> None:
         self._inbox = inbox
@@ -20,7 +49,7 @@ class Reader:
 
     def subscribe(self, name: str, seconds_ago: float) -> None:
         self._inbox.engine.call("subscribe", name, number=int(seconds_ago * 1e9),
-                                options=ffi.addressof(self._native, "place"), is_read=True)
+                                options=ffi.addressof(self._native, "place"))
 
     def read(self) -> tuple[Any, ...]:
         """The fields of the next messages, up to a page. No task may be waiting."""

@@ -4,10 +4,11 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from ._config import choose
-from ._convert import Arena, Engine, host_of, to_count, to_list
+from ._convert import Arena, Engine, host_of, to_bytes, to_count, to_list
 from ._errors import Incomplete, Invalid, Unreachable, Unsynced
 from ._ffi import ffi, lib
 from ._inbox import Inbox
+from ._reader import watch_until
 from ._store import read_certainly
 from ._unpatched import RLock
 
@@ -95,33 +96,19 @@ class LocalServices:
         """
         if not name:
             raise Invalid("the name of the service is empty: names() lists them")
-        worst = choose("health", health, HEALTHS)
-        tagged = [(instance, last) for instance, last in self._list(name) if tag is None or tag in instance.tags]
-        found = [instance for instance, _ in tagged if HEALTHS[instance.health] <= worst]
-        if not found:
-            was_healthy = any(HEALTHS[last] <= worst for _, last in tagged)
-            try:
-                self._confirm(lib.BRUIT_READ_OUT_OF_REACH if was_healthy else lib.BRUIT_READ_EMPTY)
-            except Unreachable:
-                raise Unreachable(f"we are cut off from all instances of {name!r}; they may be well: keep your last "
-                                  "list") from None
-        return sorted(found, key=lambda instance: (instance.member, instance.id))
+        worst, wanted = choose("health", health, HEALTHS), b"" if tag is None else to_bytes(tag) + b"\0"
+        try:
+            rows = read_certainly(self._engine, "services may be missing", "instances", name, wanted, number=worst)
+        except Unreachable:
+            raise Unreachable(f"we are cut off from all instances of {name!r}; they may be well: keep your last "
+                              "list") from None
+        rows.sort()  # no two have the same member and ID
+        return [Instance(name, member, id, address or host_of(member_addr), port, tags, meta, health)
+                for member, id, name, member_addr, address, port, tags, meta, health in rows]
 
     def names(self) -> list[str]:
         """The names of all services, whatever their health. Raises Unsynced as find() does."""
-        names = sorted({instance.name for instance, _ in self._list("")})
-        if not names:
-            self._confirm(lib.BRUIT_READ_EMPTY)
-        return names
-
-    def _confirm(self, finding: int) -> None:
-        read_certainly(self._engine, "services may be missing", "require services", number=finding)
-
-    def _list(self, wanted: str) -> list[tuple[Instance, Health]]:
-        """Each instance with the health that it had while we reached it."""
-        rows = read_certainly(self._engine, "services may be missing", "instances", wanted, is_read=False)
-        return [(Instance(name, member, id, address or host_of(member_addr), port, tags, meta, health), last)
-                for name, member, id, member_addr, address, port, tags, meta, health, last in rows]
+        return sorted(set(read_certainly(self._engine, "services may be missing", "service names")))
 
     def _put(self, id: str, service: Any, health: Health, output: str) -> None:
         arena = Arena()
@@ -157,17 +144,14 @@ class ServiceWatch(AsyncIterator[list[Instance]]):
     async def __anext__(self) -> list[Instance]:
         inbox = self._services._inbox
         with inbox.until_stopped():
-            while True:
-                found = self._look()
-                if found is not None and found != self._last:
-                    self._last = found
-                    return list(found)
-                await inbox.news("services")
+            self._last = await watch_until(inbox, lib.BR_PARK_SERVICE, to_bytes(self._name), self._look)
+        return list(self._last)
 
     def _look(self) -> list[Instance] | None:
         was_incomplete, self._was_incomplete = self._was_incomplete, False
         try:
-            return self._services.find(self._name, tag=self._tag, health=self._health)
+            found = self._services.find(self._name, tag=self._tag, health=self._health)
+            return found if found != self._last else None
         except Incomplete:
             self._was_incomplete, self._last = True, None  # the next list tells the program that it is over
             if not was_incomplete:

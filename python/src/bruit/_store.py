@@ -4,10 +4,11 @@ from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass, field
 from typing import Any, Literal, TypeVar, overload
 
-from ._convert import Arena, Data, Engine, to_count, to_nanoseconds
+from ._convert import Arena, Data, Engine, to_bytes, to_count, to_nanoseconds
 from ._errors import Error, Incomplete, Invalid, Timeout, Unsynced, check
 from ._ffi import ffi, lib
 from ._inbox import Inbox, within
+from ._reader import watch_until
 
 T = TypeVar("T")
 Change = tuple[str, bytes | None]
@@ -31,11 +32,11 @@ class Entry:
     index: int = 0
 
 
-def read_certainly(engine: Engine, consequence: str, operation: str, name: Data = b"", *, number: int = 1,
-                   is_read: bool = True) -> list[Any]:
+def read_certainly(engine: Engine, consequence: str, operation: str, name: Data = b"", value: Data = b"", *,
+                   number: int = 1) -> list[Any]:
     """Runs an operation that fails while this member may lack what the cluster has."""
     try:
-        return engine.call(operation, name, number=number, is_read=is_read)
+        return engine.call(operation, name, value, number=number)
     except Error as error:
         for doubt in Unsynced, Incomplete:
             if error.code == doubt.code:
@@ -60,7 +61,7 @@ class LocalStore:
     @property
     def complete(self) -> bool:
         """Like `synced`, but also False after the member has given up waiting for a silent seed that may hold keys."""
-        return bool(self._engine.call("is complete", is_read=True)[0]) and self.synced
+        return bool(self._engine.call("is complete")[0]) and self.synced
 
     def _doubt(self) -> Unsynced | None:
         try:
@@ -93,7 +94,7 @@ class LocalStore:
         return self._held_items(prefix)
 
     def _held_entries(self, key: Data) -> list[Entry]:
-        return [Entry(*fields) for fields in self._engine.call("get", key, is_read=True)]
+        return [Entry(*fields) for fields in self._engine.call("get", key)]
 
     def _held_items(self, prefix: Data) -> Iterator[tuple[str, bytes]]:
         last = ""
@@ -249,10 +250,16 @@ class Watch(AsyncIterator[Change | Mark]):
 
     async def __anext__(self) -> Change | Mark:
         with self._inbox.until_stopped():
-            while (change := self._next_change()) is None:
-                self._report_incomplete()
-                await self._inbox.news()
+            return (self._next_change() if self._pending else None) or await watch_until(
+                self._inbox, lib.BR_PARK_KEY, to_bytes(self._prefix), self._look, self._skip_to)
+
+    def _look(self) -> Change | Mark | None:
+        if (change := self._next_change()) is None:
+            self._report_incomplete()
         return change
+
+    def _skip_to(self, cursor: int) -> None:
+        self._cursor = max(self._cursor, cursor)
 
     def _report_incomplete(self) -> None:
         """Raises once each time that the store stops fitting, so a program that catches it can go on watching."""

@@ -6,9 +6,7 @@ import sys
 import time
 from typing import Any
 
-import msgpack
-
-from ._convert import Engine, call_explained, take_blob, to_address, unpack
+from ._convert import BLOB, Engine, call_explained, take_array, take_blob, to_address, unpack
 from ._errors import Closed, Error, check
 from ._exit import POLL_PAUSE, await_dropped, register, stop_dropped
 from ._ffi import ffi, lib
@@ -42,7 +40,6 @@ class EngineThread(Engine):
         self.is_exiting = False  # _exit.py has begun to stop the member, and will free it
         self._lock = RLock()  # keeps the descriptors open while they are read
         self._stopping = RLock()  # makes the end of the program wait for a stop on another thread
-        self._parked: set[Any] = set()  # keeps the readers that C may point to
         self._pointer: Any = None
         self._wakeup: tuple[int, ...] = ()
         self._first_join_until = 0.0
@@ -96,7 +93,7 @@ class EngineThread(Engine):
 
     def has_stopped(self) -> bool:
         try:
-            self.call("count live")
+            self.call("nothing")  # only an input fails once the stop is over
         except Closed:
             return True
         return False
@@ -145,8 +142,9 @@ class EngineThread(Engine):
             raise Closed(self.why_closed)
         return pointer
 
-    def execute(self, call: Any) -> int:
-        return int(lib.br_py_call(self.require_running(), call))
+    def execute(self, *arguments: Any) -> int:
+        code: int = lib.br_py_call(self.require_running(), *arguments)
+        return code
 
     def join(self, address: str, replay: bool, trusted: bool, ticket: int) -> None:
         check(lib.br_py_join(self.require_running(), to_address(address), replay, trusted, ticket))
@@ -176,25 +174,21 @@ class EngineThread(Engine):
 
     def read(self, reader: Any, may_park: bool) -> tuple[Any, ...]:
         """As br_py_read(). Returns the fields of each message."""
-        page = ffi.new("struct br_blob *")
-        self._parked.add(reader)
+        page = ffi.new(BLOB)
         code = lib.br_py_read(self.require_running(), reader, may_park, page)
         if code < 0:
             check(code)
-        if code > 0 or not may_park:
-            self._parked.discard(reader)
-        if code == 0:
-            return ()
-        rows: tuple[Any, ...] = msgpack.unpackb(take_blob(page), use_list=False, unicode_errors="surrogateescape")
-        return rows
+        return take_array(page) if code > 0 else ()
+
+    def park(self, reader: Any, subject: int, name: bytes) -> None:
+        check(lib.br_py_park(self.require_running(), reader, subject, name, len(name)))
 
     def unpark(self, reader: Any) -> None:
         check(lib.br_py_unpark(self.require_running(), reader))
-        self._parked.discard(reader)
 
     def take_news(self) -> tuple[list[Any], int]:
         """The records of python/native/records.c, and the number of dropped events."""
-        blob = ffi.new("struct br_blob *")
+        blob = ffi.new(BLOB)
         with self._lock:
             if self._pointer is None:
                 return [], 0

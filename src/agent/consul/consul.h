@@ -6,7 +6,7 @@
 #include "agent/consul/filter.h"
 #include "agent/consul/indexes.h"
 #include "agent/core/agent.h"
-#include "agent/core/interest.h"
+#include "driver/readers/interest.h"
 #include "agent/http/request.h"
 #include "agent/service/local.h"
 

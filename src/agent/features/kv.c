@@ -6,7 +6,7 @@
 #include "agent/consul/flags.h"
 #include "agent/core/gate.h"
 #include "agent/core/place.h"
-#include "agent/core/interest.h"
+#include "driver/readers/interest.h"
 #include "agent/service/feature.h"
 #include "agent/service/local.h"
 #include "agent/rpc/caller.h"

@@ -3,7 +3,7 @@
 #define BR_AGENT_TOPIC_FEATURE_H
 
 #include "agent/core/agent.h"
-#include "agent/core/interest.h"
+#include "driver/readers/interest.h"
 
 extern const struct br_feature br_feature_topics;       /* publishing and lists */
 extern const struct br_feature br_feature_subscribers;  /* over RPC */

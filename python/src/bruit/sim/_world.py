@@ -105,9 +105,9 @@ class SimulatedEngine(Engine):
     def __init__(self, world: World, node: int) -> None:
         self._world, self._node = world, node
 
-    def execute(self, call: Any) -> int:
-        sim = self._world._sim
-        code: int = lib.br_py_execute(call, self._world._engine_of(self._node), lib.bruit_sim_clock(sim, self._node))
+    def execute(self, *arguments: Any) -> int:
+        sim, engine = self._world._sim, self._world._engine_of(self._node)
+        code: int = lib.br_py_call_engine(engine, lib.bruit_sim_clock(sim, self._node), *arguments)
         lib.bruit_sim_kick(sim, self._node)
         return code
 

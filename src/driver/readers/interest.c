@@ -1,5 +1,5 @@
 /* The index of waiting readers; see interest.h. */
-#include "agent/core/interest.h"
+#include "driver/readers/interest.h"
 
 #include "base/check.h"
 
@@ -182,6 +182,11 @@ void br_interests_follow_keys(struct br_interests *index, struct bruit_engine *e
             br_interests_wake(index, br_bytes(change.key.data + alias.size, change.key.size - alias.size));
         index->cursor = change.cursor;
     }
+}
+
+struct br_interest *br_interests_last(const struct br_interests *index)
+{
+    return index->sorted.size == 0 ? NULL : interests_of(index)[count_interests(index) - 1];
 }
 
 bool br_interests_have_due(const struct br_interests *index)

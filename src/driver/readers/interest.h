@@ -9,8 +9,8 @@
  * When a reader stops sleeping, the index moves its cursor past the changes that did not concern it. Otherwise the
  * cursor of a quiet name would fall out of the engine's log, and the reader would get a gap.
  */
-#ifndef BR_AGENT_CORE_INTEREST_H
-#define BR_AGENT_CORE_INTEREST_H
+#ifndef BR_DRIVER_READERS_INTEREST_H
+#define BR_DRIVER_READERS_INTEREST_H
 
 #include "base/list.h"
 #include "text/blob.h"
@@ -58,6 +58,9 @@ void br_interests_follow_topics(struct br_interests *index, struct bruit_engine 
 
 /* Wakes the readers of all changed keys. Unless `alias` is empty, the key `alias` + KEY also wakes those of KEY. */
 void br_interests_follow_keys(struct br_interests *index, struct bruit_engine *engine, struct bruit_bytes alias);
+
+/* The reader whose removal costs least, or NULL if the index is empty. */
+struct br_interest *br_interests_last(const struct br_interests *index);
 
 bool br_interests_have_due(const struct br_interests *index);
 

@@ -5,7 +5,7 @@
 #include <setjmp.h>
 #include <cmocka.h>
 
-#include "agent/core/interest.h"
+#include "driver/readers/interest.h"
 #include "base/rng.h"
 
 #include <strings.h>
