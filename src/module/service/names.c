@@ -16,13 +16,13 @@
 
 /* A record by its key. One with an empty ID has no name, and exists only while all records of its member are stale. */
 struct named_record {
-    struct br_set_item item;
+    struct br_set_head item;
     struct service_name *name; /* as last read; NULL before that */
     struct br_list stale_link;
 };
 
 struct service_name {
-    struct br_set_item item;
+    struct br_set_head item;
     struct named_record **records; /* owned; sorted by key */
     uint32_t count, capacity;
     struct br_list changed_link; /* keeps a name without records until the program has heard of it */

@@ -21,7 +21,7 @@ void br_set_init(struct br_set *set, struct br_alloc *alloc, uint64_t secret)
 void br_set_fini(struct br_set *set)
 {
     BR_ASSERT(set->count == 0);
-    br_alloc_free(set->table.alloc, (void *)set->items, set->capacity * sizeof(struct br_set_item *));
+    br_alloc_free(set->table.alloc, (void *)set->items, set->capacity * sizeof(struct br_set_head *));
     br_table_fini(&set->table);
 }
 
@@ -43,11 +43,11 @@ void *br_set_add(struct br_set *set, struct bruit_bytes key, size_t size)
     struct br_alloc *alloc = set->table.alloc;
     BR_ASSERT(key.data != NULL);
     void *items =
-        br_array_reserve(alloc, (void *)set->items, &set->capacity, set->count + 1, sizeof(struct br_set_item *));
+        br_array_reserve(alloc, (void *)set->items, &set->capacity, set->count + 1, sizeof(struct br_set_head *));
     if (items == NULL)
         return NULL;
-    set->items = (struct br_set_item **)items;
-    struct br_set_item *item = br_table_reserve(&set->table, 1) == 0 ? br_alloc_new(alloc, size + key.size) : NULL;
+    set->items = (struct br_set_head **)items;
+    struct br_set_head *item = br_table_reserve(&set->table, 1) == 0 ? br_alloc_new(alloc, size + key.size) : NULL;
     if (item == NULL)
         return NULL;
     item->key = br_bytes(memcpy((uint8_t *)item + size, key.data, key.size), key.size);
@@ -57,9 +57,9 @@ void *br_set_add(struct br_set *set, struct bruit_bytes key, size_t size)
     return item;
 }
 
-void br_set_remove(struct br_set *set, struct br_set_item *item, size_t size)
+void br_set_remove(struct br_set *set, struct br_set_head *item, size_t size)
 {
-    struct br_set_item *last = set->items[--set->count];
+    struct br_set_head *last = set->items[--set->count];
     bool is_found = br_table_remove(&set->table, br_siphash13(set->secret, item->key), item->place);
     if (last != item)
         is_found &= br_table_replace(&set->table, br_siphash13(set->secret, last->key), last->place, item->place);

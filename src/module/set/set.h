@@ -5,13 +5,13 @@
 #include "base/table.h"
 
 /* The first field of such an object, which also holds the bytes of the key. */
-struct br_set_item {
+struct br_set_head {
     struct bruit_bytes key;
     uint32_t place;
 };
 
 struct br_set {
-    struct br_set_item **items; /* removing one moves the last into its place */
+    struct br_set_head **items; /* removing one moves the last into its place */
     uint32_t count;
     uint32_t capacity;
     struct br_table table;
@@ -27,6 +27,6 @@ void *br_set_find(const struct br_set *set, struct bruit_bytes key);
 /* Allocates a zeroed object of `size` bytes with a copy of `key`, which may be empty. Adds it; NULL without memory. */
 void *br_set_add(struct br_set *set, struct bruit_bytes key, size_t size);
 /* Removes and frees an object of `size` bytes. */
-void br_set_remove(struct br_set *set, struct br_set_item *item, size_t size);
+void br_set_remove(struct br_set *set, struct br_set_head *item, size_t size);
 
 #endif

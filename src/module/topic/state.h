@@ -72,7 +72,7 @@ struct br_topic_entry {
 
 /* A topic. */
 struct br_topic_subject {
-    struct br_set_item item; /* the key is the name */
+    struct br_set_head item; /* the key is the name */
     struct br_list feeds;
     struct br_topic_feed *own;
     uint64_t messages;
@@ -82,7 +82,7 @@ struct br_topic_subject {
 };
 
 struct br_topic_publisher {
-    struct br_set_item item; /* the key is the name */
+    struct br_set_head item; /* the key is the name */
     uint64_t life;           /* the run ID of the process that published last */
     int64_t born;            /* when it did so */
     uint32_t feeds;
@@ -125,7 +125,7 @@ struct br_topic_meter {
 };
 
 struct br_topic_feed {
-    struct br_set_item item; /* the key is the ID, big-endian */
+    struct br_set_head item; /* the key is the ID, big-endian */
     uint64_t id;
     uint64_t life;
     struct br_topic_subject *subject;
