@@ -118,7 +118,7 @@ static void put(uint32_t node, uint32_t id)
 {
     struct bruit_service service = {.struct_size = sizeof service,
                                     .id = ids[id],
-                                    .name = id == 0 ? NULL : names[port_count % NAMES],
+                                    .name = id == 0 ? NULL : names[below(NAMES)],
                                     .port = ports[node][id] = ++port_count,
                                     .flags = id == 2 ? BRUIT_SERVICE_TIED : 0};
     assert_int_equal(bruit_service_put(w->nodes[node].engine, &service, w->now), 0);
