@@ -415,6 +415,21 @@ static bool is_anybody_else_alive(const struct br_status *s)
     return s->roll.count[BRUIT_STATUS_ALIVE] > (is_alive ? 1u : 0u);
 }
 
+/*
+ * Serf reports a member as failed if memberlist's leave message comes before the intent, while bruit reports it as
+ * left (member_gone()). A member of unknown traits may be Serf. So may one that has failed, and hears of us later.
+ */
+static bool may_anybody_need_intent(const struct br_status *s)
+{
+    for (uint32_t i = 0; i < s->roll.used; i++) {
+        const struct br_roll_entry *e = &s->roll.entries[i];
+        if (e->used && e->status != BRUIT_STATUS_LEFT && e->node != 0 &&
+            !bruit_member_has_trait(s->roll.engine, e->node, BRUIT_TRAIT_MORE_TRAITS))
+            return true;
+    }
+    return false;
+}
+
 /* Section 5.10, steps 2 to 4. True: the engine must wait with memberlist's leave message until our intent is
  * gossiped. */
 static bool status_on_leave(void *self)
@@ -426,7 +441,10 @@ static bool status_on_leave(void *self)
     struct bruit_bytes message = br_status_make_leave(s, buffer, br_host_self(s->host).name, false);
     if (!is_anybody_else_alive(s))
         return false;
-    s->goodbye = bruit_host_broadcast(s->host, message, 0);
+    bruit_handle intent = bruit_host_broadcast(s->host, message, 0);
+    if (!may_anybody_need_intent(s))
+        return false;
+    s->goodbye = intent;
     s->goodbye_deadline = br_time_add(bruit_host_now(s->host), s->options.broadcast_timeout);
     return s->goodbye != 0;
 }
