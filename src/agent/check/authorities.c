@@ -10,6 +10,7 @@
 
 #include "agent/common/host.h"
 #include "agent/common/text.h"
+#include "base/text.h"
 #include "text/file.h"
 
 #include <dirent.h>
@@ -112,6 +113,21 @@ static void gather_certificates(struct br_blob *bundle)
     }
 }
 
+/*
+ * libcurl keeps what it has parsed for as long as the path stays the same, and a new file may get the descriptor of an
+ * old one. So the path spells `change_count` in binary, with "/" and "./", and old trust never counts for a new file.
+ */
+static void name_bundle(struct br_authorities *authorities)
+{
+    struct br_text path;
+    br_text_init(&path, authorities->path, sizeof authorities->path);
+    br_text_string(&path, "/proc/self/fd/");
+    for (uint32_t rest = authorities->change_count; rest > 0; rest /= 2)
+        br_text_string(&path, rest % 2 == 1 ? "./" : "/");
+    br_text_u64(&path, (uint32_t)authorities->fd);
+    (void)br_text_end(&path); /* it fits */
+}
+
 /* Releases `bundle`. Leaves the path empty if there is no certificate, or no way to name a file in memory. */
 static void keep_bundle(struct br_authorities *authorities, struct br_blob *bundle)
 {
@@ -122,7 +138,7 @@ static void keep_bundle(struct br_authorities *authorities, struct br_blob *bund
     fd = bundle->size > 0 && !bundle->failed ? memfd_create("authorities", MFD_CLOEXEC) : -1;
 #endif
     authorities->fd = fd;
-    (void)snprintf(authorities->path, sizeof authorities->path, "/proc/self/fd/%d", fd);
+    name_bundle(authorities);
     if (fd < 0 || write(fd, bundle->data, bundle->size) != (ssize_t)bundle->size ||
         access(authorities->path, R_OK) != 0) {
         authorities->path[0] = 0;
@@ -158,18 +174,31 @@ const char *br_authorities_decode(struct br_authorities *copy, const char *path)
     return copy->path[0] != 0 ? copy->path : path;
 }
 
-/* Errors do not count: not each libcurl and TLS library has these options. */
-void br_authorities_apply(struct br_authorities *authorities, CURL *easy, uint64_t now_ms)
+/* Equal certificates keep their file and its path, so libcurl does not parse them again. */
+static void refresh_bundle(struct br_authorities *authorities)
 {
-    if (!authorities->is_read) {
-        struct br_blob bundle = BR_BLOB_EMPTY;
-        gather_certificates(&bundle);
-        keep_bundle(authorities, &bundle);
-        authorities->read_at_ms = now_ms;
+    struct br_blob bundle = BR_BLOB_EMPTY;
+    gather_certificates(&bundle);
+    struct br_sha256 hash = br_sha256_of(br_blob_bytes(&bundle));
+    authorities->may_have_changed = false;
+    if (authorities->path[0] != 0 && memcmp(&hash, &authorities->hash, sizeof hash) == 0) {
+        br_blob_release(&bundle);
+        return;
     }
-    /* libcurl keeps what it has parsed. This outdates all that is older than our reading. */
-    (void)br_curl.easy_setopt(easy, CACHE_TIMEOUT_OPTION, (long)((now_ms - authorities->read_at_ms) / 1000));
+    uint32_t change_count = authorities->change_count + 1;
+    br_authorities_forget(authorities);
+    *authorities = (struct br_authorities){.hash = hash, .change_count = change_count};
+    keep_bundle(authorities, &bundle);
+}
+
+/* Errors do not count: not each libcurl and TLS library has these options. */
+void br_authorities_apply(struct br_authorities *authorities, CURL *easy)
+{
+    if (!authorities->is_read || authorities->may_have_changed)
+        refresh_bundle(authorities);
     bool is_gathered = authorities->path[0] != 0;
+    /* -1 is for ever. A user's file changes under its path, so libcurl must not keep that one. */
+    (void)br_curl.easy_setopt(easy, CACHE_TIMEOUT_OPTION, is_gathered ? -1L : 0L);
     const char *file = is_gathered ? authorities->path : br_getenv_or("SSL_CERT_FILE", NULL);
     const char *folder = is_gathered ? NULL : br_getenv_or("SSL_CERT_DIR", NULL);
     if (file != NULL)

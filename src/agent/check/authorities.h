@@ -6,14 +6,17 @@
 #ifndef BR_AGENT_CHECK_AUTHORITIES_H
 #define BR_AGENT_CHECK_AUTHORITIES_H
 
+#include "agent/access/sha256.h"
 #include "agent/check/curl.h"
 
 /* All zero: not read yet. */
 struct br_authorities {
     bool is_read;
-    uint64_t read_at_ms;
-    int fd;        /* a file in memory with all certificates; valid if there is a path */
-    char path[32]; /* empty: there is no such file */
+    bool may_have_changed; /* the owner sets it, so that br_authorities_apply() reads the files again */
+    struct br_sha256 hash; /* of what that function has gathered */
+    uint32_t change_count; /* of `hash` */
+    int fd;                /* a file in memory with all certificates; valid if there is a path */
+    char path[96];         /* empty: there is no such file */
 };
 
 #ifdef BR_HAS_CURL
@@ -34,9 +37,9 @@ bool br_authorities_read_folder(struct br_authorities *authorities, const char *
 const char *br_authorities_decode(struct br_authorities *copy, const char *path);
 
 /* Makes a transfer trust the authorities. The first call reads them. */
-void br_authorities_apply(struct br_authorities *authorities, CURL *easy, uint64_t now_ms);
+void br_authorities_apply(struct br_authorities *authorities, CURL *easy);
 
-/* Frees them, so that the next transfer reads them again. */
+/* Frees them. No transfer of the same multi handle may follow, because libcurl may know the next path already. */
 void br_authorities_forget(struct br_authorities *authorities);
 
 #endif

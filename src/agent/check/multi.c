@@ -93,7 +93,7 @@ static void close_curl_poll(uv_handle_t *handle, void *transfers)
 void br_transfers_reload(struct br_transfers *transfers)
 {
     if (transfers != NULL)
-        br_authorities_forget(&transfers->authorities);
+        transfers->authorities.may_have_changed = true;
 }
 
 void br_transfers_close(struct br_transfers *transfers)

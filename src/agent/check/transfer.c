@@ -274,7 +274,7 @@ static void set_tls_options(struct br_transfer *transfer)
         BR_TRANSFER_SET(transfer, SSL_VERIFYPEER, 0L);
         BR_TRANSFER_SET(transfer, SSL_VERIFYHOST, 0L);
     } else {
-        br_authorities_apply(&runners->transfers->authorities, transfer->easy, uv_now(runners->loop));
+        br_authorities_apply(&runners->transfers->authorities, transfer->easy);
     }
 }
 

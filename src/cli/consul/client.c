@@ -150,7 +150,7 @@ static void set_certificates(struct br_invocation *call)
     const char *ca_path = flag_or_variable(call->ca_path, "CONSUL_CAPATH");
     long verifies = !br_word_is_one_of(br_getenv_or("CONSUL_HTTP_SSL_VERIFY", ""), BR_GO_FALSE);
     if (ca_file == NULL && ca_path == NULL) {
-        br_authorities_apply(&call->authorities, call->curl, 0);
+        br_authorities_apply(&call->authorities, call->curl);
     } else {
         bool is_gathered = ca_path != NULL && br_authorities_read_folder(&call->authorities, ca_file, ca_path);
         SET_OPTION(CAINFO, is_gathered ? call->authorities.path : br_authorities_decode(&call->authorities, ca_file));
