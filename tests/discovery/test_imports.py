@@ -56,7 +56,7 @@ def test_imports_refuse_what_has_no_end_and_name_a_lack_of_memory(lab: Any) -> N
 def test_a_damaged_import_writes_nothing(lab: Any) -> None:
     node, good = Node(lab), json.dumps(ENTRY)
     for kind in "kv", "catalog":
-        for text, wanted in [(f"[{good},\n{good}", "entry 2, at line 2: the input ends"), (f"[{good},]", "entry 2"),
+        for text, wanted in [(f"[{good},\n{good}", "entry 2, at line 2: the input ends"), (f"[{good},]", "the comma"),
                              (f"[{good} {good}]", "entry 1"), (f"[{good}, {{}}]", "entry 2, at line 1: it has no"),
                              (f"[{good}}}]", "entry 1"), (f"[{good}\0]", "zero byte"),
                              (f"[{good}][]", "follows the list"), (good, "no list"), ("", "no list")]:

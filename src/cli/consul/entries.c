@@ -90,7 +90,8 @@ static void read_entry(struct br_entries *entries)
     size_t at = entries->batch.size, line = entries->line;
     bool is_last = first == ']' && entries->count == 0; /* of an empty list */
     if (!is_last) {
-        const char *problem = split_entry(entries, first, &is_last);
+        const char *problem =
+            first == ']' ? "remove the comma before the closing bracket" : split_entry(entries, first, &is_last);
         json_t *entry = problem == NULL ? parse_entry_at(entries, at) : NULL;
         bool is_valid = entry != NULL && entries->check(entries->call, entry);
         json_decref(entry);
