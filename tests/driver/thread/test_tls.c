@@ -36,7 +36,7 @@ static const char setup_script[] =
     "default_md=sha256\\ncopy_extensions=copy\\n[p]\\ncommonName=supplied\\n' >conf\n"
     "openssl req -config /dev/null -new -key r.key -subj /CN=r -addext subjectAltName=DNS:r.test | openssl ca -batch "
     "-notext -config conf -cert ca.pem -keyfile ca.key -startdate 200101000000Z -days 9 -in /dev/stdin -out r.pem\n"
-    "openssl x509 -in ca.pem -outform der -out ca.der; cat ca.pem ca2.pem >both.pem\n";
+    "openssl x509 -in ca.pem -outform der -out ca.der; cat ca.pem ca2.pem | iconv -t UTF-16 >both.pem\n";
 
 static void shell(const char *command)
 {
