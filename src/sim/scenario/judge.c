@@ -417,9 +417,11 @@ static bool is_about_beliefs(const struct br_run_statement *st)
 
 void br_run_judge_moment(struct br_run *run)
 {
-    for (uint32_t i = 0; i < run->scenario->statement_count; i++)
-        if (is_pending(&run->statements[i]) && (run->has_news || !is_about_beliefs(&run->statements[i])))
-            judge(&run->statements[i], false);
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
+        struct br_run_statement *st = &run->statements[i];
+        if (is_pending(st) && (run->has_news || !(is_about_beliefs(st) || br_run_lists_still_hold(st))))
+            judge(st, false);
+    }
     run->has_news = false;
 }
 

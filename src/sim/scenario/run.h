@@ -459,6 +459,8 @@ const char *br_run_shortfall(const struct br_run_statement *st);
 /* lists.c */
 /* Whether `expect listed` or `expect service` is so now. If not, `why` says where. */
 bool br_run_lists_hold(const struct br_run_statement *st, char *why, size_t why_size);
+/* Has such a line held at the last moment, and does it at each node that has had an input since? No other differs. */
+bool br_run_lists_still_hold(const struct br_run_statement *st);
 
 /* judge.c */
 void br_run_judge_told(struct br_run *run, uint32_t node, const struct br_told_change *told);

@@ -241,6 +241,9 @@ static void test_an_expectation_is_judged_between_the_looks_too(void **state)
         {"nodes 3;like agent;at 10010ms restart n1 after 50ms;at 5s expect n1 alive stays 20s", "did not last"},
         {"nodes 3;like agent;at 10010ms restart n1 after 50ms;at 5s expect n1 dead within 20s", PASSES},
         {"nodes 3;like agent;at 10010ms restart n1 after 50ms;at 5s expect one view stays 20s", "did not last"},
+        {"nodes 3;like agent;latency 10ms;at 10010ms withdraw n1;at 10050ms kill n2;"
+         "at 5s expect service n1 passing at n2 stays 6s",
+         "did not last"},
         {"nodes 65;watch on;at 10010ms restart n1 after 20ms;at 10s expect n1 alive stays 1s;for 11s", "did not last"},
         {"nodes 65;at 1s expect one view stays 1s;at 1510ms kill n3;at 1560ms restart n3;for 2s", "did not last"},
         {"nodes 65;at 1s expect n1 alive stays 1s;at 1510ms restart n3 without state;for 2s", "did not last"},
