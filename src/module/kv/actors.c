@@ -19,6 +19,7 @@
 
 /* New actors between two looks for idle ones. A quarter of a small actors_max takes its place. */
 #define LOOK_EVERY 64
+#define ACTORS_MANY 4096
 
 /* The smallest jump that counts. A busy machine is late by less, and NTP corrects less than this in a minute. */
 #define JUMP_MIN (2 * BRUIT_SECOND)
@@ -137,7 +138,8 @@ static bool is_idle_actor(const struct br_kv *kv, const struct br_kv_actor *acto
            actor->id != kv->waits.former.actor && !br_kv_actor_is_forked(actor) && !br_kv_upgrade_doubts(kv, actor->id);
 }
 
-/* Idle actors must not take the places of those with values, here or at a member of 0.1. */
+/* Idle actors must not take the places of those with values. A comparison sends all listed actors, so
+ * beside many others even a few idle ones go. */
 static bool has_many_idle_actors(const struct br_kv *kv)
 {
     const struct br_kv_context *c = &kv->store.context;
@@ -145,7 +147,7 @@ static bool has_many_idle_actors(const struct br_kv *kv)
     for (uint32_t i = 0; i < c->actor_count; i++)
         idle += is_idle_actor(kv, &c->actors[c->order[i]]);
     return idle > kv->options.actors_kept || idle > c->actors_max / 4 ||
-           (idle > 0 && c->actor_count + LOOK_EVERY > BR_KV_ACTORS_OF_0_1) ||
+           (idle > 0 && c->actor_count + LOOK_EVERY > ACTORS_MANY) ||
            (idle > 0 && c->actor_count > c->actors_max / 2);
 }
 

@@ -76,16 +76,14 @@ void br_kv_begin_extension(struct br_writer *w, enum br_kv_extension extension, 
 void br_kv_write_clock(const struct br_kv *kv, struct br_writer *w);
 void br_kv_read_clock(struct br_kv *kv, bruit_node from, struct br_reader *r);
 
-/* What each release has added to the end of a BR_KV_DIGEST: 0.2 the wall time, 0.3 the sum of the archive. */
+/* What follows a BR_KV_DIGEST, behind the wall time. */
 struct br_kv_trailer {
-    uint32_t actors_max; /* the most actors that the sender's release can read in a context */
-    bool has_archive;
-    uint64_t archive;
-    uint64_t actor; /* the sender's, or 0 before its first write */
+    uint64_t archive; /* its sum */
+    uint64_t actor;   /* the sender's, or 0 before its first write */
 };
 void br_kv_write_trailer(const struct br_kv *kv, struct br_writer *w);
 struct br_kv_trailer br_kv_read_trailer(struct br_kv *kv, bruit_node from, struct br_reader *r);
-/* In a BR_KV_CONTEXT to a member that has sent its sum, this byte and our sum precede the context. */
+/* In a BR_KV_CONTEXT, this byte and the sum of our archive precede the context. */
 #define BR_KV_WITH_ARCHIVE 2
 /* Then this byte and the newest write that we have received from the member's actor, if there is one. */
 #define BR_KV_WITH_HEARD 3
@@ -95,8 +93,8 @@ void br_kv_write_context_head(const struct br_kv *kv, struct br_writer *w, struc
                               uint8_t flags);
 /* Reads these into the current comparison. */
 void br_kv_read_context_head(struct br_kv *kv, struct br_reader *r);
-/* Reads the head outside a comparison. Returns whether it has the sum of an archive. */
-bool br_kv_read_archive_of_head(struct br_reader *r, uint64_t *sum);
+/* Reads the head outside a comparison. Returns the sum of the archive. */
+uint64_t br_kv_read_archive_of_head(struct br_reader *r);
 /* A digest with its trailer, or with the head of a context. */
 #define BR_KV_DIGEST_MAX 96
 

@@ -99,7 +99,6 @@ struct br_kv_sync {
     struct br_kv_context theirs; /* from BR_KV_SYNC_WALK on */
     struct br_kv_digest digest;  /* the peer's */
     struct br_kv_digest ours;
-    bool has_archive;                    /* the peer is of release 0.3 or later */
     uint64_t their_archive, our_archive; /* their sums */
     struct br_kv_heard heard;            /* what the peer has of our actor */
     struct br_kv_heard heard_of_peer;    /* what we had of its actor, before its keys brought newer writes */

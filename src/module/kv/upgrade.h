@@ -7,10 +7,6 @@
 
 struct br_kv;
 
-/* The actors that members of these releases can hold. */
-#define BR_KV_ACTORS_OF_0_1 4096
-#define BR_KV_ACTORS_OF_0_2 65536
-
 struct br_kv_upgrade {
     bool has_forgotten; /* our state descends from a store of 0.1 or 0.2 that has forgotten actors */
     /* Owned; the record "o", or NULL. For each doubted actor, ascending, the last write that others may have seen. */

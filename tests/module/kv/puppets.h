@@ -210,10 +210,24 @@ static inline void write_their_key(uint64_t counter, size_t size)
     write_theirs(counter, size, false);
 }
 
+/* A peer that does not know the time, and has an empty archive. */
+static inline void write_digest_with_trailer(struct br_kv_digest digest)
+{
+    br_kv_write_digest(&out, &digest);
+    br_kv_write_number(&out, 0);
+    br_write_u64(&out, 0);
+}
+
+static inline void write_archive_sum(uint64_t sum)
+{
+    br_write_u8(&out, BR_KV_WITH_ARCHIVE);
+    br_write_u64(&out, sum);
+}
+
 static inline void say_digest(uint32_t node, uint64_t id, uint8_t flags, struct br_kv_digest digest)
 {
     begin_session(node, BR_KV_DIGEST, id, flags);
-    br_kv_write_digest(&out, &digest);
+    write_digest_with_trailer(digest);
     say(node);
 }
 
@@ -351,6 +365,7 @@ static inline void answer_context(struct br_kv_dot seen)
 {
     begin_session(1, BR_KV_CONTEXT, heard[1][BR_KV_DIGEST].session.id, ANSWER);
     br_kv_write_digest(&out, &(struct br_kv_digest){.root = 1, .context = 1, .actors = 1, .key_count = 1});
+    write_archive_sum(0);
     br_write_u8(&out, BR_KV_VERSION);
     br_write_u8(&out, 1);
     br_kv_write_actor(&out, true, &(struct br_kv_actor_item){.actor = seen.actor, .base = seen.counter});

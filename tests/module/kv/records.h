@@ -116,8 +116,7 @@ static inline void begin_context(uint8_t flags, uint64_t key_count, uint64_t arc
 {
     begin_answer(1, BR_KV_CONTEXT, flags);
     br_kv_write_digest(&out, &(struct br_kv_digest){.root = 1, .context = 1, .actors = 1, .key_count = key_count});
-    br_write_u8(&out, BR_KV_WITH_ARCHIVE);
-    br_write_u64(&out, archive);
+    write_archive_sum(archive);
     br_write_u16(&out, BR_KV_VERSION << 8 | 1);
     br_kv_write_actor(&out, true, &(struct br_kv_actor_item){.actor = seen.actor, .base = seen.counter});
 }

@@ -327,6 +327,7 @@ static void test_a_source_interrupts_a_comparison_with_a_newcomer_but_none_with_
         assert_int_equal(await(BR_KV_DIGEST, 250 * MS), 1);
         begin_session(1, BR_KV_CONTEXT, heard[1][BR_KV_DIGEST].session.id, ANSWER | flags);
         br_kv_write_digest(&out, &(struct br_kv_digest){.root = 1, .context = 1, .actors = 1, .key_count = 1});
+        write_archive_sum(0);
         br_write_u8(&out, BR_KV_VERSION);
         br_write_u8(&out, 1);
         br_kv_write_actor(&out, true, &(struct br_kv_actor_item){.actor = THEIR_ACTOR, .base = 3});

@@ -31,6 +31,7 @@ static void answer_holding(uint32_t node, uint8_t flags, uint64_t base, struct b
     (void)count_of(node, BR_KV_DIGEST);
     begin_session(node, BR_KV_CONTEXT, heard[node][BR_KV_DIGEST].session.id, flags);
     br_kv_write_digest(&out, &(struct br_kv_digest){.context = base + run.to});
+    write_archive_sum(0);
     br_write_u8(&out, BR_KV_VERSION);
     br_write_u8(&out, 1);
     br_kv_write_actor(&out, true, &(struct br_kv_actor_item){kv_stat(w, 0).actor, base, run.to != 0, false});
@@ -84,7 +85,7 @@ static void test_the_report_has_the_writes_that_the_best_peer_lacks(void **state
     assert_true(stop_done() != NULL && stop_done()->error == 0);
 }
 
-static void test_a_peer_need_not_list_an_actor_without_values_but_one_that_it_lists_counts(void **state)
+static void test_a_peer_lacks_the_writes_of_an_actor_without_values_too(void **state)
 {
     (void)state;
     begin(1);
@@ -101,7 +102,7 @@ static void test_a_peer_need_not_list_an_actor_without_values_but_one_that_it_li
     assert_int_equal(remains(), 2 + 3);
     answer(1, ANSWER, 3);
     world_run(w, 50 * MS);
-    assert_true(stop_done() != NULL && stop_done()->error == 0);
+    assert_int_equal(remains(), 3); /* it has not archived their actor, so it lacks our deletes */
 }
 
 /* The peer lists only our own three deletes. */
@@ -110,8 +111,7 @@ static void answer_with_archive(uint64_t sum)
     (void)count_of(1, BR_KV_DIGEST);
     begin_session(1, BR_KV_CONTEXT, heard[1][BR_KV_DIGEST].session.id, ANSWER);
     br_kv_write_digest(&out, &(struct br_kv_digest){.context = 1});
-    br_write_u8(&out, BR_KV_WITH_ARCHIVE);
-    br_write_u64(&out, sum);
+    write_archive_sum(sum);
     br_write_u8(&out, BR_KV_VERSION);
     br_write_u8(&out, 1);
     br_kv_write_actor(&out, true, &(struct br_kv_actor_item){kv_stat(w, 0).actor, 3, false, false});
@@ -378,7 +378,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_the_question_is_a_digest_that_asks_for_names_and_is_repeated_four_times_a_second),
         TEST(test_the_report_has_the_writes_that_the_best_peer_lacks),
-        TEST(test_a_peer_need_not_list_an_actor_without_values_but_one_that_it_lists_counts),
+        TEST(test_a_peer_lacks_the_writes_of_an_actor_without_values_too),
         TEST(test_a_peer_with_another_archive_lacks_the_actors_that_it_does_not_list),
         TEST(test_a_digest_instead_of_a_context_confirms_only_if_it_is_equal),
         TEST(test_the_heir_alone_may_fetch_until_it_has_taken_nothing_for_three_seconds),

@@ -158,8 +158,11 @@ static void ask(struct world *w, struct peer *p, uint32_t number, const char *fr
     struct br_writer wr;
     bool is_digest = number % 2 == 1;
     begin_session(&wr, buffer, sizeof buffer, is_digest ? BR_KV_DIGEST : BR_KV_WANT, number + 1, 0, from);
-    if (is_digest)
+    if (is_digest) {
         br_kv_write_digest(&wr, &(struct br_kv_digest){.root = 1, .context = 2, .actors = 3});
+        br_kv_write_number(&wr, 0); /* the wall time */
+        br_write_u64(&wr, 0);       /* the sum of the archive */
+    }
     for (uint32_t j = 0; !is_digest && j < 100; j++) {
         char key[8];
         snprintf(key, sizeof key, "k%u", (number + j) % 300);
@@ -327,53 +330,6 @@ static void test_strangers_get_no_answer(void **state)
     world_free(w);
 }
 
-/* The bytes with which n0 answers a digest that differs. Release 0.2 adds its wall time to a digest. */
-static uint64_t answer_size(struct world *w, struct peer *p, bool is_of_0_2)
-{
-    uint8_t buffer[100];
-    struct br_writer wr;
-    uint64_t before = kv_bytes_sent(w, 0);
-    begin_session(&wr, buffer, sizeof buffer, BR_KV_DIGEST, 1, 0, "n1");
-    br_kv_write_digest(&wr, &(struct br_kv_digest){.root = 1, .context = 2, .actors = 3});
-    if (is_of_0_2)
-        br_kv_write_number(&wr, 0);
-    peer_raw(p, br_writer_bytes(&wr));
-    assert_int_equal(peer_send(p), 0);
-    world_settle(w, 0);
-    return kv_bytes_sent(w, 0) - before;
-}
-
-static void add_writers(struct world *w, uint64_t total)
-{
-    struct br_kv_store *store = &br_kv_of(w->nodes[0].engine)->store;
-    for (uint64_t actor = store->context.actor_count + 1; actor <= total; actor++) {
-        struct br_kv_write write = {.key = br_bytes(&actor, sizeof actor), .dot = {actor, 1}, .hlc = 1};
-        struct br_kv_merged merged;
-        assert_int_equal(br_kv_store_merge(store, &write, w->now, &merged), 0);
-    }
-    br_kv_notify_watchers(br_kv_of(w->nodes[0].engine));
-}
-
-static void test_old_members_get_no_more_writers_than_they_hold(void **state)
-{
-    (void)state;
-    struct bruit_kv_options options;
-    bruit_kv_options_default(&options);
-    options.actors_max = 70000;
-    struct world *w = kv_cluster_with(27, 2, &options, false);
-    struct peer *p = peer_new(w, 0, "n1", 1);
-    add_writers(w, 4096);
-    assert_true(answer_size(w, p, false) > 4096);
-    add_writers(w, 4097);
-    assert_in_range(answer_size(w, p, false), 1, 200);
-    add_writers(w, 65536);
-    assert_true(answer_size(w, p, true) > 65536);
-    add_writers(w, 65537);
-    assert_in_range(answer_size(w, p, true), 1, 200);
-    peer_free(p);
-    world_free(w);
-}
-
 /* The last question of a comparison that n0 asked n1; `id` 0: none. */
 static struct {
     uint64_t id;
@@ -461,6 +417,8 @@ static void lie(struct world *w, struct peer *p)
     br_write_u32(&wr, 7); /* its life */
     if (question.kind == BR_KV_DIGEST) {
         br_kv_write_digest(&wr, &(struct br_kv_digest){.root = 1, .context = 2, .actors = 3});
+        br_write_u8(&wr, BR_KV_WITH_ARCHIVE);
+        br_write_u64(&wr, 0);
         br_write_u8(&wr, BR_KV_VERSION); /* a context of nobody */
         br_write_u8(&wr, 1);
     }
@@ -750,7 +708,6 @@ int main(void)
         cmocka_unit_test(test_wrong_clocks),
         cmocka_unit_test(test_forged_counters),
         cmocka_unit_test(test_strangers_get_no_answer),
-        cmocka_unit_test(test_old_members_get_no_more_writers_than_they_hold),
         cmocka_unit_test(test_a_broken_answer_ends_one_comparison),
         cmocka_unit_test(test_an_endless_answer_ends),
         cmocka_unit_test(test_a_million_keys),

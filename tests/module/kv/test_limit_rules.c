@@ -339,7 +339,7 @@ static void compare_with_incomplete(uint32_t node)
     bruit_host_input(kv->host, w->now);
     br_kv_sync_with(kv, member_of(node));
     begin_answer(node, BR_KV_DIGEST, BR_KV_UNSYNCED);
-    br_kv_write_digest(&out, &kv->sync.ours);
+    write_digest_with_trailer(kv->sync.ours);
     hand(node);
 }
 

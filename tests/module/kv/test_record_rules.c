@@ -148,6 +148,7 @@ static void test_the_context_of_an_answer_ends_with_the_last_durable_write(void 
         say_digest(1, 7, 0, (struct br_kv_digest){0});
         struct br_reader *r = &EXPECT_ONE(1, BR_KV_CONTEXT)->body;
         br_kv_read_digest(r, &digest);
+        assert_int_equal(br_kv_read_archive_of_head(r), 0);
         assert_int_equal(br_read_u16(r), BR_KV_VERSION << 8 | 1);
         br_kv_read_actor(r, true, &item);
         assert_true(item.actor == stat_now().actor && item.base == durable);
@@ -341,6 +342,7 @@ static void test_the_check_of_a_stale_disk_drops_only_shared_values_of_forgotten
     give_turn();
     begin_session(1, BR_KV_CONTEXT, heard[1][BR_KV_DIGEST].session.id, ANSWER | BR_KV_FORGOT);
     br_kv_write_digest(&out, &(struct br_kv_digest){.root = 1, .context = 1, .actors = 1});
+    write_archive_sum(0);
     br_write_u16(&out, BR_KV_VERSION << 8 | 1);
     br_kv_write_actor(&out, true, &(struct br_kv_actor_item){.actor = THEIR_ACTOR, .base = 1});
     say(1);

@@ -148,7 +148,7 @@ static void test_damaged_messages_are_counted_and_change_nothing(void **state)
     EXPECT_NONE(1, BR_KV_ACK);
 
     begin_session(1, BR_KV_DIGEST, 7, 0);
-    br_kv_write_digest(&out, &(struct br_kv_digest){0});
+    write_digest_with_trailer((struct br_kv_digest){0});
     expect_damage_to_be_counted(3, false);
     begin_session(1, BR_KV_WANT, 7, 0);
     br_kv_write_want(&out, &(struct br_kv_want){.key = bruit_text("k")});

@@ -164,6 +164,7 @@ static void test_a_comparison_removes_no_value_of_an_actor_that_the_peer_knows_a
         give_turn();
         begin_answer(1, BR_KV_CONTEXT, 0);
         br_kv_write_digest(&out, &(struct br_kv_digest){.root = 1, .context = 1, .actors = 1});
+        write_archive_sum(0);
         br_write_u16(&out, BR_KV_VERSION << 8 | 1);
         br_kv_write_actor(&out, true, &(struct br_kv_actor_item){.actor = THEIR_ACTOR, .base = 1, .run_count = 1});
         br_kv_write_run(&out, 1, (struct br_kv_run){BR_KV_COUNTER_MAX, BR_KV_COUNTER_MAX});
@@ -186,6 +187,7 @@ static void test_a_comparison_removes_no_write_of_ours_whose_dot_the_peer_has_he
         give_turn();
         begin_answer(1, BR_KV_CONTEXT, 0);
         br_kv_write_digest(&out, &(struct br_kv_digest){.root = 1, .context = 1, .actors = 1});
+        write_archive_sum(0);
         br_write_u8(&out, BR_KV_WITH_HEARD);
         br_kv_write_dot(&out, dot);
         br_write_u64(&out, 1);

@@ -17,8 +17,7 @@ static void answer_with(uint64_t seen, uint64_t key_count, uint64_t archive, uin
     salt = digest.salt;
     begin_session(1, BR_KV_CONTEXT, heard[1][BR_KV_DIGEST].session.id, ANSWER | flags);
     br_kv_write_digest(&out, &(struct br_kv_digest){1, 1, 1, salt, key_count});
-    br_write_u8(&out, BR_KV_WITH_ARCHIVE);
-    br_write_u64(&out, archive);
+    write_archive_sum(archive);
     br_write_u8(&out, BR_KV_VERSION);
     br_write_u8(&out, 1);
     br_kv_write_actor(&out, true, &(struct br_kv_actor_item){.actor = THEIR_ACTOR, .base = seen});
@@ -353,6 +352,7 @@ static void test_a_context_with_too_many_writers_is_refused_and_not_called_malfo
         give_turn();
         begin_session(1, BR_KV_CONTEXT, heard[1][BR_KV_DIGEST].session.id, ANSWER);
         br_kv_write_digest(&out, &(struct br_kv_digest){.root = 1, .actors = 1});
+        write_archive_sum(0);
         br_write_u16(&out, actors == 0 ? 0 : BR_KV_VERSION << 8 | 1);
         for (uint64_t actor = 1; actor <= actors; actor++)
             br_kv_write_actor(&out, true, &(struct br_kv_actor_item){.actor = actor, .base = 1});

@@ -4,7 +4,7 @@
  *
  * We ask peers for their context, with the first question of a comparison. The stop is done when a peer that stays has
  * all writes that we had at its start. If the peer lacks some, it becomes the *heir*: we give it the turn to compare
- * with us, and ask again. So the writes travel as they always do, and a peer of release 0.3 can be the heir.
+ * with us, and ask again. So the writes travel as they always do.
  *
  * The heir has our uplink to itself while it takes our writes. One that does not, for example because its store is
  * full, gives way to a peer that has not been the heir yet.
@@ -449,9 +449,9 @@ static bool read_missing(struct br_kv *kv, enum br_kv_kind kind, bruit_node from
         if (!r->failed && !kv->is_leaving)
             note_peer_digest(kv, theirs->digest.context);
         return !r->failed && theirs->digest.context == br_kv_context_digest(&s->context) &&
-               (!trailer.has_archive || br_kv_shares_archive(kv, theirs));
+               br_kv_shares_archive(kv, theirs);
     }
-    theirs->has_archive = br_kv_read_archive_of_head(r, &theirs->archive);
+    theirs->archive = br_kv_read_archive_of_head(r);
     br_kv_context_init(&theirs->listed, kv->alloc, s->limits.actors_max, s->limits.runs_max,
                        bruit_host_random(kv->host));
     bool is_read = !r->failed && br_kv_context_decode(&theirs->listed, br_reader_rest(r), NULL) == 0;

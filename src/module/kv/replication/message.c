@@ -103,8 +103,9 @@ void br_kv_write_clock(const struct br_kv *kv, struct br_writer *w)
 
 void br_kv_read_clock(struct br_kv *kv, bruit_node from, struct br_reader *r)
 {
-    if (!r->failed && br_reader_left(r) > 0)
-        br_kv_health_on_clock(kv, from, br_kv_read_number(r, BR_KV_STAMP_MAX / BRUIT_SECOND) * 1000);
+    uint64_t seconds = br_kv_read_number(r, BR_KV_STAMP_MAX / BRUIT_SECOND);
+    if (!r->failed)
+        br_kv_health_on_clock(kv, from, seconds * 1000);
 }
 
 void br_kv_write_trailer(const struct br_kv *kv, struct br_writer *w)
@@ -117,10 +118,8 @@ void br_kv_write_trailer(const struct br_kv *kv, struct br_writer *w)
 
 struct br_kv_trailer br_kv_read_trailer(struct br_kv *kv, bruit_node from, struct br_reader *r)
 {
-    struct br_kv_trailer trailer = {.actors_max = br_reader_left(r) > 0 ? BR_KV_ACTORS_OF_0_2 : BR_KV_ACTORS_OF_0_1};
     br_kv_read_clock(kv, from, r);
-    if (!r->failed && br_reader_left(r) > 0)
-        trailer = (struct br_kv_trailer){.actors_max = UINT32_MAX, .has_archive = true, .archive = br_read_u64(r)};
+    struct br_kv_trailer trailer = {.archive = br_read_u64(r)};
     if (!r->failed && br_reader_left(r) > 0)
         trailer.actor = br_read_u64(r);
     return trailer;
@@ -128,8 +127,6 @@ struct br_kv_trailer br_kv_read_trailer(struct br_kv *kv, bruit_node from, struc
 
 void br_kv_write_context_head(const struct br_kv *kv, struct br_writer *w, struct br_kv_trailer question, uint8_t flags)
 {
-    if (!question.has_archive)
-        return;
     br_write_u8(w, BR_KV_WITH_ARCHIVE);
     br_write_u64(w, kv->store.context.archive.sum);
     struct br_kv_heard heard = br_kv_fork_heard(kv, question.actor);
@@ -149,11 +146,17 @@ static bool take_context_tag(struct br_reader *r, uint8_t tag)
     return br_reader_left(r) > 0 && r->at[0] == tag && br_read_u8(r) == tag;
 }
 
+static uint64_t read_archive_sum(struct br_reader *r)
+{
+    if (!take_context_tag(r, BR_KV_WITH_ARCHIVE))
+        br_reader_fail(r);
+    return br_read_u64(r);
+}
+
 void br_kv_read_context_head(struct br_kv *kv, struct br_reader *r)
 {
     struct br_kv_sync *sync = &kv->sync;
-    sync->has_archive = take_context_tag(r, BR_KV_WITH_ARCHIVE);
-    sync->their_archive = sync->has_archive ? br_read_u64(r) : 0;
+    sync->their_archive = read_archive_sum(r);
     sync->heard = (struct br_kv_heard){0};
     if (take_context_tag(r, BR_KV_WITH_HEARD)) {
         br_kv_read_dot(r, &sync->heard.dot);
@@ -162,16 +165,15 @@ void br_kv_read_context_head(struct br_kv *kv, struct br_reader *r)
     sync->heard_of_peer = br_kv_fork_heard(kv, take_context_tag(r, BR_KV_WITH_ACTOR) ? br_read_u64(r) : 0);
 }
 
-bool br_kv_read_archive_of_head(struct br_reader *r, uint64_t *sum)
+uint64_t br_kv_read_archive_of_head(struct br_reader *r)
 {
     struct br_kv_dot heard;
-    bool has_archive = take_context_tag(r, BR_KV_WITH_ARCHIVE);
-    *sum = has_archive ? br_read_u64(r) : 0;
+    uint64_t sum = read_archive_sum(r);
     if (take_context_tag(r, BR_KV_WITH_HEARD)) {
         br_kv_read_dot(r, &heard);
         (void)br_read_u64(r);
     }
-    return has_archive;
+    return sum;
 }
 
 bruit_handle br_kv_broadcast(struct br_kv *kv, struct bruit_bytes message)

@@ -82,20 +82,21 @@ static bool is_equal_to(const struct br_kv *kv, const struct br_kv_digest *ours,
                         struct br_kv_trailer trailer)
 {
     return ours->root == theirs->root && ours->context == theirs->context &&
-           (!trailer.has_archive || trailer.archive == kv->store.context.archive.sum);
+           trailer.archive == kv->store.context.archive.sum;
 }
 
-/* If we hide our state, or the peer could not read our context, we send only our digest. That ends the peer's
- * comparison. */
+/* If we hide our state, we send only our digest. That ends the peer's comparison. */
 static void answer_digest(struct br_kv *kv, bruit_node from, const struct br_kv_session *session, struct br_reader *r)
 {
     const struct br_kv_context *context = &kv->store.context;
     struct br_kv_digest theirs;
     br_kv_read_digest(r, &theirs);
     struct br_kv_trailer trailer = br_kv_read_trailer(kv, from, r);
+    if (r->failed)
+        return;
     struct br_kv_digest ours = br_kv_own_digest(kv, theirs.salt);
     bool is_hidden = br_kv_upgrade_hides_from(kv, session->flags);
-    bool is_short = is_hidden || context->actor_count > trailer.actors_max || is_equal_to(kv, &ours, &theirs, trailer);
+    bool is_short = is_hidden || is_equal_to(kv, &ours, &theirs, trailer);
     if (theirs.context != 0 || trailer.archive != 0)
         br_kv_sync_wake(kv);
     if (is_hidden && !(session->flags & BR_KV_NEW))
@@ -346,6 +347,8 @@ static void take_turn(struct br_kv *kv, bruit_node from, struct br_reader *r)
     struct br_kv_digest theirs;
     br_kv_read_digest(r, &theirs);
     struct br_kv_trailer trailer = br_kv_read_trailer(kv, from, r);
+    if (r->failed)
+        return;
     struct br_kv_digest ours = br_kv_own_digest(kv, theirs.salt);
     br_kv_health_on_keys(kv, from, theirs.key_count);
     if (!is_equal_to(kv, &ours, &theirs, trailer))

@@ -188,7 +188,7 @@ static void on_digest(struct br_kv *kv, uint8_t flags, struct br_reader *r)
     kv->sync.peer_flags = flags;
     kv->sync.is_in_use |= theirs.context != 0 || trailer.archive != 0;
     bool is_equal = kv->sync.ours.root == theirs.root && kv->sync.ours.context == theirs.context &&
-                    (!trailer.has_archive || trailer.archive == kv->sync.our_archive);
+                    trailer.archive == kv->sync.our_archive;
     if (!is_equal)
         br_kv_catchup_on_hidden(kv);
     else /* the peer has all our actors, so the check drops nothing */
@@ -396,7 +396,7 @@ static void give_turn(struct br_kv *kv)
     struct br_kv_sync *sync = &kv->sync;
     struct br_kv_digest ours = br_kv_own_digest(kv, sync->salt);
     if (ours.root == sync->digest.root && ours.context == sync->digest.context &&
-        (sync->their_archive == kv->store.context.archive.sum || !sync->has_archive))
+        sync->their_archive == kv->store.context.archive.sum)
         return;
     br_kv_send_digest(kv, sync->node, 0, BR_KV_TURN, ours);
 }

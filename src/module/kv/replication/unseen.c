@@ -52,9 +52,7 @@ bool br_kv_shares_archive(const struct br_kv *kv, const struct br_kv_peer_contex
 static bool has_archived(const struct br_kv *kv, const struct br_kv_peer_context *theirs,
                          const struct br_kv_actor *ours)
 {
-    if (theirs->has_archive)
-        return br_kv_shares_archive(kv, theirs) && (ours == NULL || ours->is_archived);
-    return ours == NULL || (ours->sibling_count == 0 && ours->id != kv->store.actor);
+    return br_kv_shares_archive(kv, theirs) && (ours == NULL || ours->is_archived);
 }
 
 uint64_t br_kv_count_unseen_of(const struct br_kv *kv, const struct br_kv_peer_context *theirs, struct br_kv_dot last)
@@ -75,5 +73,5 @@ uint64_t br_kv_count_unseen(const struct br_kv *kv, const struct br_kv_peer_cont
         h->owed == NULL ? br_kv_count_unseen_of(kv, theirs, h->written) : 0; /* we had no memory for `owed` */
     for (uint32_t i = 0; i < h->owed_count; i++)
         missing += br_kv_count_unseen_of(kv, theirs, h->owed[i]);
-    return missing > 0 ? missing : h->owes_archive && theirs->has_archive && !br_kv_shares_archive(kv, theirs);
+    return missing > 0 ? missing : h->owes_archive && !br_kv_shares_archive(kv, theirs);
 }

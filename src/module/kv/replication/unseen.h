@@ -10,7 +10,6 @@ struct br_kv_peer_context {
     struct br_kv_context listed;
     bool is_incomplete;
     bool lacks_removal;
-    bool has_archive; /* releases before 0.3 forget an actor without values instead */
     uint64_t archive; /* the sum; 0: it is empty */
 };
 
