@@ -238,8 +238,8 @@ void br_kv_read_session(struct br_reader *r, struct br_kv_session *session);
 void br_kv_write_session(struct br_writer *w, const struct br_kv_session *session);
 
 /*
- * BR_KV_EXTENSION has session 0 with the flag for a push, the name, and one of these bytes. Members of version 0.1
- * ignore such a message silently, and later ones ignore bytes that they do not know.
+ * BR_KV_EXTENSION has session 0 with the flag for a push, the name, and one of these bytes. A member ignores
+ * bytes that it does not know.
  */
 enum br_kv_extension {
     BR_KV_OFFER = 1, /* a dot: the sender's log has the writes of that actor up to this one */
@@ -247,8 +247,8 @@ enum br_kv_extension {
     BR_KV_BATCH,     /* the position of the pull with the newest counter of the log, then writes with keys */
     BR_KV_FULL,      /* two bytes: the limit at which the named member refuses writes, and the hops left */
     BR_KV_CLOCK,     /* a byte, 1 if an answer is wanted; the wall time in seconds */
-    BR_KV_RELAY,     /* a ping or its answer by way of a third member: the hop, the answer's flags, a name */
-    BR_KV_FLOOD,     /* a number; a byte, 1 if more follows; the name of a member without a link; writes with keys */
+    /* 6 is reserved: a member of 0.7 answers it. */
+    BR_KV_FLOOD = 7, /* a number; a byte, 1 if more follows; the name of a member without a link; writes with keys */
     BR_KV_FLOOD_RECEIPT, /* that number; a byte, 1 if the disk is behind */
     BR_KV_FLOOD_DETOUR,  /* an actor, whose writes the receiver shall send to the other zones; then as BR_KV_FLOOD */
     BR_KV_COPIES,        /* a byte, 1 if the sender gossips its writes; writes of one actor with keys */

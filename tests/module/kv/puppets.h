@@ -337,6 +337,7 @@ static inline void begin(uint32_t peers)
         for (uint32_t node = 1; node <= peers; node++) {
             if (count_of(node, PING) > 0) {
                 begin_session(node, BR_KV_LEAVES, 0, ANSWER);
+                br_write_u32(&out, 1); /* the members that it lists */
                 say(node);
             }
             if (count_of(node, BR_KV_DIGEST) > 0)

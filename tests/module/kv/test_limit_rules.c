@@ -422,28 +422,6 @@ static void test_a_truncated_question_about_the_archive_gets_no_item(void **stat
     assert_true(malformed() == 1 && br_reader_left(&EXPECT_ONE(1, BR_KV_ARCHIVE)->body) == 0);
 }
 
-static void test_a_relay_passes_on_only_a_whole_message_for_a_peer(void **state)
-{
-    static const struct {
-        struct bruit_bytes body;
-        unsigned malformed, passed;
-    } cases[] = {{{(const uint8_t *)"\0\0\2n2", 5}, 0, 1},
-                 {{(const uint8_t *)"\4\0\2n2", 5}, 1, 0},
-                 {{(const uint8_t *)"\0\0\3n2", 5}, 1, 0},
-                 {{(const uint8_t *)"\0\0\2n9", 5}, 0, 0},
-                 {{(const uint8_t *)"\3\0\2n9", 5}, 0, 0}};
-    (void)state;
-    begin(2);
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        uint64_t before = malformed(), sent = stat_now().bytes_out;
-        begin_extension(1, (int)BR_KV_KIND_END + BR_KV_RELAY);
-        br_write_bytes(&out, cases[i].body);
-        hand(1);
-        assert_int_equal(malformed() - before, cases[i].malformed);
-        assert_int_equal(stat_now().bytes_out > sent, cases[i].passed);
-    }
-}
-
 static int by_hash(const void *a, const void *b)
 {
     uint64_t left = ((const struct br_kv_leaf *)a)->hash, right = ((const struct br_kv_leaf *)b)->hash;
@@ -567,7 +545,6 @@ int main(void)
         TEST(test_equal_keys_with_another_context_are_not_equal),
         TEST(test_a_branch_of_the_archive_below_a_whole_place_is_malformed),
         TEST(test_a_truncated_question_about_the_archive_gets_no_item),
-        TEST(test_a_relay_passes_on_only_a_whole_message_for_a_peer),
         TEST(test_a_tombstone_of_a_mirror_does_not_pass_for_the_value_of_the_peer),
         TEST(test_keys_with_one_hash_are_both_fetched),
         TEST(test_a_hash_with_two_leaves_is_asked_of_the_peer_and_of_no_mirror),

@@ -266,6 +266,7 @@ static void test_after_a_silent_peer_comparisons_follow_each_other_quickly(void 
     give_turn();
     assert_int_equal(await(PING, 3 * S), 2);
     begin_session(2, BR_KV_LEAVES, 0, ANSWER);
+    br_write_u32(&out, 1); /* the members that it lists */
     say(2);
     (void)EXPECT_ONE(2, BR_KV_DIGEST);
     answer_equal(2);

@@ -749,6 +749,7 @@ static void test_a_peer_that_answers_a_ping_replaces_a_silent_one(void **state)
     begin(3);
     give_turn();
     begin_session(3, BR_KV_LEAVES, 0, ANSWER);
+    br_write_u32(&out, 1); /* the members that it lists */
     say(3); /* too early */
     assert_int_equal(await(PING, 3 * S), 2);
     (void)EXPECT_ONE(3, PING);
@@ -842,13 +843,12 @@ static void begin_unsynced(uint32_t peers)
     forget_heard();
 }
 
-static uint32_t members_told; /* 0: a pong does not say, as from release 0.3 */
+static uint32_t members_told = 1; /* how many members a pong says that its sender lists */
 
 static void pong(uint32_t node, uint8_t flags)
 {
     begin_session(node, BR_KV_LEAVES, 0, ANSWER | flags);
-    if (members_told != 0)
-        br_write_u32(&out, members_told);
+    br_write_u32(&out, members_told);
     say(node);
 }
 
@@ -922,7 +922,7 @@ static void test_a_newcomer_founds_no_cluster_while_a_peer_lists_more_members(vo
     assert_int_equal(br_read_u32(&EXPECT_ONE(1, BR_KV_LEAVES)->body), 2);
     members_told = 2;
     play_empty_peer(1, BR_KV_UNSYNCED, 500 * MS);
-    members_told = 0;
+    members_told = 1;
     assert_true(bruit_kv_is_synced(engine));
 }
 

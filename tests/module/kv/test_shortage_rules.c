@@ -369,6 +369,7 @@ static void test_a_store_that_begins_to_wait_still_catches_up(void **state)
         end_shortage();
         assert_false(bruit_kv_is_synced(engine));
         begin_session(1, BR_KV_LEAVES, 0, ANSWER);
+        br_write_u32(&out, 1); /* the members that it lists */
         hand(1);
         assert_int_equal(await(BR_KV_DIGEST, 10 * S), 1);
         answer_equal(1);

@@ -284,7 +284,6 @@ static void on_extension(struct br_kv *kv, bruit_node sender, struct br_reader *
     case BR_KV_COPIES_HELD: br_kv_on_copies_held(kv, from, r); break;
     case BR_KV_FULL: br_kv_health_on_full(kv, from, r); break;
     case BR_KV_CLOCK: br_kv_health_on_clock_message(kv, from, r); break;
-    case BR_KV_RELAY: br_kv_on_relay(kv, from, r); break;
     default: break;
     }
     if (r->failed)
