@@ -94,7 +94,6 @@ struct br_direct_peer {
     uint32_t their_mark;
     bool owes_echo;
     bool has_echoed; /* we have sent an echo on this link */
-    bool echoes;     /* the peer has sent an echo on this link */
 };
 
 struct br_direct {

@@ -75,16 +75,14 @@ void br_direct_take_mark(struct br_direct *d, struct br_direct_peer *peer, struc
     } else if (frame.data[0] == BR_DIRECT_MARK) {
         peer->their_mark = br_load_u32(frame.data + 1);
         peer->owes_echo = true;
-    } else {
-        peer->echoes = true;
-        if (br_load_u32(frame.data + 1) == peer->marked)
-            peer->confirmed = peer->marked;
+    } else if (br_load_u32(frame.data + 1) == peer->marked) {
+        peer->confirmed = peer->marked;
     }
 }
 
 void br_direct_send_echo(struct br_direct *d, struct br_direct_peer *peer)
 {
-    /* An unasked echo before our first call tells the member that we would answer a mark. */
+    /* A member of 0.7 that stops waits for our echo only if it has had one, so an unasked one precedes our calls. */
     bool is_owed = peer->owes_echo || (!peer->has_echoed && !br_list_is_empty(&peer->queued));
     if (!is_owed || peer->is_self || !send_mark(d, peer, BR_DIRECT_ECHO, peer->their_mark))
         return;
@@ -92,12 +90,10 @@ void br_direct_send_echo(struct br_direct *d, struct br_direct_peer *peer)
     peer->has_echoed = true;
 }
 
-/*
- * A slow link may need longer than DIRECT_SETTLED for its queue, so during a stop only an echo counts, if one can come.
- */
+/* A slow link may need longer than DIRECT_SETTLED for its queue, so during a stop only an echo counts. */
 static bool is_all_confirmed(const struct br_direct *d, const struct br_direct_peer *peer)
 {
-    bruit_time now = d->is_stopping && peer->echoes ? d->stop_began : bruit_host_now(d->host);
+    bruit_time now = d->is_stopping ? d->stop_began : bruit_host_now(d->host);
     return peer->confirmed == peer->pieces || br_time_since(peer->sent_at, now) >= DIRECT_SETTLED;
 }
 
@@ -111,8 +107,7 @@ static uint64_t count_parcels(struct br_list *parcels)
 
 static uint64_t count_answers(const struct br_direct *d, struct br_direct_peer *peer)
 {
-    /* Release 0.3 echoes no mark. For such a member, an answer that the link has taken counts as sent. */
-    uint64_t sent = peer->echoes && !is_all_confirmed(d, peer) ? peer->answers : 0;
+    uint64_t sent = is_all_confirmed(d, peer) ? 0 : peer->answers;
     return count_parcels(&peer->unanswered) + (sent > peer->reply_load.count ? sent : peer->reply_load.count);
 }
 
@@ -125,7 +120,7 @@ void br_direct_forget_answers(struct br_direct *d, struct br_direct_peer *peer)
     peer->answers = 0;
     peer->marked = peer->confirmed = peer->pieces;
     peer->their_mark = 0;
-    peer->owes_echo = peer->has_echoed = peer->echoes = false;
+    peer->owes_echo = peer->has_echoed = false;
 }
 
 /* A member that has ended, has left or restarts wants no answer any more. */
