@@ -30,7 +30,7 @@ enum br_trait {
 };
 
 /* The bits of "More". A member neither keeps nor passes on bits that its release does not know. */
-#define BR_MORE_RELEASE_0_4 1u /* it has all traits that every member of release 0.4 has */
+#define BR_MORE_BRUIT 1u       /* every process with a "Life" sets it */
 #define BR_MORE_FILTERING 2u   /* its kv module hides the values of other lives, and its own name its life */
 #define BR_MORE_FLOODS 4u      /* its kv module takes floods, and passes them on */
 #define BR_MORE_ZONES 8u       /* it spreads data zone by zone */
@@ -39,7 +39,7 @@ enum br_trait {
 #define BR_MORE_DISK 128u      /* its kv module has a disk */
 /* The bits that every member of this release has, and that a relay of 0.4 to 0.7 may leave out. */
 #define BR_MORE_NEWER (BR_MORE_ZONES | BR_MORE_DIGESTS | BR_MORE_COPIES)
-#define BR_MORE_KNOWN (BR_MORE_RELEASE_0_4 | BR_MORE_FILTERING | BR_MORE_FLOODS | BR_MORE_NEWER | BR_MORE_DISK)
+#define BR_MORE_KNOWN (BR_MORE_BRUIT | BR_MORE_FILTERING | BR_MORE_FLOODS | BR_MORE_NEWER | BR_MORE_DISK)
 /* The bytes of "More" for each member in a sync. A reader takes any width. */
 #define BR_MORE_WIDTH (BR_MORE_KNOWN > 255 ? 2u : 1u)
 /* Only in the view, which has it for each member: see br_process_rests_on_link(). */
@@ -56,8 +56,7 @@ struct br_life {
  * Serf drops "Life" when it passes an alive on, and heartbeats carry none, but both keep the versions. So a process
  * also names one of these as its highest protocol version, above memberlist's 5.
  */
-#define BR_VERSION_LINKS 6      /* release 0.3 with heartbeats, if it takes links */
-#define BR_VERSION_0_4 7        /* since release 0.4, if it has a "Life" to tell */
+#define BR_VERSION_BRUIT 7      /* it has a "Life" to tell. 6 is reserved */
 #define BR_VERSION_RESTARTING 8 /* the same with SWIM, once it has announced its restart */
 
 #define BR_TRAITS 255u

@@ -90,9 +90,9 @@ void br_life_meet(struct bruit_engine *engine, uint32_t slot)
         br_links_check_member(&engine->links, slot); /* a link at rest would never find out that it is dead */
 }
 
-bool br_host_runs_0_4(const struct bruit_host *host, bruit_node node)
+bool br_host_is_bruit(const struct bruit_host *host, bruit_node node)
 {
-    return br_process_runs_0_4(&host->engine->core, node);
+    return br_process_is_bruit(&host->engine->core, node);
 }
 
 bool br_host_is_anybody_unmet(const struct bruit_host *host)

@@ -379,7 +379,7 @@ static bool ask_suspect_last_time(struct bruit_engine *engine, uint32_t slot)
 
 /*
  * In bad local health we may have missed the refutation. With watching, our gossip of a suspicion that nobody has
- * confirmed may have been lost in a short partition. And Serf and older releases would believe a minority's verdict.
+ * confirmed may have been lost in a short partition. And Serf would believe a minority's verdict.
  */
 static bool is_verdict_quiet(const struct bruit_engine *engine, const struct br_suspicion_entry *ended)
 {
@@ -485,7 +485,7 @@ static void stall_swim(struct bruit_engine *engine, bruit_time gap)
 /* ---- ourselves ---- */
 
 /*
- * Gossip may spend all copies of the goodbye on members beyond a cut. Only members of release 0.4 get a direct copy,
+ * Gossip may spend all copies of the goodbye on members beyond a cut. Only members that run bruit get a direct copy,
  * because Serf reports a failure if the goodbye overtakes the leave intent.
  */
 static void say_goodbye_directly(struct bruit_engine *engine, const struct br_dead *goodbye)
@@ -498,7 +498,7 @@ static void say_goodbye_directly(struct bruit_engine *engine, const struct br_de
     BR_ASSERT(!w.failed);
     for (uint32_t place = 0; place < core->view.count && !br_ring_is_full(&engine->raw_sends); place++) {
         uint32_t slot = core->view.order[place];
-        if (slot == core->self || !br_view_is_live(&core->view, slot) || !br_process_runs_0_4(core, slot) ||
+        if (slot == core->self || !br_view_is_live(&core->view, slot) || !br_process_is_bruit(core, slot) ||
             br_watch_is_absent(&engine->watch, slot))
             continue;
         struct bruit_addr to = br_core_addr(core, slot);

@@ -42,7 +42,7 @@ int br_core_describe(const struct br_core *core, bruit_node node, struct bruit_m
     if (br_core_watches(core))
         out->life = br_life_number(out->is_self ? core->life : core->view.life[node]);
     memcpy(out->versions, br_fragment_vsn(fragment).data, sizeof out->versions);
-    if (core->config.detector == BRUIT_DETECTOR_SWIM && out->versions[BR_VSN_PMAX] == BR_VERSION_0_4)
+    if (core->config.detector == BRUIT_DETECTOR_SWIM && out->versions[BR_VSN_PMAX] == BR_VERSION_BRUIT)
         out->versions[BR_VSN_PMAX] = BR_PROTOCOL_MAX; /* only a mark for other engines: clients of Serf expect 5 */
     return br_addr_make(&out->addr, br_fragment_addr(fragment), fragment->port);
 }

@@ -99,7 +99,7 @@ static void hold_life(struct br_core *core, uint32_t slot, uint32_t word, uint32
 
 /*
  * One message without a run ID may have been relayed by Serf, or be a late one of an earlier process. So we drop
- * only the traits. If the member itself then names no run ID, it now runs Serf or release 0.2: we drop the number
+ * only the traits. If the member itself then names no run ID, it now runs Serf or memberlist: we drop the number
  * too, and any announced restart.
  */
 static uint32_t life_after_none(uint32_t known, enum br_heard heard)
@@ -161,12 +161,11 @@ bool br_process_is_last_word(uint32_t number, struct br_life heard)
 
 bool br_process_follow_version(struct br_core *core, uint32_t slot)
 {
-    uint8_t version = br_core_version(core, slot, BR_VSN_PMAX);
-    uint32_t word = version >= BR_VERSION_LINKS ? BR_TRAIT_LINKS : 0;
-    uint32_t more = version >= BR_VERSION_0_4 ? BR_MORE_RELEASE_0_4 : 0;
+    bool is_bruit = br_core_version(core, slot, BR_VSN_PMAX) >= BR_VERSION_BRUIT;
+    uint32_t word = is_bruit ? BR_TRAIT_LINKS : 0, more = is_bruit ? BR_MORE_BRUIT : 0;
     if (core->life == 0 || slot == core->self ||
         (((core->view.life[slot] ^ word) & BR_TRAIT_LINKS) == 0 &&
-         ((core->view.more[slot] ^ more) & BR_MORE_RELEASE_0_4) == 0))
+         ((core->view.more[slot] ^ more) & BR_MORE_BRUIT) == 0))
         return false;
     hold_life(core, slot, word, more);
     return true;
@@ -183,17 +182,17 @@ uint32_t br_process_heard_number(const struct br_core *core, struct br_life hear
     return br_core_watches(core) ? br_life_number(heard.word) : 0;
 }
 
-bool br_process_runs_0_4(const struct br_core *core, uint32_t slot)
+bool br_process_is_bruit(const struct br_core *core, uint32_t slot)
 {
     uint8_t version = br_core_version(core, slot, BR_VSN_PMAX);
-    return version == BR_VERSION_0_4 || version == BR_VERSION_RESTARTING;
+    return version == BR_VERSION_BRUIT || version == BR_VERSION_RESTARTING;
 }
 
 bool br_process_is_unmet(const struct br_core *core, uint32_t slot)
 {
     BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));
     return br_core_keeps_lives(core) && slot != core->self && br_view_is_live(&core->view, slot) &&
-           !(core->view.life[slot] & BR_TRAIT_LINKS) && br_core_version(core, slot, BR_VSN_PMAX) == BR_VERSION_0_4;
+           !(core->view.life[slot] & BR_TRAIT_LINKS) && br_core_version(core, slot, BR_VSN_PMAX) == BR_VERSION_BRUIT;
 }
 
 bool br_process_is_unproven(const struct br_core *core, uint32_t slot, struct br_life heard)
@@ -240,7 +239,7 @@ void br_process_begin(struct br_core *core, bool watches)
 {
     struct br_rng rng;
     BR_ASSERT(core->life == 0);
-    core->more = BR_MORE_RELEASE_0_4 | BR_MORE_NEWER;
+    core->more = BR_MORE_BRUIT | BR_MORE_NEWER;
     if (!watches)
         return;
     br_rng_init(&rng, core->config.seed ^ core->now, "life"); /* A program may use one seed for every start. */
@@ -264,8 +263,8 @@ struct br_life br_process_restarting(const struct br_core *core)
 
 uint8_t br_process_version(const struct br_core *core, uint8_t plain)
 {
-    BR_ASSERT(plain < BR_VERSION_LINKS);
-    return core->life == 0 ? plain : BR_VERSION_0_4;
+    BR_ASSERT(plain < BR_VERSION_BRUIT);
+    return core->life == 0 ? plain : BR_VERSION_BRUIT;
 }
 
 uint8_t br_process_version_with(struct br_life life, uint8_t plain)

@@ -74,7 +74,7 @@ uint32_t br_process_number(const struct br_core *core, uint32_t slot);
 /* The run ID in a message, as bruit_member.life shows it. */
 uint32_t br_process_heard_number(const struct br_core *core, struct br_life heard);
 /* Does the version of this known member say that it has a life and modules? */
-bool br_process_runs_0_4(const struct br_core *core, uint32_t slot);
+bool br_process_is_bruit(const struct br_core *core, uint32_t slot);
 /*
  * A live member is *unmet* if its version says that it has a life and modules, but only alives without them have
  * reached us. We then know neither which process it is, nor whether it has a store.

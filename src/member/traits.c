@@ -11,7 +11,7 @@ static const struct br_life trait_bits[] = {
     [BRUIT_TRAIT_PARTIAL_SYNCS] = {.word = BR_TRAIT_LINKS},
     [BRUIT_TRAIT_COURIER] = {.word = BR_TRAIT_LINKS},
     [BRUIT_TRAIT_GREETINGS] = {.word = BR_TRAIT_LINKS},
-    [BRUIT_TRAIT_MORE_TRAITS] = {.more = BR_MORE_RELEASE_0_4},
+    [BRUIT_TRAIT_MORE_TRAITS] = {.more = BR_MORE_BRUIT},
     [BRUIT_TRAIT_DISK] = {.more = BR_MORE_DISK},
     [BRUIT_TRAIT_FILTERING] = {.more = BR_MORE_FILTERING},
     [BRUIT_TRAIT_FLOODS] = {.more = BR_MORE_FLOODS},

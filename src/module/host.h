@@ -124,8 +124,8 @@ void br_host_ask_for_answer(struct bruit_host *host, bruit_node node);
 bool br_host_meet(struct bruit_host *host, bruit_node node);
 /* Is there such a member among the live ones? Cost: a pass over the view. */
 bool br_host_is_anybody_unmet(const struct bruit_host *host);
-/* Is this known member one of release 0.4 or later with modules of bruit's own? Serf agents pass that much on. */
-bool br_host_runs_0_4(const struct bruit_host *host, bruit_node node);
+/* Does this known member run bruit, with modules of bruit's own? Serf agents pass that much on. */
+bool br_host_is_bruit(const struct bruit_host *host, bruit_node node);
 /* Is it certain that this live member lacks our module? Gossip may have dropped the capability, so it must answer. */
 bool br_host_lacks_module(const struct bruit_host *host, bruit_node node);
 /* Announces a trait of ours, or its end (member/traits.h). Returns 0, or BRUIT_ENOMEM. Does nothing with heartbeats. */

@@ -269,7 +269,7 @@ static void test_version_7_goes_to_other_members_and_not_to_the_program(void **s
     pass(S);
     peer_hear_at(peer, NULL);
     assert_true(peer_heard_alive(peer, "n0", &alive));
-    assert_int_equal(alive.vsn.data[BR_VSN_PMAX], BR_VERSION_0_4);
+    assert_int_equal(alive.vsn.data[BR_VSN_PMAX], BR_VERSION_BRUIT);
     assert_int_equal(bruit_member_get(engine, bruit_member_self(engine), &self), 0);
     assert_int_equal(self.versions[BR_VSN_PMAX], 5);
 }
@@ -282,7 +282,7 @@ static void meet_a_member_that_serf_tells_of(enum bruit_watch watch)
     begin();
     announce(1, 0);
     struct br_alive alive = peer_other(peer, "m2", 2, 1);
-    alive.vsn = (struct bruit_bytes){(const uint8_t[]){1, BR_VERSION_0_4, 2, 2, 5, 5}, BR_VSN_SIZE};
+    alive.vsn = (struct bruit_bytes){(const uint8_t[]){1, BR_VERSION_BRUIT, 2, 2, 5, 5}, BR_VSN_SIZE};
     peer_add_alive(peer, &alive);
     say();
     peer_hear_at(peer, NULL);

@@ -228,7 +228,7 @@ static void test_the_driver_is_told_that_a_stream_is_a_link(void **state)
 static void test_a_hello_tells_the_traits_of_its_sender(void **state)
 {
     (void)state;
-    hello.more = BR_MORE_RELEASE_0_4 | BR_MORE_DISK;
+    hello.more = BR_MORE_BRUIT | BR_MORE_DISK;
     (void)greeted();
     assert_true(bruit_member_has_trait(engine, them(), BRUIT_TRAIT_DISK));
 }

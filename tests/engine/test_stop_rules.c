@@ -451,7 +451,7 @@ static void test_a_member_of_which_only_serf_has_told_is_out_of_reach_and_is_wai
     w->nodes[0].config.watch = BRUIT_WATCH_ON;
     start();
     said.is_waiting = false;
-    peer->vsn[BR_VSN_PMAX] = BR_VERSION_0_4;
+    peer->vsn[BR_VSN_PMAX] = BR_VERSION_BRUIT;
     meet("a", 1);
     stop(BRUIT_STOP_RESTART, 2 * S);
     assert_true(asked.has_unreached);

@@ -215,14 +215,14 @@ static void test_traits_are_counted_among_the_living(void **state)
 /* Release 0.3 passes the life on without the further traits. Only the member itself can say that it has none. */
 static void test_further_traits_survive_a_relay_by_release_0_3(void **state)
 {
-    const struct br_life whole = {OLD | WATCHES, BR_MORE_RELEASE_0_4 | 1u << 31}, cut = {.word = OLD | WATCHES};
+    const struct br_life whole = {OLD | WATCHES, BR_MORE_BRUIT | 1u << 31}, cut = {.word = OLD | WATCHES};
     (void)state;
     store(cut.word);
     assert_false(br_has_trait(&t.core, peer, BRUIT_TRAIT_MORE_TRAITS));
     assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_COPY, whole), BR_PROCESS_STORE);
     assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_MEMBER, whole), BR_PROCESS_STORE);
     br_process_store(&t.core, peer, BR_HEARD_MEMBER, whole, false);
-    assert_int_equal(br_core_life(&t.core, peer).more, BR_MORE_RELEASE_0_4);
+    assert_int_equal(br_core_life(&t.core, peer).more, BR_MORE_BRUIT);
     assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_MEMBER, whole), BR_PROCESS_KEEP);
     store(cut.word);
     assert_true(br_has_trait(&t.core, peer, BRUIT_TRAIT_MORE_TRAITS));
@@ -233,7 +233,7 @@ static void test_further_traits_survive_a_relay_by_release_0_3(void **state)
 
 static void test_the_trait_for_zones_survives_a_relay_by_release_0_5(void **state)
 {
-    const struct br_life cut = {OLD | WATCHES, BR_MORE_RELEASE_0_4}, whole = {cut.word, cut.more | BR_MORE_ZONES};
+    const struct br_life cut = {OLD | WATCHES, BR_MORE_BRUIT}, whole = {cut.word, cut.more | BR_MORE_ZONES};
     (void)state;
     br_process_store(&t.core, peer, BR_HEARD_COPY, cut, false);
     assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_COPY, whole), BR_PROCESS_STORE);
@@ -244,7 +244,7 @@ static void test_the_trait_for_zones_survives_a_relay_by_release_0_5(void **stat
 
 static void test_the_trait_for_digests_survives_a_relay_by_release_0_6(void **state)
 {
-    const struct br_life cut = {OLD | WATCHES, BR_MORE_RELEASE_0_4 | BR_MORE_ZONES};
+    const struct br_life cut = {OLD | WATCHES, BR_MORE_BRUIT | BR_MORE_ZONES};
     const struct br_life whole = {cut.word, cut.more | BR_MORE_DIGESTS};
     (void)state;
     br_process_store(&t.core, peer, BR_HEARD_COPY, cut, false);

@@ -172,7 +172,7 @@ static void test_the_header_has_the_capabilities_and_traits_of_each_entry_if_we_
     for (unsigned has = 0; has < 8; has++) {
         core->capabilities = has & 1;
         core->life = has & 2 ? BR_TRAIT_LINKS : 0;
-        core->more = has & 4 ? BR_MORE_RELEASE_0_4 : 0;
+        core->more = has & 4 ? BR_MORE_BRUIT : 0;
         br_view_set_capabilities(&core->view, ring[7], 3);
         core->view.more[ring[7]] = BR_MORE_DISK;
         struct message m = write_and_read(NULL);

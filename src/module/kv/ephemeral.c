@@ -334,7 +334,7 @@ static enum peers oldest_peers(const struct br_kv *kv)
 {
     enum peers oldest = PEERS_FILTER;
     for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
-        if (!br_host_runs_0_4(kv->host, node))
+        if (!br_host_is_bruit(kv->host, node))
             return PEERS_DROP_LIVES;
         if (!bruit_member_has_trait(engine_of(kv), node, BRUIT_TRAIT_FILTERING))
             oldest = PEERS_KEEP_LIVES;

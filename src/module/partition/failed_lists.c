@@ -17,7 +17,7 @@
 #include "codec/serf.h"
 #include "module/partition/core.h"
 
-/* Release 0.4 reads no more members from the list Missing. */
+/* Every sync carries the list Missing, so it must stay small. */
 #define MISSING_MAX 64
 
 /* Iterates over the members of one list. Start with *position 0. */
@@ -81,9 +81,9 @@ static int write_record(struct bruit_document *document, const struct br_remembe
     return bruit_document_write(document, br_writer_bytes(&w));
 }
 
-/* The two lists that release 0.4 reads begin with our name, and leave the times of joins to the key StatusLTimes. */
+/* Missing and Unreached begin with our name, and leave the times of joins to the key StatusLTimes. */
 static int write_failed_list(const struct br_status *s, struct bruit_document *document, next_listed_fn next,
-                             uint32_t count_max, bool is_of_0_4)
+                             uint32_t count_max, bool names_sender)
 {
     uint8_t header[BRUIT_NAME_MAX + 8];
     struct br_remembered member;
@@ -97,13 +97,13 @@ static int write_failed_list(const struct br_status *s, struct bruit_document *d
     if (count == 0)
         return 0;
     br_writer_init(&w, header, sizeof header);
-    br_mp_write_array(&w, 2 * count + is_of_0_4);
-    if (is_of_0_4)
+    br_mp_write_array(&w, 2 * count + names_sender);
+    if (names_sender)
         br_mp_write_str(&w, br_host_self(s->host).name);
     BR_ASSERT(!w.failed);
     int status = bruit_document_write(document, br_writer_bytes(&w));
     for (size_t position = 0; status == 0 && count-- > 0 && next(s, &position, &member);) {
-        if (is_of_0_4)
+        if (names_sender)
             member.status_time = 0;
         status = write_record(document, &member);
     }

@@ -355,7 +355,7 @@ static void test_beside_older_stores_we_delete_an_earlier_life_once_our_name_is_
 static void list_as_release_0_3(uint32_t node)
 {
     uint8_t *versions = (uint8_t *)br_fragment_vsn(br_core_fragment(&engine->core, member_of(node))).data;
-    versions[BR_VSN_PMAX] = BR_VERSION_LINKS;
+    versions[BR_VSN_PMAX] = BR_PROTOCOL_MAX;
     br_engine_member_changed(engine, member_of(node));
 }
 

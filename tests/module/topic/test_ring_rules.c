@@ -102,7 +102,7 @@ static void say_tagged(const char *name, uint8_t host, const char *meta, uint32_
     alive.meta = bruit_text(meta);
     alive.incarnation = incarnation;
     alive.life = (6 + incarnation) << 8 | BR_TRAIT_LINKS;
-    alive.more = BR_MORE_RELEASE_0_4 | more;
+    alive.more = BR_MORE_BRUIT | more;
     peer_add_alive(peer, &alive);
     assert_int_equal(peer_send(peer), 0);
     peer_free(peer);

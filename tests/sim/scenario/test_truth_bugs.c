@@ -242,9 +242,9 @@ PLANT(bruit_time, br_kv_forgetting_time, const struct br_kv *kv)
     return planted_bug == FORGETS_EARLY ? 30 * BRUIT_SECOND : __real_br_kv_forgetting_time(kv);
 }
 
-PLANT(bool, br_host_runs_0_4, const struct bruit_host *host, bruit_node node)
+PLANT(bool, br_host_is_bruit, const struct bruit_host *host, bruit_node node)
 {
-    return planted_bug != SUCCESSOR_DELETES && __real_br_host_runs_0_4(host, node);
+    return planted_bug != SUCCESSOR_DELETES && __real_br_host_is_bruit(host, node);
 }
 
 PLANT(void, br_kv_ephemeral_start, struct br_kv *kv)

@@ -3,13 +3,12 @@
  * answer means that there is nothing.
  *
  * A store catches up from the moment at which it joins somebody, or expects to, until it is *complete*. That takes a
- * finished comparison with a complete store; members of 0.1 and 0.2 never say that they are not. Or the store founds
- * the cluster, because no other can be complete:
+ * finished comparison with a complete store. Or the store founds the cluster, because no other can be complete:
  *
  *     it has compared with every peer that answers, all of them are catching up, none lists more members than we do,
  *         and there is no doubt
  *     it has joined members, and each has answered that it lacks the module, and there is no doubt; with one,
- *         it gives up at once, unless a member of release 0.4 has failed meanwhile
+ *         it gives up at once, unless a member that runs bruit has failed meanwhile
  *     it is alone without a doubt, and neither the program nor the engine has anybody left to ask
  *     it is alone without a doubt, and all members that it knew have left; if its disk says so, its seeds get 2 s
  *

@@ -43,7 +43,7 @@ void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes
     struct br_kv_catchup *c = kv->catchup;
     if (changes & BRUIT_CHANGE_FAILED && br_kv_catchup_is_active(kv) && may_have_keys_for_us(kv, node)) {
         br_kv_doubt_note_lost(kv, node);
-        c->has_lost_store |= br_host_runs_0_4(kv->host, node);
+        c->has_lost_store |= br_host_is_bruit(kv->host, node);
     }
     if (br_kv_catchup_is_awaited(kv) && c->round_at == BRUIT_NEVER && changes & BRUIT_CHANGE_JOINED) {
         c->round_at = br_kv_now(kv);        /* the next round asks the new member whether it has a store */

@@ -60,7 +60,7 @@ struct br_kv_catchup {
     struct br_buf **lost; /* owned; the names of members that failed before we had their keys */
     uint32_t lost_count, lost_capacity;
     bool has_lost_unnamed; /* there was no memory for one of those names */
-    bool has_lost_store;   /* one of those members runs release 0.4 or later */
+    bool has_lost_store;   /* one of those members runs bruit */
 
     /* The obstacles. */
     bool needs_server;     /* see br_kv_await_server() */
