@@ -182,14 +182,14 @@ int br_host_key(struct bruit_host *host, enum br_key_change change, struct bruit
 
 /* ---- services ---- */
 
-#define HOOKS_SIZE_0_3 (offsetof(struct bruit_hooks, on_delivered) + sizeof(void (*)(void)))
+#define HOOKS_SIZE_0_7 (offsetof(struct bruit_hooks, on_uplink) + sizeof(void (*)(void)))
 
 int bruit_host_hooks(struct bruit_host *host, const struct bruit_hooks *given)
 {
     struct bruit_engine *engine = host->engine;
     struct bruit_hooks hooks = {0};
     bool is_starting = engine->core.self == 0;
-    if (!is_starting || given->struct_size < HOOKS_SIZE_0_3 || given->struct_size > sizeof hooks)
+    if (!is_starting || given->struct_size < HOOKS_SIZE_0_7 || given->struct_size > sizeof hooks)
         return BRUIT_EINVAL;
     memcpy(&hooks, given, given->struct_size);
     bool has_channel = hooks.on_link_message != NULL;

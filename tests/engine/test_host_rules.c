@@ -232,10 +232,10 @@ static void ignore_link_message(void *self, bruit_node from, struct bruit_bytes 
 
 static int try_hooks(void *self, struct bruit_host *given)
 {
-    struct bruit_hooks hooks = {.struct_size = offsetof(struct bruit_hooks, on_delivered)};
+    struct bruit_hooks hooks = {.struct_size = offsetof(struct bruit_hooks, on_uplink)};
     (void)self;
     assert_int_equal(bruit_host_hooks(given, &hooks), BRUIT_EINVAL);
-    hooks.struct_size += sizeof hooks.on_delivered; /* that of release 0.3 */
+    hooks.struct_size += sizeof hooks.on_uplink; /* that of release 0.7 */
     assert_int_equal(bruit_host_hooks(given, &hooks), 0);
     hooks.on_link_message = ignore_link_message;
     assert_int_equal(bruit_host_hooks(given, &hooks), 0);

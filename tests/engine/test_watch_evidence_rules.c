@@ -129,25 +129,6 @@ static void test_a_watcher_of_crashes_keeps_to_short_timers(void **state)
 
 /* ---- reports ---- */
 
-static void test_the_flags_that_release_0_4_adds_to_a_report_are_skipped(void **state)
-{
-    uint8_t bytes[128];
-    struct br_writer out;
-    struct br_note note;
-    (void)state;
-    begin(1);
-    for (unsigned flags = 0; flags <= UINT8_MAX; flags++) {
-        br_writer_init(&out, bytes, sizeof bytes);
-        br_note_encode(&out, &(struct br_note){.kind = BR_NOTE_REPORT,
-                                               .from = bruit_text("a"),
-                                               .subject = bruit_text("b"),
-                                               .addr = subject->addr});
-        br_write_u8(&out, (uint8_t)flags);
-        assert_int_equal(br_note_decode(&note, br_bytes(bytes + 1, br_writer_size(&out) - 1)), 0);
-        assert_true(br_addr_equal(&note.addr, &subject->addr));
-    }
-}
-
 /* ---- the roll call ---- */
 
 /* The queue of acts loses its memory before the shortage, so that each act fails. */
@@ -181,7 +162,6 @@ int main(void)
         TEST(test_a_watcher_of_crashes_leaves_a_broken_link_to_the_probes),
         TEST(test_a_watcher_of_crashes_makes_no_quorum_check),
         TEST(test_a_watcher_of_crashes_keeps_to_short_timers),
-        TEST(test_the_flags_that_release_0_4_adds_to_a_report_are_skipped),
         TEST(test_a_minority_finds_the_absent_and_fails_them_whenever_memory_is_short),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,7 +6,7 @@
  *
  *     ASK       flag:u8  subject:name                    the flag: the subject has refused our connection
  *     REPORT    finding:u8  subject:name  silence:u32    in milliseconds; `number` is that of the ask
- *               [port:u16  ip:name]                      where the witness knows the subject; since release 0.4
+ *               [port:u16  ip:name]                      where the witness knows the subject
  *     CALL      flag:u8                                  the flag: the sender is in a minority so far
  *     VERDICTS  (incarnation:u32  life:u32  cause:u8  subject:name  accuser:name)*
  *     RECEIPT                                            `number` is that of the verdicts
@@ -42,7 +42,7 @@ struct br_note {
     struct bruit_bytes subject;
     struct bruit_bytes verdicts; /* encoded */
     struct bruit_bytes hashes;   /* of a count, encoded */
-    struct bruit_addr addr;      /* of the subject of a report; empty from release 0.3 */
+    struct bruit_addr addr;      /* of the subject of a report; empty if it advertises no valid one */
     uint32_t number;
     uint32_t silence_ms;
     uint8_t kind;
