@@ -164,10 +164,13 @@ static void on_search_news(void *self, enum br_search_news news)
         /* A store that has given up and has peers goes on serving, because the caller may be a newcomer. */
         if (!br_kv_catchup_has_given_up(kv) || br_kv_next_peer(kv, 0) == 0)
             await_catchup(kv);
-        c->is_searching = c->has_members = true;
+        c->search = BR_KV_SEARCH_ASKING;
         break;
-    case BR_SEARCH_SILENT: c->is_unanswered = true; break;
-    case BR_SEARCH_FUTILE: c->is_searching = false; break;
+    case BR_SEARCH_SILENT:
+    case BR_SEARCH_FUTILE:
+        if (c->search == BR_KV_SEARCH_ASKING)
+            c->search = news == BR_SEARCH_SILENT ? BR_KV_SEARCH_UNANSWERED : BR_KV_SEARCH_OVER;
+        break;
     case BR_SEARCH_ANSWERED: c->wants_next = true; break;
     case BR_SEARCH_NO_ADDRESS: br_kv_catchup_on_progress(kv); break; /* the names may be about to get new ones */
     }
@@ -327,7 +330,8 @@ uint8_t br_kv_catchup_pong_flags(const struct br_kv *kv)
 static bool has_nobody_to_ask(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = kv->catchup;
-    return br_kv_catchup_is_awaited(kv) && (!c->is_expected || br_kv_is_last_member(kv)) && !c->is_searching &&
+    bool is_searching = c->search == BR_KV_SEARCH_ASKING || c->search == BR_KV_SEARCH_UNANSWERED;
+    return br_kv_catchup_is_awaited(kv) && (!c->is_expected || br_kv_is_last_member(kv)) && !is_searching &&
            !kv->has_joined;
 }
 
@@ -440,7 +444,7 @@ static void give_up(struct br_kv *kv, bruit_time waited)
 static void review_alone(struct br_kv *kv)
 {
     struct br_kv_catchup *c = kv->catchup;
-    bool has_lost_all = c->phase == BR_KV_PHASE_GAVE_UP && (c->has_members || c->contacts != NULL);
+    bool has_lost_all = c->phase == BR_KV_PHASE_GAVE_UP && (c->search != BR_KV_SEARCH_NONE || c->contacts != NULL);
     c->round_at = has_lost_all ? br_time_add(br_kv_now(kv), BR_KV_HELD_ROUND) : BRUIT_NEVER;
     if (has_lost_all && !br_kv_has_failed_member(kv, 0) && br_kv_doubt_flags(kv) == 0)
         end_catchup(kv, BR_KV_PHASE_IDLE);
@@ -570,7 +574,7 @@ bool bruit_kv_can_answer(const struct bruit_engine *engine, struct bruit_bytes n
         return false;
     if (!is_prefix)
         return bruit_kv_get(engine, name, 0, &entry) == 0;
-    bool has_only_disk =
-        kv->is_loaded && kv->catchup->is_unanswered && !kv->catchup->is_expected && !br_kv_knows_others(kv);
+    bool has_only_disk = kv->is_loaded && kv->catchup->search == BR_KV_SEARCH_UNANSWERED &&
+                         !kv->catchup->is_expected && !br_kv_knows_others(kv);
     return has_only_disk && bruit_kv_list(engine, name, br_bytes_text(""), &entry);
 }

@@ -51,7 +51,8 @@ void br_kv_review_last_mark(struct br_kv *kv)
 {
     if (br_kv_should_be_marked_last(kv) == kv->disk.is_last)
         return;
-    kv->catchup->has_members |= kv->disk.is_last; /* or the first member that joins makes us a newcomer */
+    if (kv->disk.is_last && kv->catchup->search == BR_KV_SEARCH_NONE)
+        kv->catchup->search = BR_KV_SEARCH_OVER; /* or the first member that joins makes us a newcomer */
     br_kv_start(kv);
     br_kv_disk_mark_last(&kv->disk, !kv->disk.is_last);
 }

@@ -19,11 +19,11 @@
 
 #include <bruit/status.h>
 
-/* The mark on the disk is not enough. After a downgrade, release 0.4 may have met other members and left the mark
- * in place. */
+/* The mark on the disk is not enough. A disk that also lists members has met them since it was
+ * marked. */
 bool br_kv_is_last_member(const struct br_kv *kv)
 {
-    return kv->disk.is_last && !kv->disk.is_marked && !kv->catchup->has_members;
+    return kv->disk.is_last && !kv->disk.is_marked && kv->catchup->search == BR_KV_SEARCH_NONE;
 }
 
 /* A disk that names no members may be a copy, or that of a member that has left, so its keys may be outdated. The
@@ -31,7 +31,7 @@ bool br_kv_is_last_member(const struct br_kv *kv)
 bool br_kv_is_newcomer(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = kv->catchup;
-    bool is_disk_doubtful = kv->is_loaded && (!c->has_members || c->was_incomplete);
+    bool is_disk_doubtful = kv->is_loaded && (c->search == BR_KV_SEARCH_NONE || c->was_incomplete);
     return !br_kv_is_last_member(kv) &&
            (c->is_ignorant || (is_disk_doubtful && !bruit_host_config(kv->host)->start_empty));
 }

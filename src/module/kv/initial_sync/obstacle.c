@@ -28,7 +28,8 @@
 /* Does the disk say that the store has been complete, among other members? Then its cluster had no keys. */
 static bool has_served_cluster(const struct br_kv *kv)
 {
-    return br_kv_is_last_member(kv) || (kv->is_loaded && kv->catchup->has_members && !kv->catchup->was_incomplete);
+    return br_kv_is_last_member(kv) ||
+           (kv->is_loaded && kv->catchup->search != BR_KV_SEARCH_NONE && !kv->catchup->was_incomplete);
 }
 
 /* Stores that have failed before any has answered us do not count as met: we may have no route to their addresses. */

@@ -21,6 +21,14 @@ enum br_kv_phase {
     BR_KV_PHASE_COMPLETE,      /* the store has had all keys of its cluster, and never catches up again */
 };
 
+/* The engine's search for the members that our disk remembers (module/search.h). */
+enum br_kv_search {
+    BR_KV_SEARCH_NONE,       /* we have known no members */
+    BR_KV_SEARCH_ASKING,     /* the engine asks them */
+    BR_KV_SEARCH_UNANSWERED, /* it has asked each of them once without an answer, and goes on */
+    BR_KV_SEARCH_OVER,       /* we have known members, and expect no answer from them */
+};
+
 struct br_kv_catchup {
     enum br_kv_phase phase; /* set only by br_kv_phase_enter() */
     bruit_time begun_at;
@@ -30,10 +38,8 @@ struct br_kv_catchup {
     bool is_ignorant;    /* the store was empty at the beginning, and config.start_empty is not set */
 
     /* The search for members. */
-    bool is_expected;   /* the program still has seeds to ask */
-    bool is_searching;  /* the engine still has members to ask (module/search.h) */
-    bool is_unanswered; /* the engine has asked each of those members once, without an answer */
-    bool has_members;   /* the engine has had members to ask at some time */
+    bool is_expected; /* the program still has seeds to ask */
+    enum br_kv_search search;
 
     /* The rounds of pings. */
     struct br_kv_contact *contacts; /* owned; by node */
