@@ -55,7 +55,7 @@ static void note_evidence(const struct br_watch *w, struct br_confirm *exam, uin
 
 static enum br_prober_finding finding_of(const struct br_confirm *exam)
 {
-    if (exam->is_open)
+    if (exam->dial == BR_CONFIRM_OPEN)
         return BR_FOUND_NOTHING_YET;
     return exam->refused_at != 0 ? BR_FOUND_REFUSED : exam->has_dialled ? BR_FOUND_SILENT : BR_FOUND_NOTHING_YET;
 }
@@ -105,7 +105,7 @@ static void renumber(struct br_watch *w, struct br_confirm *exam)
 {
     w->last_number += w->last_number + 1 == BR_QUORUM_DIAL ? 2 : 1;
     exam->number = w->last_number;
-    exam->is_dialling = exam->is_open = false;
+    exam->dial = BR_CONFIRM_NO_DIAL;
 }
 
 /* A change of the member normally ends the confirmation. After a closed link, the change may be a refutation, or a
@@ -160,9 +160,10 @@ static void doubt_old_word(struct br_watch *w, struct br_confirm *exam)
 static void dial_subject(struct br_watch *w, struct br_confirm *exam)
 {
     BR_ASSERT(exam->slot != 0);
-    if (exam->is_dialling || !br_watch_dial(w, exam->slot, exam->number))
+    if (exam->dial != BR_CONFIRM_NO_DIAL || !br_watch_dial(w, exam->slot, exam->number))
         return;
-    exam->is_dialling = exam->has_dialled = true;
+    exam->dial = BR_CONFIRM_DIALLING;
+    exam->has_dialled = true;
     exam->dial_at = br_time_add(w->core->now, 3 * w->step);
 }
 
@@ -218,7 +219,7 @@ bool br_confirm_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint3
     if (evidence != 0) {
         /* Pings, connections and reports from before the close may have met the process before it crashed. A new
          * number makes us ignore them. */
-        if (exam->is_open || (!is_new && !(exam->evidence & evidence)))
+        if (exam->dial == BR_CONFIRM_OPEN || (!is_new && !(exam->evidence & evidence)))
             renumber(w, exam);
         doubt_old_word(w, exam);
         note_evidence(w, exam, evidence);
@@ -243,7 +244,7 @@ void br_watch_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number)
 {
     struct br_confirm *exam = find_exam(w, slot);
     if (exam != NULL && exam->number == number)
-        exam->is_open = true;
+        exam->dial = BR_CONFIRM_OPEN;
 }
 
 static void take_refusal(struct br_watch *w, struct br_confirm *exam)
@@ -265,7 +266,7 @@ void br_confirm_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, i
     struct br_confirm *exam = find_exam(w, slot);
     if (exam == NULL || exam->number != number)
         return;
-    exam->is_dialling = exam->is_open = false;
+    exam->dial = BR_CONFIRM_NO_DIAL;
     if (error == 0 || (was_open && error != BRUIT_ERESET)) {
         end_exam(w, exam, error == 0 ? BR_FOUND_ALIVE : BR_FOUND_HELD);
         return;
@@ -305,7 +306,7 @@ static bool add_asker(struct br_confirm *exam, struct br_asker asker)
 static void take_sign_of_crash(struct br_watch *w, struct br_confirm *exam, bool is_new)
 {
     bool is_outdated =
-        is_new && (exam->is_open || (exam->steps > 0 && !exam->is_ours)) && !(exam->evidence & BRUIT_EVIDENCE_CLOSED);
+        is_new && (exam->dial == BR_CONFIRM_OPEN || (exam->steps > 0 && !exam->is_ours)) && !(exam->evidence & BRUIT_EVIDENCE_CLOSED);
     if (is_outdated)
         renumber(w, exam);
     doubt_old_word(w, exam);
@@ -367,7 +368,7 @@ static void take_report_of_move(struct br_watch *w, const struct br_confirm *exa
 {
     BR_ASSERT(exam->slot != 0);
     bool were_we_stalled = br_time_since(exam->step_at, w->core->now) > w->step;
-    if (finding != BR_FOUND_ALIVE || !exam->is_ours || exam->is_open || were_we_stalled ||
+    if (finding != BR_FOUND_ALIVE || !exam->is_ours || exam->dial == BR_CONFIRM_OPEN || were_we_stalled ||
         br_time_since(exam->silent_since, w->core->now) < br_confirm_window(w, exam->slot))
         return;
     if (br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_MOVED, .slot = exam->slot}))
@@ -454,7 +455,7 @@ static void step_exam(struct br_watch *w, struct br_confirm *exam)
      * Every watcher does so, because in a partition one wave of gossip misses some members, and they would accept
      * the failure later.
      */
-    if (br_core_watches_silence(w->core) && exam->steps >= STEPS_BEFORE_SUSPICION && !exam->is_open &&
+    if (br_core_watches_silence(w->core) && exam->steps >= STEPS_BEFORE_SUSPICION && exam->dial != BR_CONFIRM_OPEN &&
         br_confirm_count_probers(exam, BR_FOUND_SILENT, 0) > 0)
         (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SUSPECT, .slot = exam->slot});
     if (lateness <= w->step)

@@ -173,7 +173,7 @@ void br_confirm_decide(struct br_watch *w, struct br_confirm *exam)
 {
     BR_ASSERT(exam->slot != 0);
     bool were_we_stalled = br_time_since(exam->step_at, w->core->now) > w->step; /* see step_exam() */
-    if (!exam->is_ours || exam->asked_at == 0 || exam->is_open || were_we_stalled)
+    if (!exam->is_ours || exam->asked_at == 0 || exam->dial == BR_CONFIRM_OPEN || were_we_stalled)
         return;
     bool is_crash = has_crashed(w, exam);
     if (!is_crash && !is_unreachable(w, exam))
@@ -193,6 +193,6 @@ void br_confirm_review_majority(struct br_watch *w, const struct br_confirm *exa
                            !have_all_reported(w, exam, br_confirm_reports_due(w));
     /* In a mass failure we always check. That also finds the failed members behind the subject on the ring, whose
      * watchers may all have failed too. */
-    if (!exam->is_open && (lacks_witnesses || br_is_mass_failure(w->core)))
+    if (exam->dial != BR_CONFIRM_OPEN && (lacks_witnesses || br_is_mass_failure(w->core)))
         br_quorum_begin(w, false);
 }

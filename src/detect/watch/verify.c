@@ -38,7 +38,6 @@ static void verify_exam(const struct br_watch *w, const struct br_confirm *exam)
     BR_ASSERT(w->deadline <= exam->step_at);
     BR_ASSERT(exam->ends > exam->started);
     BR_ASSERT(exam->silent_since <= w->core->now);
-    BR_ASSERT(exam->is_dialling || !exam->is_open);
     BR_ASSERT(exam->refused_at == 0 || exam->evidence & BRUIT_EVIDENCE_REFUSED);
     BR_ASSERT(exam->is_ours || exam->asked_at == 0);
     BR_ASSERT(exam->witness_count <= (exam->asked_at == 0 ? 0 : BR_PROBERS));
@@ -86,7 +85,7 @@ void br_watch_verify(const struct br_watch *w)
         if (w->exams[i].slot == 0)
             continue;
         verify_exam(w, &w->exams[i]);
-        dials += w->exams[i].is_dialling;
+        dials += w->exams[i].dial != BR_CONFIRM_NO_DIAL;
     }
     BR_ASSERT(dials <= w->dials);
     BR_ASSERT(w->dials <= BR_WATCH_DIALS_MAX);

@@ -39,6 +39,9 @@
 #define BR_ROUND_TRIPS_KEPT 8
 #define BR_WATCH_DIALS_MAX 160 /* open at once; processes commonly have 1,024 descriptors */
 
+/* Our connection to the subject of a confirmation. */
+enum br_confirm_dial { BR_CONFIRM_NO_DIAL, BR_CONFIRM_DIALLING, BR_CONFIRM_OPEN };
+
 struct br_confirm {
     bruit_time started;      /* reset when we turn from indirect prober into watcher */
     bruit_time silent_since; /* not counting the time in which we were stalled */
@@ -67,10 +70,9 @@ struct br_confirm {
     uint8_t witness_count;
     uint8_t asker_count;
     uint8_t evidence; /* enum bruit_evidence */
+    uint8_t dial;     /* enum br_confirm_dial */
     uint8_t redials;
     bool is_ours; /* we decide; otherwise we only probe for other watchers */
-    bool is_dialling;
-    bool is_open; /* that connection has opened */
     bool has_dialled;
     bool has_report;
     bool is_slow;         /* the first report took longer than a connection may */

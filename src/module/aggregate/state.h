@@ -128,8 +128,7 @@ struct br_aggregate_survey {
     uint32_t answered;
     uint32_t next; /* to be asked; `count`: all have been */
     uint32_t nonce;
-    bool is_second; /* those who did not answer, once more */
-    bool is_running;
+    uint32_t pass; /* 0: no survey runs; 1: we ask all; 2: we ask once more those who did not answer */
     bruit_time at; /* next step, or the end; BRUIT_NEVER: not running */
     bruit_time ends;
 };

@@ -48,7 +48,7 @@ int bruit_aggregate_survey(struct bruit_engine *engine, bruit_time now)
     struct br_aggregate *a = bruit_engine_module(engine, &bruit_aggregate_module);
     if (a == NULL)
         return BRUIT_ENOENT;
-    if (a->survey.is_running)
+    if (a->survey.pass != 0)
         return BRUIT_EBUSY;
     bruit_host_input(a->host, now);
     bruit_node self = br_aggregate_self(a);
@@ -60,7 +60,7 @@ int bruit_aggregate_survey(struct bruit_engine *engine, bruit_time now)
     a->survey.viewers = viewers;
     a->survey.count = a->store.count;
     a->survey.nonce = (uint32_t)bruit_host_random(a->host);
-    a->survey.is_running = true;
+    a->survey.pass = 1;
     a->survey.at = now;
     for (uint32_t i = 0; i < a->survey.count; i++) {
         viewers[i] = (struct br_aggregate_viewer){.node = a->store.order[i]};
@@ -73,7 +73,7 @@ int bruit_aggregate_survey(struct bruit_engine *engine, bruit_time now)
 static void end_survey(struct br_aggregate *a)
 {
     struct bruit_event event = {.type = BRUIT_EVENT_AGGREGATE_VIEWS};
-    a->survey.is_running = false;
+    a->survey.pass = 0;
     a->survey.at = BRUIT_NEVER;
     if (br_host_conclude(a->host, &event) != 0)
         BR_TRACE(br_host_tracer(a->host), event_lost, .name = br_bytes_text("a survey"));
@@ -99,18 +99,18 @@ void br_aggregate_survey_on_time(struct br_aggregate *a)
     bruit_time now = bruit_host_now(a->host);
     if (s->at > now)
         return;
-    if (s->answered == s->count || (s->is_second && s->next == s->count && s->ends <= now)) {
+    if (s->answered == s->count || (s->pass == 2 && s->next == s->count && s->ends <= now)) {
         end_survey(a);
         return;
     }
-    if (!s->is_second && s->next == s->count) {
-        s->is_second = true;
+    if (s->pass == 1 && s->next == s->count) {
+        s->pass = 2;
         s->next = 0;
     }
     ask_some(a);
     s->at = br_time_add(now, STEP);
     if (s->next == s->count) {
-        s->at = br_time_add(now, s->is_second ? WAIT : SECOND_AFTER);
+        s->at = br_time_add(now, s->pass == 2 ? WAIT : SECOND_AFTER);
         s->ends = s->at;
     }
 }
@@ -132,7 +132,7 @@ void br_aggregate_on_view_is(struct br_aggregate *a, const struct br_aggregate_m
                              bruit_node sender)
 {
     struct br_aggregate_survey *s = &a->survey;
-    if (!s->is_running || message->number != s->nonce)
+    if (s->pass == 0 || message->number != s->nonce)
         return;
     for (uint32_t i = 0; i < s->count; i++)
         if (s->viewers[i].node == sender && !s->viewers[i].has_answered) {
@@ -170,7 +170,7 @@ int bruit_aggregate_views(struct bruit_engine *engine, struct bruit_aggregate_vi
         return BRUIT_ENOENT;
     const struct br_aggregate_survey *s = &a->survey;
     *out =
-        (struct bruit_aggregate_views){.is_over = !s->is_running, .asked = s->count, .answered = s->answered};
+        (struct bruit_aggregate_views){.is_over = s->pass == 0, .asked = s->count, .answered = s->answered};
     for (uint32_t i = 0; i < s->count; i++) {
         if (!s->viewers[i].has_answered || has_before(s, i))
             continue;
