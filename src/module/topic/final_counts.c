@@ -26,7 +26,7 @@
 _Static_assert(BR_TOPIC_PEERS_MAX <= 32, "br_topic_feed.counted has one bit for each peer");
 
 /*
- * Can this neighbour read counts? Its hello says so. If no session has opened, we go by its release: a member
+ * Can this neighbour read counts? A hello shows that. If none has come, it is enough that it runs bruit: a member
  * without this module drops them. We do not risk that in a plain memberlist cluster, where its program would get
  * them as a user message.
  */
@@ -34,7 +34,7 @@ static bool takes_counts(const struct br_topic *t, const struct br_topic_peer *p
 {
     if (peer->node == 0 || peer->is_stopping)
         return false;
-    return peer->hands_over ||
+    return peer->was_heard ||
            (!br_topic_is_open(peer) && !br_is_plain_cluster(bruit_host_config(t->host)) &&
             bruit_member_has_trait(bruit_host_engine(t->host), peer->node, BRUIT_TRAIT_MORE_TRAITS));
 }

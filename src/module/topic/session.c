@@ -203,7 +203,7 @@ void br_topic_take_news(struct br_topic *t, const struct br_topic_hello *hello)
 
 static int refuse_session(struct br_topic *t, bruit_node node)
 {
-    struct br_topic_hello hello = {.is_full = true, .hands_over = true, .is_stopping = t->stop.is_on};
+    struct br_topic_hello hello = {.is_full = true, .is_stopping = t->stop.is_on};
     return br_topic_send(t, node, &(struct br_topic_frame){.type = BR_TOPIC_HELLO, .hello = hello});
 }
 
@@ -288,7 +288,6 @@ int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer)
     struct br_topic_frame frame = {.type = BR_TOPIC_HELLO, .hello = br_topic_news(t)};
     frame.hello.is_first = peer->session != BR_TOPIC_SESSION_MUTUAL;
     frame.hello.wants = peer->we_want;
-    frame.hello.hands_over = true;
     frame.hello.is_stopping = t->stop.is_on;
     frame.hello.is_heir = peer->is_stopping && !t->stop.is_on;
     int status = br_topic_send_marks(t, peer->node);

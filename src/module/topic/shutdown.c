@@ -67,8 +67,7 @@ static bool is_heir(const struct br_topic *t, const struct br_topic_peer *peer)
         return false;
     if (!t->stop.is_on)
         return !bruit_host_is_coworker(t->host, peer->node) || !has_neighbour_outside_pool(t);
-    /* A member of 0.3 cannot say that it is an heir, so we count it as one unless it has announced a restart. */
-    return peer->says_heir || !peer->hands_over;
+    return peer->says_heir;
 }
 
 /* The most messages that one neighbour has which does not stop; with `must_confirm`, it must be an heir. A
@@ -358,7 +357,7 @@ void br_topic_take_stop_flags(struct br_topic *t, struct br_topic_peer *peer, co
     uint8_t index = (uint8_t)(peer - t->peers);
     BR_ASSERT(index < t->peer_end);
     bool is_news = hello->is_stopping && !peer->is_stopping;
-    peer->hands_over = hello->hands_over;
+    peer->was_heard = true;
     peer->is_stopping = hello->is_stopping;
     peer->says_heir = hello->is_heir;
     peer->owes_hello |= is_news && !t->stop.is_on;

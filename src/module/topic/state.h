@@ -238,8 +238,8 @@ struct br_topic_peer {
     bool is_blocked; /* the link is full */
     bool has_failed; /* we cannot reach the member, or it has no room */
     bool lacks_feed; /* the member lacks a feed that we have room for, because some member refused it */
-    bool hands_over; /* these three are from its last hello */
-    bool is_stopping;
+    bool was_heard;  /* a hello of it has come, in this session or an earlier one */
+    bool is_stopping; /* these two are from its last hello */
     bool says_heir;
 };
 

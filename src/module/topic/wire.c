@@ -7,6 +7,7 @@
 #define TOPIC_POSITION_MAX (BR_TOPIC_NUMBER_MAX * BR_TOPIC_POSITION_STEP)
 
 enum { HELLO_FIRST = 1, HELLO_WANTS = 2, HELLO_FULL = 4, HELLO_FORGOTTEN = 8, HELLO_NOTICE = 16 };
+/* Every hello has HELLO_HANDS_OVER. Without it, a member of 0.7 would take us for its heir before we say so. */
 enum { HELLO_HEIR = 32, HELLO_STOPPING = 64, HELLO_HANDS_OVER = 128 };
 enum { HAVE_MODE = 3 }; /* the mode + 1, or 0 without an ask */
 enum { HAVE_DECLINES = 4, HAVE_COST = 8, HAVE_STALLED = 16, HAVE_REFUSED = 32, HAVE_MISSED = 64, HAVE_LAST = 128 };
@@ -69,7 +70,6 @@ static void read_topic_hello(struct br_reader *r, struct br_topic_hello *out)
     *out = (struct br_topic_hello){.is_first = flags & HELLO_FIRST,
                                    .wants = flags & HELLO_WANTS,
                                    .is_full = flags & HELLO_FULL,
-                                   .hands_over = flags & HELLO_HANDS_OVER,
                                    .is_stopping = flags & HELLO_STOPPING,
                                    .is_heir = flags & HELLO_HEIR,
                                    .has_forgotten = flags & HELLO_FORGOTTEN,
@@ -82,11 +82,11 @@ static void read_topic_hello(struct br_reader *r, struct br_topic_hello *out)
         out->alarm_seconds = br_read_u8(r);
 }
 
-static void write_topic_hello(struct br_writer *w, const struct br_topic_hello *hello)
+static void write_topic_hello(struct br_writer *w, const struct br_topic_hello *hello, bool is_in_digest)
 {
     br_write_u8(w, (uint8_t)(hello->is_first * HELLO_FIRST | hello->wants * HELLO_WANTS | hello->is_full * HELLO_FULL |
                              hello->has_forgotten * HELLO_FORGOTTEN | hello->has_notice * HELLO_NOTICE |
-                             hello->hands_over * HELLO_HANDS_OVER | hello->is_stopping * HELLO_STOPPING |
+                             !is_in_digest * HELLO_HANDS_OVER | hello->is_stopping * HELLO_STOPPING |
                              hello->is_heir * HELLO_HEIR));
     if (hello->has_forgotten)
         br_topic_write_forgotten(w, hello->forgotten);
@@ -204,7 +204,7 @@ void br_topic_frame_encode(struct br_writer *w, const struct br_topic_frame *fra
         br_write_u8(w, frame->step);
     }
     if (frame->type == BR_TOPIC_HELLO || frame->type == BR_TOPIC_DIGEST)
-        write_topic_hello(w, &frame->hello);
+        write_topic_hello(w, &frame->hello, frame->type == BR_TOPIC_DIGEST);
     else if (frame->type == BR_TOPIC_MARKS)
         br_write_bytes(w, frame->marks);
     else

@@ -63,7 +63,6 @@ struct br_topic_hello {
     bool is_first;    /* the sender has just begun this session */
     bool wants;       /* the sender has chosen the receiver as a neighbour */
     bool is_full;     /* the sender has no room for the session */
-    bool hands_over;  /* the sender sets the next two, which release 0.3 does not */
     bool is_stopping; /* the sender has begun a graceful shutdown */
     bool is_heir;     /* the sender has heard that the receiver stops, and stays */
     bool has_forgotten;

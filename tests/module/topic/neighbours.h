@@ -187,7 +187,7 @@ static inline void begin(uint32_t neighbours)
 {
     begin_without_sessions(neighbours);
     for (uint32_t node = 1; node <= neighbours; node++)
-        HELLO(node, .is_first = true, .wants = true, .hands_over = true);
+        HELLO(node, .is_first = true, .wants = true);
     forget_heard();
 }
 

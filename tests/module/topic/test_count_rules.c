@@ -72,19 +72,18 @@ static unsigned hear_warnings(uint32_t node, bool stand)
     return count;
 }
 
-static void test_counts_go_six_times_with_doubling_pauses_to_those_that_know_them_and_stay(void **state)
+static void test_counts_go_six_times_with_doubling_pauses_to_those_that_stay(void **state)
 {
     (void)state;
     begin(3);
-    HELLO(2, .wants = true);
-    HELLO(3, .wants = true, .hands_over = true, .is_stopping = true);
+    HELLO(3, .wants = true, .is_stopping = true);
     publish(2000);
     stop();
     world_run(w, 2 * S);
     assert_true(counts[1].datagrams == 6 && counts[1].lasts == 6 && counts[1].warnings == 0);
     for (unsigned pass = 1; pass < 6; pass++)
         assert_in_range(counts[1].at[pass] - counts[1].at[pass - 1], 10 * MS << pass, (10 * MS << pass) + 10 * MS);
-    assert_int_equal(counts[2].datagrams + counts[3].datagrams, 0);
+    assert_int_equal(counts[3].datagrams, 0);
 }
 
 static void test_a_count_is_taken_back_where_it_went_when_an_heir_has_the_feed(void **state)
@@ -95,7 +94,7 @@ static void test_a_count_is_taken_back_where_it_went_when_an_heir_has_the_feed(v
     stop();
     world_run(w, 50 * MS);
     assert_true(counts[2].lasts > 0 && counts[2].taken_back == 0 && hear(2).have.is_last);
-    HELLO(1, .wants = true, .hands_over = true, .is_heir = true);
+    HELLO(1, .wants = true, .is_heir = true);
     HAVE(1, .offer = AT(1), .kept = 1);
     unsigned lasts = counts[2].lasts;
     assert_true(has_stopped());
@@ -126,7 +125,7 @@ static void test_a_warning_is_taken_back_only_when_no_count_is_due(void **state)
     begin(2);
     publish_feeds(17 * 5);
     stop();
-    HELLO(1, .wants = true, .hands_over = true, .is_heir = true);
+    HELLO(1, .wants = true, .is_heir = true);
     for (size_t i = 0; bruit_topic_feed_get(engine, i, &next); i++) {
         assert_int_equal(counts[2].warnings_taken_back, 0);
         say(1, (struct br_topic_frame){.type = BR_TOPIC_HAVE, .feed = next.id, .have = {.offer = AT(1), .kept = 1}});
@@ -218,17 +217,17 @@ static void test_a_warning_on_the_link_is_a_notice_when_a_successor_of_its_sende
 {
     (void)state;
     begin(2);
-    HELLO(1, .wants = true, .hands_over = true, .is_stopping = true);
+    HELLO(1, .wants = true, .is_stopping = true);
     assert_true(hear(1).hello.is_heir);
     feed = 0;
     say(1, (struct br_topic_frame){.type = BR_TOPIC_HAVE, .have = {.is_last = true}});
-    HELLO(1, .wants = true, .hands_over = true, .is_stopping = true);
+    HELLO(1, .wants = true, .is_stopping = true);
     expect_silence(1);
-    HELLO(1, .is_first = true, .wants = true, .hands_over = true, .is_stopping = true);
-    HELLO(2, .is_first = true, .wants = true, .hands_over = true);
+    HELLO(1, .is_first = true, .wants = true, .is_stopping = true);
+    HELLO(2, .is_first = true, .wants = true);
     world_run(w, 2 * S);
     assert_int_equal(stats().gaps, 0);
-    HELLO(1, .is_first = true, .wants = true, .hands_over = true);
+    HELLO(1, .is_first = true, .wants = true);
     world_run(w, 2 * S);
     assert_int_equal(stats().gaps, 1);
 }
@@ -307,7 +306,7 @@ static void test_counts_fill_a_datagram_as_far_as_it_has_room(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_counts_go_six_times_with_doubling_pauses_to_those_that_know_them_and_stay),
+        TEST(test_counts_go_six_times_with_doubling_pauses_to_those_that_stay),
         TEST(test_a_count_is_taken_back_where_it_went_when_an_heir_has_the_feed),
         TEST(test_counts_go_in_16_datagrams_at_once_then_in_one_every_10_ms_and_in_128_in_all),
         TEST(test_a_warning_is_taken_back_only_when_no_count_is_due),

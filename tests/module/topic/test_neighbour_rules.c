@@ -168,7 +168,7 @@ static void test_a_member_that_stops_steps_over_others_that_stop(void **state)
     for (unsigned side = 0; side < 8; side++) {
         uint32_t node = nearest(side, stopping);
         stopping |= BIT(node);
-        HELLO(node, .is_first = true, .hands_over = true, .is_stopping = true);
+        HELLO(node, .is_first = true, .is_stopping = true);
         world_run(w, 2 * S); /* in all longer than a stop waits without progress */
         set = wanted(set);
         assert_int_equal(set, all_nearest(stopping));
@@ -196,7 +196,7 @@ static void test_a_new_link_does_not_bring_back_a_member_that_a_stop_has_stepped
     publish(10);
     assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 20 * S, S, w->now), 0);
     uint32_t node = nearest(0, 0);
-    HELLO(node, .is_first = true, .hands_over = true, .is_stopping = true);
+    HELLO(node, .is_first = true, .is_stopping = true);
     world_run(w, 100 * MS);
     uint32_t set = wanted(0);
     replace_link(node);
@@ -253,7 +253,7 @@ static void test_a_hello_is_repeated_exactly_five_seconds_after_the_last_or_a_re
 
     assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 20 * S, S, w->now), 0);
     for (int refusals = 0; refusals < 60; refusals++) { /* each is a sign of life of an heir */
-        HELLO(1, .is_full = true, .hands_over = true);
+        HELLO(1, .is_full = true);
         expect_frame_at(said_at + 200 * MS);
     }
     assert_false(has_stopped());

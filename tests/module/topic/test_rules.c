@@ -21,7 +21,7 @@ static void test_feeds_travel_only_in_a_session_that_one_side_wants(void **state
     HELLO(1, .is_first = true, .wants = true);
     struct heard heard = hear(1);
     assert_int_equal(heard.hellos, 1);
-    assert_true(heard.hello.is_first && heard.hello.hands_over);
+    assert_true(heard.hello.is_first);
     assert_false(heard.hello.wants || heard.hello.is_full || heard.hello.is_stopping || heard.hello.is_heir);
     assert_false(heard.hello.has_forgotten || heard.hello.has_notice);
     assert_int_equal(stats().neighbours, 1);
@@ -87,7 +87,6 @@ static void test_a_member_takes_twelve_guests(void **state)
         struct heard heard = hear(node);
         assert_int_equal(heard.hellos, 1);
         assert_int_equal(heard.hello.is_full, node == 13);
-        assert_true(heard.hello.hands_over);
     }
     assert_int_equal(world_stats(w, 0).drops[BRUIT_DROP_LINK_REFUSED], 1);
     HELLO(4, .wants = false);
@@ -608,13 +607,13 @@ static void test_a_stop_waits_for_a_neighbour_that_stays_and_has_all(void **stat
     assert_true(heard.hello.is_stopping && !heard.hello.is_heir && heard.ask.is_last);
     assert_true(heard.ask.mode == BR_TOPIC_NEXT && heard.ask.from == AT(2) - 1);
 
-    HELLO(2, .wants = true, .hands_over = true, .is_stopping = true);
+    HELLO(2, .wants = true, .is_stopping = true);
     HAVE(2, .offer = AT(2), .kept = 2);
     assert_false(has_stopped());
     HAVE(1, .offer = AT(2), .kept = 2); /* it has not said that it stays */
     assert_false(has_stopped());
     HAVE(1, .offer = AT(2), .has_missed = true);
-    HELLO(1, .wants = true, .hands_over = true, .is_heir = true);
+    HELLO(1, .wants = true, .is_heir = true);
     assert_false(has_stopped());
     forget_heard();
     HAVE(1, .offer = AT(2), .kept = 2);
@@ -686,7 +685,7 @@ static void begin_with_a_last_holder(void)
 {
     begin_with_a_parent(2);
     ASK(1, BR_TOPIC_PUSH, AT(1));
-    HELLO(1, .wants = true, .hands_over = true, .is_stopping = true);
+    HELLO(1, .wants = true, .is_stopping = true);
     assert_true(hear(1).hello.is_heir);
     assert_int_equal(first_feed().children, 0);
     HAVE(1, .offer = AT(3), .kept = 3, .is_last = true);
@@ -698,7 +697,7 @@ static void test_what_has_ended_with_its_last_holder_is_a_gap_half_a_second_late
 {
     (void)state;
     begin_with_a_last_holder();
-    HELLO(1, .is_first = true, .wants = true, .hands_over = true); /* its successor */
+    HELLO(1, .is_first = true, .wants = true); /* its successor */
     world_run(w, 380 * MS);
     assert_true(is_all_read());
     world_run(w, 250 * MS);
@@ -710,7 +709,7 @@ static void test_a_last_holder_may_take_that_back(void **state)
     (void)state;
     begin_with_a_last_holder();
     HAVE(1, .offer = AT(3), .kept = 3);
-    HELLO(1, .is_first = true, .wants = true, .hands_over = true);
+    HELLO(1, .is_first = true, .wants = true);
     world_run(w, 40 * S);
     assert_true(is_all_read());
 }

@@ -22,8 +22,8 @@ static void test_a_stop_tells_the_parent_and_does_not_pose_as_an_heir(void **sta
     world_run(w, 2 * MS);
     assert_int_equal(parent(), 0);
     assert_true(hear(2).hello.is_stopping);
-    HELLO(2, .wants = true, .hands_over = true, .is_stopping = true);
-    HELLO(2, .is_first = true, .wants = true, .hands_over = true, .is_stopping = true);
+    HELLO(2, .wants = true, .is_stopping = true);
+    HELLO(2, .is_first = true, .wants = true, .is_stopping = true);
     struct heard heard = hear(2);
     assert_true(heard.hellos > 0 && !heard.hello.is_heir);
     HAVE(1, .offer = AT(5), .kept = 1, .lost_age = 8 * S);
@@ -42,7 +42,7 @@ static void test_a_neighbour_that_was_greeted_just_before_a_stop_hears_of_it(voi
     struct heard greeting = hear(1);
     assert_true(greeting.hellos > 0 && !greeting.hello.is_stopping);
     stop();
-    HELLO(1, .is_first = true, .wants = true, .hands_over = true);
+    HELLO(1, .is_first = true, .wants = true);
     world_run(w, 2 * MS);
     assert_true(hear(1).hello.is_stopping);
 }
@@ -81,7 +81,7 @@ static void test_a_neighbour_with_a_gap_in_the_place_of_a_message_does_not_have_
     publish(2000);
     HAVE(1, .offer = AT(2), .has_missed = true);
     stop();
-    HELLO(1, .wants = true, .hands_over = true, .is_heir = true);
+    HELLO(1, .wants = true, .is_heir = true);
     assert_false(has_stopped());
     assert_int_equal(remains(), 2);
     send_piece(1, 2, 2000, 0);
@@ -138,10 +138,10 @@ static void test_a_last_holder_that_stays_silent_for_30_seconds_is_gone(void **s
 {
     (void)state;
     begin_with_a_parent(2);
-    HELLO(1, .wants = true, .hands_over = true, .is_stopping = true);
+    HELLO(1, .wants = true, .is_stopping = true);
     HAVE(1, .offer = AT(3), .kept = 3, .is_last = true);
     world_run(w, 40 * S); /* in its session it may take any time */
-    HELLO(1, .is_full = true, .hands_over = true, .is_stopping = true);
+    HELLO(1, .is_full = true, .is_stopping = true);
     world_run(w, 30 * S);
     assert_true(is_all_read());
     world_run(w, 700 * MS);
