@@ -4,7 +4,7 @@
  *     07  count:u8  length[0]:u16 ... length[count-1]:u16  part[0] ... part[count-1]
  *
  * Each part is a complete message with its type byte. If the packet is cut, the parts before the cut are valid. Bytes
- * after the last part are ignored, unless they are exactly an *addressee*, which memberlist and release 0.2 ignore too:
+ * after the last part are ignored, unless they are exactly an *addressee*, which memberlist ignores too:
  *
  *     54  crc:u32        the CRC-32 of the name of the member that the packet is for
  */

@@ -139,7 +139,7 @@ int br_heartbeat_state_decode(struct br_heartbeat_header *out, struct bruit_byte
 
 /*
  * The document of a STATE may end with the mark of a datacenter (engine/identity/datacenter.c), its size in one
- * byte, and eight fixed bytes. Release 0.2 ignores them. An empty mark takes no bytes, and is what a document
+ * byte, and eight fixed bytes. An empty mark takes no bytes, and is what a document
  * without one gives.
  */
 uint32_t br_heartbeat_mark_size(struct bruit_bytes mark);

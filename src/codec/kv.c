@@ -45,7 +45,7 @@ int br_kv_write_compare(uint64_t hlc_a, struct br_kv_dot a, uint64_t hlc_b, stru
 
 #define INDEX_CHECK_BITS 9
 
-/* As a prefix, it takes the place of inherited ones at an older member, so a busy key gathers no long past there. */
+/* It is a prefix, so it takes the place of any that a write on an old disk has inherited. */
 struct br_kv_past br_kv_index_attribute(uint64_t index, struct br_kv_dot dot)
 {
     uint64_t check = (dot.actor + dot.counter) % (1u << INDEX_CHECK_BITS);

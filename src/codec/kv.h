@@ -122,9 +122,9 @@ static inline uint64_t br_index_of_time(bruit_time wall)
 /* ---- attributes (docs/internals/decisions/0035-attributes.md) ------------------------------------------ */
 
 /*
- * Releases 0.1 to 0.3 refuse a write with a field that they do not know, in a message and on their disk. So what a
- * write has gained since is an *attribute*: an entry of its past under an actor that never writes. Its counter has the
- * content and a check, because an older member lets a write inherit the past of those that it replaces.
+ * A reader refuses a write with a field that it does not know, in a message and on its disk. So each further
+ * property of a write is an *attribute*: an entry of its past under an actor that never writes. Its counter has the
+ * content and a check, because a write on an old disk may have inherited the past of those that it replaced.
  */
 #define BR_KV_ATTRIBUTE_ACTOR UINT64_C(0x6272756974617474) /* "bruitatt" */
 #define BR_KV_ATTRIBUTE_COUNTER_MAX (UINT64_C(1) << 58)
@@ -152,7 +152,7 @@ struct br_kv_owner_life br_kv_read_owner_life(const struct br_kv_past *past, uin
 #define BR_KV_HIDDEN (1u << 23) /* the holder does not show the value */
 #define BR_KV_LEFT (1u << 22)   /* the life that the value names has said goodbye */
 #define BR_KV_ENDED (1u << 21)  /* the holder is the owner, and the value belongs to an earlier life */
-#define BR_KV_UNSAVED 1u        /* its disk has another absence. Release 0.4 counts seconds in the lower 21 bits */
+#define BR_KV_UNSAVED 1u        /* its disk has another absence. Old disks count seconds in the lower 21 bits */
 struct br_kv_past br_kv_absence_attribute(uint32_t absence, struct br_kv_dot dot);
 uint32_t br_kv_read_absence(const struct br_kv_write *write);
 
@@ -348,7 +348,7 @@ struct br_kv_actor_item {
     uint64_t actor;
     uint64_t base;
     uint32_t run_count;
-    bool is_retired; /* only members of 0.1 and 0.2 set it or heed it */
+    bool is_retired; /* only old disks have it, and nobody heeds it */
 };
 struct br_kv_run {
     uint64_t from;
@@ -370,7 +370,7 @@ struct br_kv_key_record {
 void br_kv_read_key_record(struct br_reader *r, struct br_kv_key_record *record);
 void br_kv_write_key_record(struct br_writer *w, const struct br_kv_key_record *record);
 
-/* What 0.1 and 0.2 kept under "a". After it come the earlier actors of the store, with their last seen writes. */
+/* What old disks have under "a" (module/kv/upgrade.c). After it come the earlier actors of the store, with their last seen writes. */
 struct br_kv_actor_record {
     uint64_t actor;
     uint64_t counter;   /* of the last own write that another member has seen */

@@ -59,7 +59,7 @@ size_t br_service_lists_size(const struct bruit_service *service);
  */
 bool br_service_decode(struct bruit_bytes bytes, struct bruit_service *out, void *lists);
 
-/* A service may be followed by the life of its member, which older releases ignore. Returns 0 if it is not. */
+/* A service may be followed by the life of its member. Returns 0 if it is not, as in records on old disks. */
 #define BR_SERVICE_LIFE_SIZE 4
 uint32_t br_service_decode_life(struct bruit_bytes bytes);
 

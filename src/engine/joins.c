@@ -13,7 +13,7 @@ enum br_join_kind br_joins_classify(struct bruit_engine *engine, const struct br
     const struct br_core *core = &engine->core;
     bool is_storm = br_gossip_count_join(&engine->gossip, core->now);
     if (core->config.early_sync_budget == 0 || !br_life_has_trait(br_alive_life(alive), BRUIT_TRAIT_PARTIAL_SYNCS) ||
-        !br_all_have_trait(core, BRUIT_TRAIT_PARTIAL_SYNCS, BR_PARTIAL_OLDER_MAX))
+        !br_all_have_trait(core, BRUIT_TRAIT_PARTIAL_SYNCS, BR_PARTIAL_SERF_MAX))
         return BR_JOIN_PLAIN;
     if (engine->is_catching_up)
         return BR_JOIN_CAUGHT_UP;
@@ -67,7 +67,7 @@ void br_host_broadcast_join(struct bruit_host *host, struct bruit_bytes message)
     const struct br_core *core = &engine->core;
     if (!br_gossip_is_storm(&engine->gossip, core->now) || core->view.count < BR_PARTIAL_MEMBERS_MIN ||
         core->config.early_sync_budget == 0 ||
-        !br_all_have_trait(core, BRUIT_TRAIT_PARTIAL_SYNCS, BR_PARTIAL_OLDER_MAX) ||
+        !br_all_have_trait(core, BRUIT_TRAIT_PARTIAL_SYNCS, BR_PARTIAL_SERF_MAX) ||
         message.size > br_carry_room(engine)) {
         (void)bruit_host_broadcast(host, message, 0);
         return;

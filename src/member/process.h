@@ -11,7 +11,7 @@
  * transitions discards all news of earlier processes, also at Serf agents. If the clock is behind, or the last
  * process was ahead, the new one refutes what it hears, as in memberlist (decision 97).
  *
- * Serf agents and older releases drop the run ID when they pass an alive on. The view then keeps the number
+ * Serf agents drop the run ID when they pass an alive on. The view then keeps the number
  * without the traits, until a complete copy or the member itself tells them again. If the member itself names no
  * run ID either, the view forgets the number too.
  */

@@ -7,7 +7,7 @@
  * the engine never looks behind the first delivery of a lane.
  *
  * A broadcast goes along the ring to every member up to the second one that has a courier too, and to two random
- * members. So members of Serf and of older releases are served by the two before them, and one failure cuts off nobody.
+ * members. So Serf agents are served by the two before them, and one failure cuts off nobody.
  */
 #ifndef BR_SPREAD_COURIER_H
 #define BR_SPREAD_COURIER_H

@@ -76,14 +76,14 @@ uint32_t br_partial_tick(struct br_partial *partial, uint32_t *sum_count)
         if (br_pick(&core->view, &partial->rng, 1, is_random_partner, core, &slot) == 1)
             return slot;
     }
-    /* An older member passes nothing on, so the one behind it is ours too. */
-    slot = br_successors_find(partial->successors)[partial->older_served];
+    /* A Serf agent passes nothing on, so the one behind it is ours too. */
+    slot = br_successors_find(partial->successors)[partial->serf_served];
     if (slot != 0 && !br_has_trait(core, slot, BRUIT_TRAIT_PARTIAL_SYNCS) &&
-        partial->older_served < BR_PARTIAL_OLDER_MAX) {
-        partial->older_served++;
+        partial->serf_served < BR_PARTIAL_SERF_MAX) {
+        partial->serf_served++;
         return slot;
     }
-    partial->older_served = 0;
+    partial->serf_served = 0;
     /* The sums keep to the budget. The members that differ are news, which gossip would have carried more often. */
     uint64_t cost = 2 * (uint64_t)*sum_count * BR_SUM_SIZE;
     partial->rest_until = br_time_add(core->now, cost * BRUIT_SECOND / core->config.early_sync_budget);

@@ -25,8 +25,8 @@
 
 /* In a smaller cluster a full sync takes a packet or two. */
 #define BR_PARTIAL_MEMBERS_MIN 32
-/* Older members get full syncs from their predecessor on the ring, which must know a current successor behind them. */
-#define BR_PARTIAL_OLDER_MAX (BR_SUCCESSORS_MAX - 1)
+/* Serf agents get full syncs from their predecessor on the ring, which must know a member of bruit behind them. */
+#define BR_PARTIAL_SERF_MAX (BR_SUCCESSORS_MAX - 1)
 /* In units of early_sync_delay: 10 s in a LAN. While joins go on, views differ by those that are under way. */
 #define BR_PARTIAL_PATIENCE 40
 
@@ -41,7 +41,7 @@ struct br_partial {
     bruit_time latest; /* the bound of `due_at` */
     bruit_time rest_until;
     uint32_t late_joins;  /* learnt from syncs since our last one */
-    uint8_t older_served; /* successors that have had their sync of this turn */
+    uint8_t serf_served; /* successors that have had their sync of this turn */
     bool owes_random;
     bool expects_gaps; /* so the buckets are small */
 };

@@ -274,7 +274,7 @@ static void test_version_7_goes_to_other_members_and_not_to_the_program(void **s
     assert_int_equal(self.versions[BR_VSN_PMAX], 5);
 }
 
-/* m1 is a Serf agent, and m2 a member of release 0.4 whose alive it has passed on. */
+/* m1 is a Serf agent, and m2 a member of bruit whose alive it has passed on. */
 static void meet_a_member_that_serf_tells_of(enum bruit_watch watch)
 {
     struct br_ping ping;

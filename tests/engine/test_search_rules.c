@@ -302,7 +302,7 @@ static void test_from_32_members_on_partial_syncs_follow_joins_and_a_storm_fills
     begin();
     unsigned number = 1;
     for (; number < 31; number++, pass(S))
-        announce(number, number <= BR_PARTIAL_OLDER_MAX ? 0 : BR_TRAIT_LINKS);
+        announce(number, number <= BR_PARTIAL_SERF_MAX ? 0 : BR_TRAIT_LINKS);
     assert_int_equal(kind_of_join(BR_TRAIT_LINKS), BR_JOIN_PLAIN);
     announce(number++, BR_TRAIT_LINKS);
     assert_int_not_equal(br_sync_deadline(&engine->sync), BRUIT_NEVER);

@@ -1,4 +1,4 @@
-/* Traits beyond the first eight reach all members on every path, and release 0.3 reads the messages that carry them. */
+/* Traits beyond the first eight reach all members on every path. */
 #include "codec/memberlist.h"
 #include "codec/msgpack.h"
 #include "member/traits.h"
@@ -53,35 +53,11 @@ static void test_nobody_has_a_trait_that_the_library_does_not_know(void **state)
                          trait <= BRUIT_TRAIT_COPIES);
 }
 
-/* The table is the one with which release 0.3 reads an ack. Its other messages use the same decoder. */
-static void test_release_0_3_skips_the_key(void **state)
-{
-    static const struct br_mp_field fields[] = {
-        BR_MP_FIELD(struct br_ack, capabilities, "Bruit", BR_MP_U8, BR_MP_NO_PLACE, true),
-        BR_MP_FIELD(struct br_ack, life, "Life", BR_MP_U32, BR_MP_NO_PLACE, true),
-        BR_MP_FIELD(struct br_ack, payload, "Payload", BR_MP_BYTES, 1, false),
-        BR_MP_FIELD(struct br_ack, seq, "SeqNo", BR_MP_U32, 0, false),
-    };
-    uint8_t buffer[64];
-    struct br_writer w;
-    struct br_ack old = {0}, current;
-    (void)state;
-    br_writer_init(&w, buffer, sizeof buffer);
-    br_ack_encode(&w, &(struct br_ack){.seq = 8, .capabilities = 1, .life = 0x703, .more = UINT32_MAX});
-    struct bruit_bytes body = br_bytes(buffer + 1, br_writer_size(&w) - 1);
-    assert_int_equal(br_mp_decode(body, fields, BR_MP_COUNT(fields), &old), 0);
-    assert_int_equal(old.seq, 8);
-    assert_int_equal(old.life, 0x703);
-    assert_int_equal(br_ack_decode(&current, body), 0);
-    assert_int_equal(current.more, UINT32_MAX);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_further_traits_reach_everybody),
         cmocka_unit_test(test_nobody_has_a_trait_that_the_library_does_not_know),
-        cmocka_unit_test(test_release_0_3_skips_the_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

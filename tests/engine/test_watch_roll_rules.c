@@ -80,7 +80,7 @@ static void test_a_sample_with_many_absent_leads_to_a_call_of_all_in_batches_of_
     play(3 * STEP);
     assert_in_range(engine->watch.dials - BR_WATCH_DIALS_MAX / 2, 0, 1); /* the others are for examinations */
     play(WINDOW);
-    assert_int_equal(asker->notes[BR_NOTE_CALL].flag, 1); /* which release 0.4 follows */
+    assert_int_equal(asker->notes[BR_NOTE_CALL].flag, 1);
     assert_int_equal(asker->counts[BR_NOTE_COUNT], 1);
     assert_int_equal(count_absent(), ACTORS_MAX - 1);
 }
@@ -141,7 +141,7 @@ static void test_a_follower_calls_all_if_a_part_of_the_count_is_lost(void **stat
     assert_int_equal(pinged(), ACTORS_MAX);
 }
 
-static void test_a_follower_of_release_0_4_calls_all_at_once(void **state)
+static void test_a_follower_that_is_promised_no_count_calls_all_at_once(void **state)
 {
     (void)state;
     hear_call_of_minority(0);
@@ -515,7 +515,7 @@ int main(void)
         TEST(test_a_follower_checks_a_shared_count_with_16_of_the_absent),
         TEST(test_a_follower_calls_all_if_one_of_the_absent_answers),
         TEST(test_a_follower_calls_all_if_a_part_of_the_count_is_lost),
-        TEST(test_a_follower_of_release_0_4_calls_all_at_once),
+        TEST(test_a_follower_that_is_promised_no_count_calls_all_at_once),
         TEST(test_a_count_with_impossible_parts_or_sizes_is_malformed),
         TEST(test_a_member_that_only_accepts_a_connection_is_absent),
         TEST(test_refusals_after_closed_links_are_a_mass_crash_and_no_cut),

@@ -59,7 +59,7 @@ static inline void begin_ring(uint32_t members)
         br_view_set_life(&core->view, ring[i], BR_TRAIT_LINKS);
 }
 
-static inline void make_older(uint32_t place)
+static inline void make_serf(uint32_t place)
 {
     br_view_set_life(&core->view, ring[place], 0);
 }

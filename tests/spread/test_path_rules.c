@@ -279,7 +279,7 @@ static void test_a_member_that_is_cut_off_greets_32_before_it_on_the_ring_and_th
 {
     (void)state;
     begin(40);
-    make_older(38);
+    make_serf(38);
     believe(37, BRUIT_DEAD);
     for (int outage = 0; outage < 2; outage++) {
         br_path_doubt(&path, ring[1]);
@@ -334,10 +334,10 @@ static void test_a_broadcast_goes_up_to_the_second_courier_on_the_ring_and_to_tw
     (void)state;
     uint32_t on_ring = BIT(1) | BIT(2) | BIT(4) | BIT(5), further = 0;
     begin(12);
-    make_older(1);
+    make_serf(1);
     believe(3, BRUIT_DEAD);
     believe(4, BRUIT_SUSPECT);
-    make_older(7);
+    make_serf(7);
     believe(8, BRUIT_SUSPECT);
     for (int turn = 0; turn < 20; turn++) {
         uint32_t set = receivers(0, NULL);

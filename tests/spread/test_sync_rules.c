@@ -371,12 +371,12 @@ static void test_sums_keep_to_the_budget_of_early_syncs(void **state)
     (void)next_turn(3 * S, 3 * S); /* 4 s after the last, for 8 bytes */
 }
 
-static void test_older_successors_are_served_up_to_the_first_that_passes_news_on(void **state)
+static void test_serf_successors_are_served_up_to_the_first_that_passes_news_on(void **state)
 {
     (void)state;
     begin(40);
     for (uint32_t older = 1; older <= 9; older++) {
-        make_older(older);
+        make_serf(older);
         br_partial_heard_join(&partial, BR_JOIN_CALM, false);
         struct turn turn = next_turn(DELAY, 2 * DELAY);
         assert_int_equal(turn.count, older < 8 ? older + 1 : 8);
@@ -478,7 +478,7 @@ int main(void)
         TEST(test_the_pause_and_the_number_of_sums_depend_on_how_the_join_came),
         TEST(test_joins_that_go_on_put_the_sync_off_for_ten_seconds_unless_64_came_late),
         TEST(test_sums_keep_to_the_budget_of_early_syncs),
-        TEST(test_older_successors_are_served_up_to_the_first_that_passes_news_on),
+        TEST(test_serf_successors_are_served_up_to_the_first_that_passes_news_on),
         TEST(test_the_successors_follow_every_change_of_the_view),
         TEST(test_a_successor_that_may_not_pass_news_on_leaves_its_own_to_us),
         TEST(test_sixteen_joins_run_at_once_and_only_those_lend_their_flags),

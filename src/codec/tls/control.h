@@ -23,7 +23,7 @@ enum br_control_type {
     BR_CONTROL_UPDATE,  /* the second one; again on a link whenever notes or keys change */
     BR_CONTROL_REFUSAL, /* u8: enum br_tls_refusal. The last frame, unless 5 and our label announce a proof */
     BR_CONTROL_TOKEN,   /* the record of a signed token; before an update */
-    BR_CONTROL_PROOF,   /* the note that bans the receiver. It follows the refusal, where 0.6 stops reading */
+    BR_CONTROL_PROOF,   /* the note that bans the receiver. It follows the refusal */
 };
 
 enum br_tls_refusal {

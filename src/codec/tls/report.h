@@ -18,7 +18,7 @@
 #define BR_TLS_QUESTION "tls"
 #define BR_TLS_QUERY "_serf_" BR_TLS_QUESTION
 
-/* A question with this mark asks when tokens were last used. Older releases send a report, which begins below 4. */
+/* A question with this mark asks when tokens were last used. A report, the other answer, begins below 4. */
 #define BR_USES_MARK "bruit asks for uses of tokens 1\n"
 #define BR_USES_ANSWER 0xff
 #define BR_USES_ID_SIZE 8

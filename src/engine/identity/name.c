@@ -5,7 +5,7 @@
  * our syncs show this, and we repeat the sync until one shows the name as ours. Modules hear of a conflict only if the
  * member at the other address answers: a vote against a dead holder would be lost for nothing.
  *
- * memberlist and releases up to 0.3 also take the two forms of an IPv4 address for two addresses. That holder never
+ * memberlist also takes the two forms of an IPv4 address for two addresses. That holder never
  * fails, because we answer its pings. So we go on in the form that the cluster has for us.
  */
 #include "base/time.h"

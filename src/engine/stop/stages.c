@@ -172,7 +172,7 @@ int bruit_stop(struct bruit_engine *engine, enum bruit_stop_kind kind, bruit_tim
                                                .remains_error = BRUIT_EUNSENT});
 }
 
-/* Programs of 0.3 expect the end within twice the timeout, and know only one error. */
+/* Callers of bruit_leave() expect the end within twice the timeout, and know only one error. */
 int bruit_leave(struct bruit_engine *engine, bruit_time timeout, bruit_time now)
 {
     br_engine_input(engine, now);

@@ -39,7 +39,7 @@ static void verify_syncs(const struct bruit_engine *engine)
     BR_ASSERT(sync->early_owed > 0 || !sync->owes_document);
     BR_ASSERT((partial->due_at == BRUIT_NEVER) == (partial->latest == BRUIT_NEVER));
     BR_ASSERT(partial->due_at != BRUIT_NEVER || !partial->owes_random);
-    BR_ASSERT(partial->due_at != BRUIT_NEVER || partial->older_served == 0);
+    BR_ASSERT(partial->due_at != BRUIT_NEVER || partial->serf_served == 0);
 }
 
 static void verify_path(const struct br_path *path)

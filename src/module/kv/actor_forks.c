@@ -255,7 +255,7 @@ static int note_renamed(struct br_kv *kv, const struct br_kv_write *write)
 /*
  * Looks at a write whose dot we cover. For the state of a key, it also looks for that dot at other keys, which needs an
  * index; gossip repeats too many writes for that. A single write is compared with the newest of its actor instead. That
- * would be wrong for old values: a writer of 0.2 keeps its actor over a restart, in which its clock may go back. So a
+ * would be wrong for values on old disks, whose writer kept its actor over a restart that set its clock back. So a
  * state is compared only for the actor that our peer has named as its own. That is the test of br_kv_fork_on_heard()
  * from the other side, so it does not matter which of the two begins.
  */

@@ -3,7 +3,7 @@
 #include "module/kv/core.h"
 #include "module/kv_hidden.h"
 
-/* Members of older releases do not say whether they have a disk, and count as if they had one. */
+/* A member whose traits Serf has dropped on the way counts as if it had a disk. */
 static bool lacks_disk(const struct br_kv *kv, bruit_node node)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);

@@ -60,7 +60,7 @@ void br_kv_flood_init(struct br_kv *kv);
 void br_kv_flood_fini(struct br_kv *kv);
 void br_kv_flood_verify(const struct br_kv *kv);
 
-/* False beside older releases and members without links, and during a stop. Feeds then carry the bursts. */
+/* False with heartbeats, beside members without links, and during a stop. Feeds then carry the bursts. */
 bool br_kv_can_flood(struct br_kv *kv);
 /* Does the cluster have zones, so that its members flood every write? */
 bool br_kv_floods_by_zone(struct br_kv *kv);

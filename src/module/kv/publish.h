@@ -7,7 +7,7 @@
  *     spanning_tree.c   the shape of that tree
  *     targets.c         to whom a flood sends
  *     batches.c         sends a flood to one target
- *     bursts.c          under load, beside older releases: offers our bursts, and pulls those of others;
+ *     bursts.c          under load, with heartbeats: offers our bursts, and pulls those of others;
  *                       follows the offers of what a newcomer has brought
  *     copies.c          sends safe writes to one peer, which confirms them
  *     safe_write.c      decides which writes need that, and which must wait or fail (request.h)

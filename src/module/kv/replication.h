@@ -62,7 +62,7 @@ bruit_node br_kv_random_peer(struct br_kv *kv);
 bool br_kv_has_failed_member(const struct br_kv *kv, bruit_time since);
 /* How long a failed member or a silent seed may still return: reconnect_timeout. */
 bruit_time br_kv_forgetting_time(const struct br_kv *kv);
-/* A peer that does not hold large values must never be sent one: older releases would reject the whole message. */
+/* A peer that does not hold large values must never be sent one: it would refuse the write. */
 bool br_kv_holds_large_values(const struct br_kv *kv, bruit_node peer);
 
 /*

@@ -29,8 +29,8 @@
 
 /* We answer with a list for up to so many keys: at 10 bytes a key, it is about as short as a branch of 70 bytes. */
 #define BR_KV_LEAF_KEYS 8
-/* With BR_KV_BULK: a peer that lacks many keys needs the lists anyway, and saves a level of the tree. Older releases
- * remember 16,384 keys, which the lists of one answer must not exceed. */
+/* With BR_KV_BULK: a peer that lacks many keys needs the lists anyway, and saves a level of the tree. The asker must
+ * remember all keys in the lists of one answer. */
 #define BR_KV_BULK_LEAF_KEYS 120
 
 #define BR_KV_MIRRORS_MAX 3

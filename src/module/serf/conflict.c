@@ -16,7 +16,7 @@
 
 #include <bruit/conflict.h>
 
-/* A rival that is a Serf agent or of release 0.3 quits after its first tie. It gets this long for its vote. */
+/* A rival that is a Serf agent quits after its first tie. It gets this long for its vote. */
 #define UNDECIDED_PATIENCE (20 * BRUIT_SECOND)
 #define UNDECIDED_PAUSE (3 * BRUIT_SECOND)
 /* An undecided vote that is this old belongs to another conflict. */

@@ -21,7 +21,8 @@
 #define COMPARE_ROUND 16
 #define COMPARE_ASKS_MAX 4 /* each may cost a dial that hangs */
 
-/* In a plain memberlist cluster, a member without this module would hand the datagram to its program. */
+/* In a plain memberlist cluster, a member without this module would hand the datagram to its program. A
+ * member with heartbeats tells no traits, so only the rings serve it. */
 static bool compares_with(const struct br_topic *t, bruit_node node)
 {
     const struct br_topic_peer *peer = br_topic_peer_find(t, node);

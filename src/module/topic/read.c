@@ -6,7 +6,7 @@
  * A reader that has had one entry of a feed gets all later ones. Births never fall within a feed, which settles that
  * for new messages. For a reader that began with the newest old one, the feed remembers when it subscribed.
  *
- * The readers of release 0.3 are bare cursors, which have no room for a time. So all of an engine's share the time of
+ * A bare cursor has no room for a time. So all bare cursors of an engine share the time of
  * the first one, until one of them asks for a replay.
  */
 #include "base/check.h"
@@ -16,7 +16,7 @@
 /* An age is summed up by the members that pass the message on. Their clocks may run faster than ours by one part
  * in this many. */
 #define READ_DRIFT 256
-/* A bare cursor also gets messages that were born this long before it. Programs of 0.3 publish at one member,
+/* A bare cursor also gets messages that were born this long before it. Its programs publish at one member,
  * subscribe at another right afterwards, and expect the message. */
 #define READ_BARE_LEAD (250 * BR_TOPIC_MS)
 

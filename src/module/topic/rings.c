@@ -7,7 +7,7 @@
  *
  * If a message misses a member, then some member that has the message cannot reach a neighbour. That member raises the
  * *alarm*, which spreads in hellos. During an alarm, members look for each other outside the rings (anti_entropy.c).
- * Release 0.6 cannot do that, and ignores zones instead, so all do while such a member runs.
+ * Members with heartbeats tell each other no traits, so they do neither: their rings ignore zones.
  *
  * A member that turns out to lack this module is stepped over. If a neighbour cannot be reached, or has no room for a
  * feed that we miss, we also want the member behind it. A member without feeds wants nobody, unless those with feeds
@@ -118,7 +118,7 @@ static bruit_node first_without(const struct br_topic *t, enum bruit_trait trait
 static bool sorts_by_zone(const struct br_topic *t)
 {
     bool has_digests = t->ring_bound == 0 && !br_is_plain_cluster(bruit_host_config(t->host));
-    return t->older == 0 && (t->alarm_until == 0 || has_digests);
+    return t->zoneless == 0 && (t->alarm_until == 0 || has_digests);
 }
 
 /* Returns whether the member is among the nearest. */
@@ -143,7 +143,7 @@ static void search_rings(struct br_topic *t)
     struct bruit_member self;
     int status = bruit_member_get(engine, bruit_member_self(engine), &self);
     BR_ASSERT(status == 0);
-    t->older = first_without(t, BRUIT_TRAIT_ZONES);
+    t->zoneless = first_without(t, BRUIT_TRAIT_ZONES);
     t->ring_bound = first_without(t, BRUIT_TRAIT_TOPIC_DIGESTS);
     t->zone = br_topic_zone_of(t, bruit_member_self(engine));
     ring_keys_of(&self, sorts_by_zone(t) ? t->zone : 0, t->own_keys);
@@ -163,12 +163,12 @@ static bool is_among_nearest(const struct br_topic *t, bruit_node node)
     return false;
 }
 
-/* Is this the first older member, or perhaps the last one? Or have we ourselves moved to another zone? */
+/* Is this the first member without one of these traits, or perhaps the last? Or have we moved to another zone? */
 static bool reorders_rings(const struct br_topic *t, bruit_node node)
 {
     if (node == bruit_member_self(bruit_host_engine(t->host)))
         return br_topic_zone_of(t, node) != t->zone;
-    return t->older == (is_without(t, node, BRUIT_TRAIT_ZONES) ? 0 : node) ||
+    return t->zoneless == (is_without(t, node, BRUIT_TRAIT_ZONES) ? 0 : node) ||
            t->ring_bound == (is_without(t, node, BRUIT_TRAIT_TOPIC_DIGESTS) ? 0 : node);
 }
 

@@ -207,7 +207,7 @@ static int refuse_session(struct br_topic *t, bruit_node node)
     return br_topic_send(t, node, &(struct br_topic_frame){.type = BR_TOPIC_HELLO, .hello = hello});
 }
 
-/* A guest of an older release would not notice what it misses afterwards, and one that stops needs us as its heir. */
+/* A guest with heartbeats has no digests to find what it misses afterwards, and one that stops needs us as heir. */
 static bool may_give_way(const struct br_topic *t, uint8_t index)
 {
     const struct br_topic_peer *peer = &t->peers[index];

@@ -217,7 +217,7 @@ static void test_outdated_and_silent_mirrors_do_no_harm(void **state)
     world_free(w);
 }
 
-/* Each write fills a datagram, and comes just too slowly to count as a burst. An older member rules floods out. */
+/* Each write fills a datagram, and comes just too slowly to count as a burst. A missing trait rules floods out. */
 static void test_a_backlog_of_gossip_ends_within_ten_seconds(void **state)
 {
     (void)state;

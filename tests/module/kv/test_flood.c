@@ -221,7 +221,7 @@ static void test_writes_go_round_a_member_with_a_limit_of_bytes(void **state)
     world_free(w);
 }
 
-static void test_beside_an_older_release_feeds_carry_the_load(void **state)
+static void test_as_with_heartbeats_feeds_carry_the_load(void **state)
 {
     (void)state;
     struct world *w = calm_cluster(6);
@@ -251,7 +251,7 @@ int main(void)
         cmocka_unit_test(test_fewer_but_larger_writes_begin_a_flood_too),
         cmocka_unit_test(test_no_load_is_too_high_for_gossip_and_too_low_for_a_flood),
         cmocka_unit_test(test_writes_go_round_a_member_with_a_limit_of_bytes),
-        cmocka_unit_test(test_beside_an_older_release_feeds_carry_the_load),
+        cmocka_unit_test(test_as_with_heartbeats_feeds_carry_the_load),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -302,7 +302,7 @@ static void test_a_hundred_zones_count_as_one(void **state)
     expect_one_zone(cluster_of(100, 1, 100, 0));
 }
 
-static void test_beside_release_0_5_zones_count_as_one(void **state)
+static void test_as_with_heartbeats_zones_count_as_one_without_the_trait(void **state)
 {
     (void)state;
     struct world *w = cluster_of(9, 1, 3, 0);
@@ -330,7 +330,7 @@ int main(void)
         cmocka_unit_test(test_a_member_changes_its_zone_among_writes),
         cmocka_unit_test(test_calm_writes_leave_kv_rate_to_the_others),
         cmocka_unit_test(test_a_hundred_zones_count_as_one),
-        cmocka_unit_test(test_beside_release_0_5_zones_count_as_one),
+        cmocka_unit_test(test_as_with_heartbeats_zones_count_as_one_without_the_trait),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -334,8 +334,8 @@ static uint8_t ask_whether_settled(void)
     return br_read_u8(&h->body);
 }
 
-/* The puppets lack the trait, like members of release 0.4. */
-static void test_beside_older_stores_we_delete_an_earlier_life_once_our_name_is_ours(void **state)
+/* The puppets lack the trait, like members with heartbeats. */
+static void test_as_with_heartbeats_we_delete_an_earlier_life_once_our_name_is_ours(void **state)
 {
     (void)state;
     w->config.watch = BRUIT_WATCH_ON;
@@ -420,7 +420,7 @@ int main(void)
         TEST(test_the_marks_of_a_peer_delete_nothing),
         TEST(test_a_value_for_an_owner_that_has_been_gone_for_a_grace_is_hidden_at_once),
         TEST(test_a_hidden_value_costs_one_write_of_the_disk_and_no_timer_until_its_delete),
-        TEST(test_beside_older_stores_we_delete_an_earlier_life_once_our_name_is_ours),
+        TEST(test_as_with_heartbeats_we_delete_an_earlier_life_once_our_name_is_ours),
         TEST(test_a_value_written_beside_release_0_3_is_written_again_when_that_store_has_left),
         TEST(test_a_migration_gets_a_whole_grace_after_our_name_was_held),
     };

@@ -305,7 +305,7 @@ static void test_gossip_carries_32_writes_at_once_and_a_burst_is_offered(void **
     assert_int_equal(offered(1), 41 + 33);
     world_run(w, 2 * S);
     assert_int_equal(offered(1), 141);
-    assert_int_equal(told_write(EXPECT(1, BR_KV_WRITE), NULL).dot.counter, 141); /* for release 0.1 */
+    assert_int_equal(told_write(EXPECT(1, BR_KV_WRITE), NULL).dot.counter, 141);
     world_run(w, 3 * S);
     EXPECT_NONE(1, OFFER);
 }

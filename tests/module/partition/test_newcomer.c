@@ -78,7 +78,6 @@ static void test_a_member_that_remembers_others_copies_nobody(void **state)
     }
 }
 
-/* Release 0.4 names a contested name in a record without a failure. */
 static void test_damaged_records_and_those_without_a_failure_are_skipped(void **state)
 {
     struct strings list = {0};
@@ -143,30 +142,6 @@ static void test_copied_members_are_announced_once(void **state)
     }
 }
 
-/* It marked a member whose restart might have ended beyond the partition. */
-static void test_the_flag_4_of_an_older_release_is_ignored(void **state)
-{
-    struct strings list = {0};
-    (void)state;
-    begin("a");
-    add_string(&list, bruit_text("a"));
-    add_record(&list, "x", settled);
-    list.bytes[2][list.sizes[2] - 1] |= 4;
-    (void)sync_key(peer, "Unreached", &list);
-    assert_true(total() == 2 && status_of("x") == BRUIT_STATUS_FAILED);
-}
-
-static void test_the_key_pruned_of_an_older_release_is_skipped(void **state)
-{
-    struct strings names = {0};
-    (void)state;
-    begin("a");
-    tell("Unreached", "x", lost);
-    add_string(&names, bruit_text("x"));
-    (void)sync_key(peer, "Pruned", &names);
-    assert_int_equal(status_of("x"), BRUIT_STATUS_FAILED);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -180,8 +155,6 @@ int main(void)
         TEST(test_a_minority_passes_on_no_witnesses_of_the_failures_of_its_partition),
         TEST(test_a_settled_failure_from_before_our_clock_is_not_passed_on),
         TEST(test_copied_members_are_announced_once),
-        TEST(test_the_flag_4_of_an_older_release_is_ignored),
-        TEST(test_the_key_pruned_of_an_older_release_is_skipped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

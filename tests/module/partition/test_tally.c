@@ -102,7 +102,7 @@ static void test_the_survivors_write_off_a_further_loss_at_once_and_keep_it_list
     assert_true(status_of("d") == BRUIT_STATUS_FAILED && is_in_doubt("d"));
 }
 
-static void test_a_record_keeps_the_time_of_the_loss_behind_the_fields_of_older_releases(void **state)
+static void test_a_record_keeps_the_time_of_the_loss_behind_the_fixed_fields(void **state)
 {
     uint8_t bytes[BR_REMEMBERED_VALUE_MAX];
     struct br_remembered member = {.addr = {.size = 16, .port = 1}, .loss_age = 9 * S}, read;
@@ -125,7 +125,7 @@ int main(void)
         TEST(test_samples_that_nobody_answers_become_rare),
         TEST(test_the_lost_are_written_off_after_the_timeout_and_stay_in_doubt),
         TEST(test_the_survivors_write_off_a_further_loss_at_once_and_keep_it_listed),
-        TEST(test_a_record_keeps_the_time_of_the_loss_behind_the_fields_of_older_releases),
+        TEST(test_a_record_keeps_the_time_of_the_loss_behind_the_fixed_fields),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -393,7 +393,7 @@ static void test_reader_on_a_new_member_gets_what_it_has_asked_for(void **state)
     assert_int_equal(bruit_topic_subscribe(engine, &replay, bruit_text(""), BRUIT_TOPIC_EXACT, w->now), BRUIT_EINVAL);
 }
 
-/* A program of 0.3 takes a cursor on a member that has just started, and later reads from the cursor 0 too. */
+/* A program takes a bare cursor on a member that has just started, and later reads from the cursor 0 too. */
 static void test_bare_cursor_on_a_new_member_gets_no_old_message(void **state)
 {
     struct world *w = *state;

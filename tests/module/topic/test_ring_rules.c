@@ -116,7 +116,7 @@ static bool is_wanted(const char *name)
 }
 
 /* Only "mate" shares n0's zone, that of the members without the tag. */
-static void test_the_rings_ignore_zones_while_an_older_member_runs(void **state)
+static void test_as_with_heartbeats_the_rings_ignore_zones_while_a_member_lacks_the_trait(void **state)
 {
     const char *far = "\xff\x81\xa4zone\xa1z";
     char name[8];
@@ -157,7 +157,7 @@ int main(void)
         TEST(test_a_member_without_feeds_wants_no_neighbours),
         TEST(test_behind_a_neighbour_that_has_refused_the_feed_the_next_one_is_wanted_too),
         TEST(test_a_member_that_lacks_the_module_stays_stepped_over_while_the_cluster_grows),
-        TEST(test_the_rings_ignore_zones_while_an_older_member_runs),
+        TEST(test_as_with_heartbeats_the_rings_ignore_zones_while_a_member_lacks_the_trait),
         TEST(test_a_neighbour_with_a_cheaper_route_becomes_the_parent_unless_it_may_be_below_us),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

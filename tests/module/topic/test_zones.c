@@ -282,8 +282,8 @@ static void test_one_blocked_pair_leaves_the_zones_in_use(void **state)
     }
 }
 
-/* A member of 0.6 gets messages only on the rings, and ignores zones when it hears the alarm. */
-static void test_beside_release_0_6_the_rings_ignore_zones_while_a_neighbour_is_unreachable(void **state)
+/* A member without digests gets messages only on the rings, and ignores zones when it hears the alarm. */
+static void test_without_digests_the_rings_ignore_zones_while_a_neighbour_is_unreachable(void **state)
 {
     (void)state;
     begin(18, 3, true);
@@ -332,7 +332,7 @@ int main(void)
         TEST(test_a_slow_member_does_not_win_its_zone_back),
         TEST(test_messages_go_round_a_line_that_is_down),
         TEST(test_one_blocked_pair_leaves_the_zones_in_use),
-        TEST(test_beside_release_0_6_the_rings_ignore_zones_while_a_neighbour_is_unreachable),
+        TEST(test_without_digests_the_rings_ignore_zones_while_a_neighbour_is_unreachable),
         TEST(test_the_rings_keep_their_zones_while_a_neighbour_restarts),
         TEST(test_messages_reach_100_members_in_100_zones),
     };

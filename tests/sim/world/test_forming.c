@@ -16,7 +16,7 @@
 
 struct cluster {
     struct bruit_sim *sim;
-    uint32_t old_from, old_until; /* between these nodes, every eighth is of an older release */
+    uint32_t old_from, old_until; /* between these nodes, every eighth is like Serf */
 };
 
 static struct cluster cluster;
@@ -137,7 +137,7 @@ static void test_syncs_alone_spread_the_joins_if_gossip_loses_all(void **state)
 }
 
 /* They come when the others already pass joins on for one round only. */
-static void test_older_members_hear_of_every_join(void **state)
+static void test_serf_agents_hear_of_every_join(void **state)
 {
     (void)state;
     begin(60);
@@ -145,7 +145,7 @@ static void test_older_members_hear_of_every_join(void **state)
     expect_one_view(10 * S);
 }
 
-static void test_a_few_older_members_leave_the_savings(void **state)
+static void test_a_few_serf_agents_leave_the_savings(void **state)
 {
     (void)state;
     begin(0);
@@ -175,8 +175,8 @@ int main(void)
         cmocka_unit_test_teardown(test_all_start_at_once, end),
         cmocka_unit_test(test_a_small_cluster_forms_without_a_tail),
         cmocka_unit_test_teardown(test_syncs_alone_spread_the_joins_if_gossip_loses_all, end),
-        cmocka_unit_test_teardown(test_older_members_hear_of_every_join, end),
-        cmocka_unit_test_teardown(test_a_few_older_members_leave_the_savings, end),
+        cmocka_unit_test_teardown(test_serf_agents_hear_of_every_join, end),
+        cmocka_unit_test_teardown(test_a_few_serf_agents_leave_the_savings, end),
         cmocka_unit_test_teardown(test_one_join_merges_two_large_clusters, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -151,17 +151,17 @@ static void test_restart_leaves_only_what_is_put_again(void **state)
 }
 
 struct return_story {
-    bool restarts, loses_life, relay_is_0_2;
+    bool restarts, loses_life, relay_drops_life;
 };
 
-/* n0 has failed n1, and hears of its return only from n2, which drops the life as Serf and release 0.2 do. */
+/* n0 has failed n1, and hears of its return only from n2, which drops the life as Serf does. */
 static void return_without_life(void **state, struct return_story story)
 {
     struct bruit_sim_rule rule;
     struct bruit_member member = {.state = BRUIT_DEAD};
     (void)end_world(state);
     w.watches[0] = w.watches[1] = true;
-    w.is_serf[2] = !story.relay_is_0_2;
+    w.is_serf[2] = !story.relay_drops_life;
     (void)start_three(state);
     engine_of(2)->core.life = 0;
     assert_int_equal(bruit_sim_partition(w.sim, &(uint32_t){1}, 1, NULL), 0);
@@ -225,7 +225,7 @@ static void test_a_new_life_counts_when_it_has_published_whatever_its_clock(void
 
 static void test_a_later_alive_tells_the_life_of_a_returning_member(void **state)
 {
-    return_without_life(state, (struct return_story){.relay_is_0_2 = true});
+    return_without_life(state, (struct return_story){.relay_drops_life = true});
     assert_int_equal(bruit_set_meta(engine_of(1), bruit_text("new"), bruit_sim_clock(w.sim, 1)), 0);
     bruit_sim_kick(w.sim, 1);
     bruit_sim_run(w.sim, 50 * BRUIT_MILLISECOND);
@@ -368,7 +368,7 @@ static void test_member_with_two_addresses_keeps_its_records(void **state)
     assert_int_equal(writes_of(0), 0);
 }
 
-/* Node 2 writes under the name of node 1, as a client of release 0.1 can. */
+/* Node 2 writes under the name of node 1, as a faulty client could. */
 static void forge_record(const char *id, bool is_sealed)
 {
     struct br_kv *kv = br_kv_of(engine_of(2));

@@ -13,9 +13,9 @@
  * brought a write that is not shown (a delete that left nothing), its dot is written after the record. When loading,
  * all writes in records of keys are added to the context. So a new write needs only the record of its key.
  *
- * A record d without dots is the *mark* of an incomplete store. Release 0.3 refuses a record with a new name, but loads
- * this one, and deletes it with its next c. The mark of a store that lacked room has one dot, of the actor of
- * attributes, whose counter is the limit. Release 0.4 has lives as such dots in the record d BR_KV_LIVES_RECORD.
+ * A record d without dots is the *mark* of an incomplete store. The next c deletes it.
+ * The mark of a store that lacked room has one dot, of the actor of attributes, whose counter is the limit.
+ * Old disks have lives as such dots in the record d BR_KV_LIVES_RECORD.
  * A complete store whose member is the last of its cluster has such a mark with the counter BR_KV_MARK_LAST.
  *
  * module/kv/load.c reads the records, and outage.c handles disk errors.

@@ -1,6 +1,6 @@
 /*
- * Bursts where no flood is possible, as beside release 0.4 (docs/internals/decisions/0012-bursts.md). A fast writer
- * gossips only an *offer*. Members that hear it pull batches from the writer's log (log.c),
+ * Bursts where no flood is possible, as among members with heartbeats (docs/internals/decisions/0012-bursts.md). A
+ * fast writer gossips only an *offer*. Members that hear it pull batches from the writer's log (log.c),
  * append them to their own logs, and offer them in turn. A member asks for the next batch when it has merged the last
  * one and its disk keeps up: that is the back-pressure.
  *
@@ -163,7 +163,7 @@ void br_kv_broadcast_offer(struct br_kv *kv, struct br_kv_dot dot)
     (void)br_kv_broadcast(kv, br_writer_bytes(&w)); /* lost: a comparison spreads the writes */
 }
 
-/* The writer also gossips its newest write. Members of version 0.1 ignore offers, but see the gap and compare. */
+/* The writer also gossips its newest write. A member that misses the offer then sees the gap, and compares. */
 static void send_offer(struct br_kv *kv, struct br_kv_feed *feed)
 {
     struct br_kv_dot dot = {feed->actor, feed->logged};

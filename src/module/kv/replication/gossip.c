@@ -104,7 +104,7 @@ void br_kv_announce_write(struct br_kv *kv, struct br_kv_dot dot, struct bruit_b
     BR_ASSERT(size <= BR_KV_VALUE_MAX);
     uint8_t bytes[HEAD_MAX + BR_KV_KEY_MAX + 64];
     struct br_writer w;
-    size = size < BR_KV_SMALL_VALUE_MAX ? size : BR_KV_SMALL_VALUE_MAX; /* older releases reject more */
+    size = size < BR_KV_SMALL_VALUE_MAX ? size : BR_KV_SMALL_VALUE_MAX; /* the reader rejects more */
     br_writer_init(&w, bytes, sizeof bytes);
     br_kv_write_head(&w, BR_KV_MESSAGE, BR_KV_ANNOUNCE);
     br_kv_write_announce(&w, &(struct br_kv_announce){.key = key, .dot = dot, .size = (uint32_t)size});

@@ -67,7 +67,7 @@ uint32_t br_kv_tree_contacts(const struct br_kv *kv, struct br_kv_zone_contact o
     uint64_t factor = br_kv_hash(br_kv_own_name(kv)) | 1;
     uint32_t count = 0;
     for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
-        if (!bruit_member_has_trait(engine, node, BRUIT_TRAIT_ZONES)) /* an older release has one tree for all */
+        if (!bruit_member_has_trait(engine, node, BRUIT_TRAIT_ZONES)) /* heartbeats or Serf have dropped it */
             return 0;
         if (!br_kv_is_in_flood(kv, node) || br_kv_share_zone(kv, br_kv_self(kv), node))
             continue;

@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 
-/* All members must compute the same index, also those of earlier releases, so this cannot change. */
+/* All members must compute the same index, also those of 0.7, so this cannot change. */
 #define INDEX_GAP 2
 
 static uint64_t plain_index(uint64_t hlc, uint64_t counter)

@@ -70,7 +70,7 @@ static void collect_settled_past(const struct br_kv_store *s, uint32_t key, cons
 
 static void add_attribute(struct br_kv_write *write, struct br_kv_past *list, struct br_kv_past attribute)
 {
-    /* Without room, the write is like one of an older release. */
+    /* Without room, the write lacks the attribute, as those on old disks do. */
     (void)br_kv_past_add(list, &write->past_count, &attribute);
 }
 

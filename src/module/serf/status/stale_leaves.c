@@ -3,7 +3,7 @@
  *
  * A live member refutes a leave intent with a join intent. Gossip may lose either, and a sync does not make up for it:
  * it does not name a pruned member, and Serf takes the time of the leave for that of its own join. So we tell the
- * member directly, until it refutes or ends. Its refutation also reaches Serf agents and older releases.
+ * member directly, until it refutes or ends. Its refutation also reaches Serf agents.
  *
  * Timer: every two broadcast timeouts, which is longer than a real leave takes, as long as there is such a member.
  */

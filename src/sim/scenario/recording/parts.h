@@ -8,7 +8,7 @@
  *                the other keys of the configuration: a text, one "name value" a line
  *     KNOWN      u32, and for each member: incarnation u32, port u16, carries u8, name, address, metadata,
  *                versions: bytes; and life u32, if the recorded node watches
- *     KNOWN_LIVES  the same, always with the life; since 0.4 it is written in the place of KNOWN
+ *     KNOWN_LIVES  the same, always with the life; it is written in the place of KNOWN
  *     PRELUDE    comes before START: the counter of the node's entropy u64; then what is no key:
  *                profile_suspicion u64, and the generation of heartbeats u64
  *     BIRTH      comes before START: config.wall_clock u64
@@ -27,7 +27,7 @@
  *     TOPIC      enum br_topic_request_kind u8; name: bytes; three values u64
  *     STOP       the view's checksum u64
  *     END        hash of the trace u64, number of its records u64
- *     SEALED_END the same, and the checksum u64 of all bytes before it; since 0.4 it is written in the place of END
+ *     SEALED_END the same, and the checksum u64 of all bytes before it; it is written in the place of END
  *
  * Bytes are a u32 and so many bytes; an address is its size u8, 16 bytes, port u16.
  */

@@ -1573,7 +1573,7 @@ static uint64_t fold_as_released(uint64_t so_far, uint64_t a, uint64_t b)
     return br_siphash24((const uint8_t *)"bruit kv context", br_bytes(bytes, sizeof bytes));
 }
 
-/* Older releases hash every actor for each question, and must get the same numbers. */
+/* A peer that hashes every actor anew must get the same numbers. */
 static void expect_released_digests(struct br_kv_context *c)
 {
     uint64_t digest = 0, actors_digest = 0;
