@@ -119,15 +119,15 @@ def test_owners_aggregates_and_keys(lab):
 
 
 @discovery({"swim": {"flags": []}, "unwatched": {"flags": ["-watch=off"]},
-            "heartbeat": {"flags": ["-detector=heartbeat"], "release": "0.4+"}})
-def test_members_show_their_release(lab, flags, release="0.7+"):
+            "heartbeat": {"flags": ["-detector=heartbeat"]}})
+def test_members_show_their_release(lab, flags):
     alpha, _ = cluster(lab, 2, flags=flags)
-    becomes(lambda: alpha.read("bruit/releases"), {"alpha": "0.7+", "beta": release})
+    becomes(lambda: alpha.read("bruit/releases"), {"alpha": "0.7+", "beta": "0.7+"})
 
     def members(*words):
         return lab.command("ours", "members", "-rpc-addr=" + alpha.rpc_text, "-name=beta", *words)[1]
-    assert members("-detailed").endswith("[2, 5]  Release: %s\n" % release)
-    same(json.loads(members("-detailed", "-format=json"))["members"][0]["release"], release)
+    assert members("-detailed").endswith("[2, 5]  Release: 0.7+\n")
+    same(json.loads(members("-detailed", "-format=json"))["members"][0]["release"], "0.7+")
     assert "elease" not in members() + members("-format=json")
 
 

@@ -135,7 +135,7 @@ void br_api_serve_releases(struct br_http_request *request)
     br_json_object(&request->json, NULL);
     for (size_t at = 0; bruit_status_next(request->agent->engine, &at, &member);) {
         br_json_key(&request->json, member.name);
-        br_json_string(&request->json, NULL, br_release_of(request->agent->engine, member.name));
+        br_json_string(&request->json, NULL, br_release_of(request->agent, member.name));
     }
 }
 

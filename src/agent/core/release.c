@@ -3,21 +3,17 @@
 
 #include "base/check.h"
 
-_Static_assert(BRUIT_VERSION_NUMBER < 8000, "give this release a trait and a row, or no upgrade to it will show");
+#include <string.h>
 
-const char *br_release_of(const struct bruit_engine *engine, struct bruit_bytes name)
+_Static_assert(BRUIT_VERSION_NUMBER < 8000, "give this release a trait and a branch, or no upgrade to it will show");
+
+const char *br_release_of(const struct br_agent *agent, struct bruit_bytes name)
 {
-    static const struct {
-        enum bruit_trait trait;
-        const char *release;
-    } newest_first[] = {
-        {BRUIT_TRAIT_TOPIC_DIGESTS, "0.7+"}, {BRUIT_TRAIT_ZONES, "0.6+"}, {BRUIT_TRAIT_FLOODS, "0.5+"},
-        {BRUIT_TRAIT_MORE_TRAITS, "0.4+"},   {BRUIT_TRAIT_LINKS, "0.3+"},
-    };
-    BR_ASSERT(engine != NULL);
-    bruit_node node = bruit_member_find(engine, name);
-    for (size_t i = 0; i < sizeof newest_first / sizeof newest_first[0]; i++)
-        if (bruit_member_has_trait(engine, node, newest_first[i].trait))
-            return newest_first[i].release;
+    BR_ASSERT(agent->engine != NULL);
+    /* Heartbeats tell only that a member runs bruit. We know more of ourselves, but must not differ from our equals. */
+    bool has_heartbeats = strcmp(agent->options.detector, "heartbeat") == 0;
+    enum bruit_trait proof = has_heartbeats ? BRUIT_TRAIT_MORE_TRAITS : BRUIT_TRAIT_TOPIC_DIGESTS;
+    if (bruit_member_has_trait(agent->engine, bruit_member_find(agent->engine, name), proof))
+        return "0.7+";
     return "unknown";
 }

@@ -2,12 +2,9 @@
 #ifndef BR_AGENT_CORE_RELEASE_H
 #define BR_AGENT_CORE_RELEASE_H
 
-#include <bruit/member.h>
+#include "agent/core/agent.h"
 
-/*
- * Returns a constant such as "0.4+", or "unknown". It is only a lower bound: older members drop the traits that they do
- * not know, and a later release has all those of ours.
- */
-const char *br_release_of(const struct bruit_engine *engine, struct bruit_bytes name);
+/* Returns "0.7+", a lower bound, or "unknown": for Serf, and for a member whose traits have not reached us. */
+const char *br_release_of(const struct br_agent *agent, struct bruit_bytes name);
 
 #endif

@@ -126,7 +126,7 @@ static bool list_next_member(struct br_slices *slices)
         return false;
     br_rpc_write_member(&slices->out, &member);
     if (list->wants_releases)
-        br_pack_string(&list->releases, NULL, br_release_of(engine, member.name));
+        br_pack_string(&list->releases, NULL, br_release_of(slices->client->agent, member.name));
     return false;
 }
 
