@@ -21,14 +21,12 @@
 #define COMPARE_ROUND 16
 #define COMPARE_ASKS_MAX 4 /* each may cost a dial that hangs */
 
-/* In a plain memberlist cluster, a member without this module would hand the datagram to its program. A
- * member with heartbeats tells no traits, so only the rings serve it. */
+/* In a plain memberlist cluster, a member without this module would hand the datagram to its program. */
 static bool compares_with(const struct br_topic *t, bruit_node node)
 {
     const struct br_topic_peer *peer = br_topic_peer_find(t, node);
     return !t->stop.is_on && br_topic_stands_on_rings(t, node) && (peer == NULL || !br_topic_is_open(peer)) &&
-           bruit_member_has_trait(bruit_host_engine(t->host), node, BRUIT_TRAIT_TOPIC_DIGESTS) &&
-           !br_is_plain_cluster(bruit_host_config(t->host));
+           !br_topic_has_heartbeats(t) && !br_is_plain_cluster(bruit_host_config(t->host));
 }
 
 static uint64_t sum_of_heads(const struct br_topic *t)

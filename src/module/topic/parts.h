@@ -247,4 +247,13 @@ void br_topic_meter_add(struct br_topic_meter *meter, int64_t now, uint32_t byte
 /* Asserts, and returns how many items it has visited. */
 size_t br_topic_verify(const struct br_topic *t);
 
+/*
+ * Heartbeats carry no traits, so members of 0.7 that use them ignore zones and send no digests. We do as they do:
+ * members must agree on the rings, or one might be nobody's neighbour. All members of a cluster have one detector.
+ */
+static inline bool br_topic_has_heartbeats(const struct br_topic *t)
+{
+    return bruit_host_config(t->host)->detector == BRUIT_DETECTOR_HEARTBEAT;
+}
+
 #endif

@@ -7,7 +7,7 @@
  *
  * If a message misses a member, then some member that has the message cannot reach a neighbour. That member raises the
  * *alarm*, which spreads in hellos. During an alarm, members look for each other outside the rings (anti_entropy.c).
- * Members with heartbeats tell each other no traits, so they do neither: their rings ignore zones.
+ * Members with heartbeats do neither, and their rings ignore zones (br_topic_has_heartbeats()).
  *
  * A member that turns out to lack this module is stepped over. If a neighbour cannot be reached, or has no room for a
  * feed that we miss, we also want the member behind it. A member without feeds wants nobody, unless those with feeds
@@ -97,28 +97,10 @@ bool br_topic_stands_on_rings(const struct br_topic *t, bruit_node node)
     return bruit_host_can_link(t->host, node) && !(node < t->lacks_capacity && t->lacks[node]);
 }
 
-/*
- * Does this member's release lack the trait? We disregard `lacks` here, which differs from member to member. Members
- * must agree on the rings, or some member might be nobody's neighbour.
- */
-static bool is_without(const struct br_topic *t, bruit_node node, enum bruit_trait trait)
-{
-    return bruit_host_can_link(t->host, node) && !bruit_member_has_trait(bruit_host_engine(t->host), node, trait);
-}
-
-static bruit_node first_without(const struct br_topic *t, enum bruit_trait trait)
-{
-    bruit_node node = bruit_member_next(bruit_host_engine(t->host), 0);
-    while (node != 0 && !is_without(t, node, trait))
-        node = bruit_member_next(bruit_host_engine(t->host), node);
-    return node;
-}
-
 /* During an alarm, rings without zones must do the repair wherever digests cannot. */
 static bool sorts_by_zone(const struct br_topic *t)
 {
-    bool has_digests = t->ring_bound == 0 && !br_is_plain_cluster(bruit_host_config(t->host));
-    return t->zoneless == 0 && (t->alarm_until == 0 || has_digests);
+    return !br_topic_has_heartbeats(t) && (t->alarm_until == 0 || !br_is_plain_cluster(bruit_host_config(t->host)));
 }
 
 /* Returns whether the member is among the nearest. */
@@ -143,8 +125,6 @@ static void search_rings(struct br_topic *t)
     struct bruit_member self;
     int status = bruit_member_get(engine, bruit_member_self(engine), &self);
     BR_ASSERT(status == 0);
-    t->zoneless = first_without(t, BRUIT_TRAIT_ZONES);
-    t->ring_bound = first_without(t, BRUIT_TRAIT_TOPIC_DIGESTS);
     t->zone = br_topic_zone_of(t, bruit_member_self(engine));
     ring_keys_of(&self, sorts_by_zone(t) ? t->zone : 0, t->own_keys);
     memset(t->near, 0, sizeof t->near);
@@ -163,20 +143,16 @@ static bool is_among_nearest(const struct br_topic *t, bruit_node node)
     return false;
 }
 
-/* Is this the first member without one of these traits, or perhaps the last? Or have we moved to another zone? */
-static bool reorders_rings(const struct br_topic *t, bruit_node node)
+static bool is_own_move_to_another_zone(const struct br_topic *t, bruit_node node)
 {
-    if (node == bruit_member_self(bruit_host_engine(t->host)))
-        return br_topic_zone_of(t, node) != t->zone;
-    return t->zoneless == (is_without(t, node, BRUIT_TRAIT_ZONES) ? 0 : node) ||
-           t->ring_bound == (is_without(t, node, BRUIT_TRAIT_TOPIC_DIGESTS) ? 0 : node);
+    return node == bruit_member_self(bruit_host_engine(t->host)) && br_topic_zone_of(t, node) != t->zone;
 }
 
 static void place_member(struct br_topic *t, bruit_node node)
 {
     if (!t->has_rings)
         return;
-    t->are_rings_stale |= is_among_nearest(t, node) || reorders_rings(t, node);
+    t->are_rings_stale |= is_among_nearest(t, node) || is_own_move_to_another_zone(t, node);
     if (t->are_rings_stale || consider_member(t, node))
         br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, br_topic_now(t) + RINGS_DELAY);
 }
@@ -199,7 +175,7 @@ void br_topic_on_member(void *self, bruit_node node, uint32_t changes)
 void br_topic_on_process(void *self, bruit_node node)
 {
     struct br_topic *t = self;
-    if (t->has_rings && reorders_rings(t, node))
+    if (t->has_rings && is_own_move_to_another_zone(t, node))
         place_member(t, node);
 }
 

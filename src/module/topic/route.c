@@ -41,7 +41,7 @@ static bool has_near_peer(const struct br_topic *t)
 
 bool br_topic_is_across(const struct br_topic *t, uint8_t peer)
 {
-    return t->zoneless == 0 && t->peers[peer].zone != t->zone && has_near_peer(t);
+    return !br_topic_has_heartbeats(t) && t->peers[peer].zone != t->zone && has_near_peer(t);
 }
 
 int64_t br_topic_far_trip(const struct br_topic *t, uint8_t peer)
@@ -135,10 +135,9 @@ static bool keeps_up_with_us(const struct br_topic *t, const struct br_topic_fee
     return edge->offer > br_topic_got(feed) || (edge->offer >= edge->told && now - feed->progress_at <= ROUTE_LAG_MAX);
 }
 
-/* Members with heartbeats compare no costs: none can know that all others tell theirs. */
 static bool compares_costs(const struct br_topic *t, uint8_t peer)
 {
-    return t->zoneless == 0 && !br_topic_is_far(t, peer) && !t->peers[peer].is_stopping;
+    return !br_topic_has_heartbeats(t) && !br_topic_is_far(t, peer) && !t->peers[peer].is_stopping;
 }
 
 bool br_topic_has_cheaper_route(const struct br_topic *t, const struct br_topic_feed *feed, uint8_t peer)

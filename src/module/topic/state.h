@@ -390,8 +390,6 @@ struct br_topic {
     bruit_node nearest[BR_TOPIC_SIDES]; /* when we last chose neighbours */
     struct br_topic_key own_keys[BR_TOPIC_SIDES / 2];
     uint64_t zone;         /* our own */
-    bruit_node zoneless;   /* a member on the rings that knows no zones, as with heartbeats: the rings ignore them; or 0 */
-    bruit_node ring_bound; /* a member on the rings that knows no digests, as with heartbeats: only rings serve it; or 0 */
     bruit_node unreached;  /* a neighbour that gives us no session; or 0 */
     int64_t alarm_until;   /* until then, some member has such a neighbour; or 0 */
     bool has_rings;

@@ -92,49 +92,6 @@ static void test_a_member_that_lacks_the_module_stays_stepped_over_while_the_clu
     assert_true(hear(1).hellos == 0 && hear(2).hello.wants);
 }
 
-static void say_tagged(const char *name, uint8_t host, const char *meta, uint32_t more, uint32_t incarnation)
-{
-    struct peer *peer = peer_new(w, 0, "p", 1);
-    struct br_alive alive = peer_other(peer, name, 1, 1);
-    struct bruit_addr addr = world_addr(8, host, 7946);
-    alive.addr = br_bytes(addr.ip, addr.size);
-    alive.port = addr.port;
-    alive.meta = bruit_text(meta);
-    alive.incarnation = incarnation;
-    alive.life = (6 + incarnation) << 8 | BR_TRAIT_LINKS;
-    alive.more = BR_MORE_BRUIT | more;
-    peer_add_alive(peer, &alive);
-    assert_int_equal(peer_send(peer), 0);
-    peer_free(peer);
-    world_run(w, 20 * MS);
-}
-
-static bool is_wanted(const char *name)
-{
-    return br_topic_peer_find(bruit_engine_module(engine, &bruit_topic_module),
-                              bruit_member_find(engine, bruit_text(name))) != NULL;
-}
-
-/* Only "mate" shares n0's zone, that of the members without the tag. */
-static void test_as_with_heartbeats_the_rings_ignore_zones_while_a_member_lacks_the_trait(void **state)
-{
-    const char *far = "\xff\x81\xa4zone\xa1z";
-    char name[8];
-    (void)state;
-    begin_alone();
-    for (uint8_t i = 1; i < 100; i++) {
-        (void)snprintf(name, sizeof name, "m%u", i);
-        say_tagged(name, (uint8_t)(2 * i), far, BR_MORE_ZONES, 1);
-    }
-    say_tagged("mate", 101, "", BR_MORE_ZONES, 1);
-    publish(10);
-    assert_true(is_wanted("mate"));
-    say_tagged("old", 103, far, 0, 1);
-    assert_false(is_wanted("mate"));
-    say_tagged("old", 103, far, BR_MORE_ZONES, 2);
-    assert_true(is_wanted("mate"));
-}
-
 static void test_a_neighbour_with_a_cheaper_route_becomes_the_parent_unless_it_may_be_below_us(void **state)
 {
     (void)state;
@@ -157,7 +114,6 @@ int main(void)
         TEST(test_a_member_without_feeds_wants_no_neighbours),
         TEST(test_behind_a_neighbour_that_has_refused_the_feed_the_next_one_is_wanted_too),
         TEST(test_a_member_that_lacks_the_module_stays_stepped_over_while_the_cluster_grows),
-        TEST(test_as_with_heartbeats_the_rings_ignore_zones_while_a_member_lacks_the_trait),
         TEST(test_a_neighbour_with_a_cheaper_route_becomes_the_parent_unless_it_may_be_below_us),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

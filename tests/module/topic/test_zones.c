@@ -1,7 +1,6 @@
 /* Topics among sites with long and thin lines between them. The member n is at the site n % net.sites, and n0
  * publishes. Every reader checks that it gets each message once and in order, without a gap. */
 #include "codec/serf.h"
-#include "module/host.h"
 #include "module/topic/state.h"
 #include "support/world.h"
 
@@ -21,6 +20,7 @@
 #define NOBODY UINT32_MAX
 
 static struct world *w;
+static enum bruit_detector detector = BRUIT_DETECTOR_SWIM;
 static struct {
     uint32_t sites;
     uint64_t rate;    /* of each line between two sites; 0: any */
@@ -102,6 +102,7 @@ static void begin(uint32_t members, uint32_t sites, bool has_tags)
     w = world_new(1);
     w->config.modules = &module;
     w->config.module_count = 1;
+    w->config.detector = detector;
     w->trace_level = BRUIT_TRACE_WARN;
     w->hears = hear;
     w->travels = travels;
@@ -282,19 +283,15 @@ static void test_one_blocked_pair_leaves_the_zones_in_use(void **state)
     }
 }
 
-/* A member without digests gets messages only on the rings, and ignores zones when it hears the alarm. */
-static void test_without_digests_the_rings_ignore_zones_while_a_neighbour_is_unreachable(void **state)
+/* Members of 0.7 do the same, and all must agree on the rings. */
+static void test_with_heartbeats_the_rings_ignore_zones(void **state)
 {
     (void)state;
+    detector = BRUIT_DETECTOR_HEARTBEAT;
     begin(18, 3, true);
-    const struct br_topic *older = bruit_engine_module(w->nodes[17].engine, &bruit_topic_module);
-    assert_int_equal(br_host_set_trait(older->host, BRUIT_TRAIT_TOPIC_DIGESTS, false), 0);
-    world_settle(w, 17);
-    for (unsigned i = 0; i < 2; i++) {
-        world_cut(w, 1, 4, i == 0);
-        publish(40, 1000, 5 * S);
-        assert_int_equal(publish(30, 1000, 100 * MS) > 200, i == 0);
-    }
+    detector = BRUIT_DETECTOR_SWIM;
+    publish(40, 1000, S);
+    assert_true(publish(30, 1000, 100 * MS) > 200);
 }
 
 static void test_the_rings_keep_their_zones_while_a_neighbour_restarts(void **state)
@@ -332,7 +329,7 @@ int main(void)
         TEST(test_a_slow_member_does_not_win_its_zone_back),
         TEST(test_messages_go_round_a_line_that_is_down),
         TEST(test_one_blocked_pair_leaves_the_zones_in_use),
-        TEST(test_without_digests_the_rings_ignore_zones_while_a_neighbour_is_unreachable),
+        TEST(test_with_heartbeats_the_rings_ignore_zones),
         TEST(test_the_rings_keep_their_zones_while_a_neighbour_restarts),
         TEST(test_messages_reach_100_members_in_100_zones),
     };
