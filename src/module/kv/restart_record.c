@@ -11,12 +11,10 @@
  * ephemeral keys that process keeps; 0 means those of any run ID. The high bits are flags.
  */
 #define RECORD_LIFE 0xffffffu
-#define RECORD_UNSYNCED (UINT32_C(1) << 29)     /* `awaits_first_sync` */
-#define RECORD_NO_LIFE (UINT32_C(1) << 30)      /* the process had no run ID: link monitoring was off */
-#define RECORD_KEEPS_WRITES (UINT32_C(1) << 31) /* without it, release 0.4 deletes writes that its disk has missed */
+#define RECORD_UNSYNCED (UINT32_C(1) << 29) /* `awaits_first_sync` */
+#define RECORD_NO_LIFE (UINT32_C(1) << 30)  /* the process had no run ID: link monitoring was off */
 
-/* In this record, release 0.3 stores the time before which its values have ended. After a downgrade it reads our
- * run ID as a time in 1970, and so keeps all values. */
+/* A disk of release 0.3 has a time in this record. That counts as no run ID, and begins a migration. */
 int br_kv_ephemeral_load(struct br_kv *kv, struct bruit_bytes value)
 {
     if (value.size != 9 || value.data[0] != BR_KV_VERSION)
@@ -42,7 +40,7 @@ void br_kv_ephemeral_save(struct br_kv *kv)
     uint8_t bytes[9] = {BR_KV_VERSION};
     uint32_t life = o->migrates_until != 0 ? 0 : br_kv_run_id(kv) != 0 ? br_kv_run_id(kv) : RECORD_NO_LIFE;
     bool is_unsynced = o->awaits_first_sync && (br_kv_catchup_is_awaited(kv) || br_kv_catchup_has_given_up(kv));
-    br_store_u64(bytes + 1, life | RECORD_KEEPS_WRITES | (is_unsynced ? RECORD_UNSYNCED : 0));
+    br_store_u64(bytes + 1, life | (is_unsynced ? RECORD_UNSYNCED : 0));
     if (o->record == BR_KV_RESTART_WRITTEN)
         br_kv_disk_save_restart(&kv->disk, br_bytes(bytes, sizeof bytes));
     else if (o->record == BR_KV_RESTART_DELETED)

@@ -11,7 +11,7 @@
  *             u32 seconds of its tag rc_tm,
  *             u8 size of its tag zone, the zone; these four are left out at the end if they are 0 or empty
  *
- * Readers ignore further bytes and flags; release 0.4 has used the flag 4. Timer: the next save, at once after a
+ * Readers ignore further bytes and flags; release 0.7 sends the flag 2. Timer: the next save, at once after a
  * change, so that a list of failures costs one pass over the member table.
  */
 #include "base/check.h"
@@ -22,7 +22,6 @@
 #define MEMBER_KEY 'm'
 #define MEMBER_VERSION 1
 #define MEMBER_IS_DISCOUNTED 1u
-#define MEMBER_IS_PRESUMED 2u /* only in a sync, for release 0.4 */
 #define MEMBER_IS_SERVER 4u
 
 /* The delay of the next save if the queue of writes is full, or there is no memory. */
@@ -52,9 +51,8 @@ void br_remembered_write_value(struct br_writer *w, const struct br_remembered *
     br_write_u64(w, member->has_failed ? wall_ms_before(wall_ms, member->age) : 0);
     br_write_u8(w, member->fate.cause);
     br_write_u8(w, member->fate.evidence);
-    br_write_u8(w,
-                (uint8_t)((member->fate.is_discounted ? MEMBER_IS_DISCOUNTED : 0) |
-                          (member->is_presumed ? MEMBER_IS_PRESUMED : 0) | (member->is_server ? MEMBER_IS_SERVER : 0)));
+    br_write_u8(w, (uint8_t)((member->fate.is_discounted ? MEMBER_IS_DISCOUNTED : 0) |
+                             (member->is_server ? MEMBER_IS_SERVER : 0)));
     bool writes_timeout = member->timeout_s != 0 || member->zone.size > 0;
     if (member->status_time != 0 || member->loss_age != 0 || writes_timeout)
         br_write_u64(w, member->status_time);
@@ -84,7 +82,6 @@ bool br_remembered_read(struct br_remembered *out, struct bruit_bytes key, struc
     uint8_t flags = br_read_u8(&r);
     fate.is_discounted = (flags & MEMBER_IS_DISCOUNTED) != 0;
     out->is_server = (flags & MEMBER_IS_SERVER) != 0;
-    out->is_presumed = (flags & MEMBER_IS_PRESUMED) != 0;
     if (br_reader_left(&r) >= sizeof out->status_time)
         out->status_time = br_read_u64(&r);
     bool has_timeout = br_reader_left(&r) >= sizeof(uint64_t) + sizeof out->timeout_s;

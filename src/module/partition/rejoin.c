@@ -196,7 +196,6 @@ bool br_rejoin_next_presumed(const struct br_status *s, size_t *position, struct
 {
     while (br_rejoin_describe_unlisted(s, *position, out)) {
         *out = describe_as_failed(s, (*position)++);
-        out->is_presumed = true;
         if (may_run_unseen(s, out))
             return true;
     }

@@ -43,7 +43,6 @@ struct br_remembered {
     bruit_time loss_age;
     struct br_fate fate;
     bool is_server;       /* it has the tag role=consul */
-    bool is_presumed;     /* only in a sync: the sender has it from its disk, and has not yet found it silent */
     uint32_t timeout_s;   /* its tag rc_tm; or 0 */
     uint64_t status_time; /* the Lamport time of its last join, which outdates older leaves and fates; or 0 */
 };

@@ -47,7 +47,7 @@ static void test_a_remembered_member_is_presumed_lost_unless_it_has_ended_or_is_
         if (list.count == 0)
             continue;
         struct br_remembered told = record_at(&list, 1, "a");
-        assert_true(told.is_presumed && told.has_failed && told.fate.cause == BRUIT_CAUSE_SILENT);
+        assert_true(told.has_failed && told.fate.cause == BRUIT_CAUSE_SILENT);
         assert_int_equal(told.addr.ip[3], 1);
     }
 }
@@ -63,7 +63,7 @@ static void test_the_listing_after_ten_seconds_ends_the_presumption(void **state
         struct strings list = sync_key(peer, "Unreached", NULL);
         assert_int_equal(status_of("a"), is_listed ? BRUIT_STATUS_FAILED : BRUIT_STATUS_NONE);
         assert_int_equal(list.count, 3);
-        assert_int_equal(record_at(&list, 1, "a").is_presumed, !is_listed);
+        assert_true(record_at(&list, 1, "a").has_failed);
     }
 }
 
