@@ -14,8 +14,8 @@
  *
  * Only delete_value() deletes, and only what is hidden. Hiding sets the alarm of a value, and showing clears it.
  *
- * Releases up to 0.4 neither filter nor keep one run ID through a row of restarts. The trait BRUIT_TRAIT_FILTERING says
- * that a member does both. The section "our own values" has what is needed beside members that lack it.
+ * The trait BRUIT_TRAIT_FILTERING says that a member filters, and that all its values name one run ID. Members with
+ * heartbeats tell no traits, and one that migrates withdraws this one. The section "our own values" serves them.
  *
  * Nothing is stored for an owner. A walk over the store judges all values again after each change of the member list.
  */
@@ -166,8 +166,7 @@ static uint32_t absence_for_reader(struct br_kv *kv, uint32_t sibling)
     return absence | (sight == SIGHT_HIDDEN ? BR_KV_HIDDEN : 0) | (has_said_goodbye(kv, sibling) ? BR_KV_LEFT : 0);
 }
 
-/* The flags for a value that has our name. BR_KV_ENDED tells our next process, also one of release 0.4, not to
- * adopt the value. */
+/* The flags for a value that has our name. BR_KV_ENDED tells our next process not to adopt the value. */
 static uint32_t absence_for_owner(const struct br_kv *kv, uint32_t sibling)
 {
     uint32_t life = named_life(kv, sibling).number;
@@ -323,31 +322,20 @@ void br_kv_ephemeral_on_force_leave(void *self, struct bruit_bytes name)
 
 /* ------------------------------------------------------------------ our own values */
 
-/* The oldest kind of store among our peers. */
-enum peers {
-    PEERS_FILTER,
-    PEERS_KEEP_LIVES,
-    PEERS_DROP_LIVES, /* release 0.3 stores a value without its run ID, so no reader could filter that copy later */
-};
-
-static enum peers oldest_peers(const struct br_kv *kv)
+/* False with heartbeats, which tell no traits, and while a peer migrates. */
+static bool do_all_peers_filter(const struct br_kv *kv)
 {
-    enum peers oldest = PEERS_FILTER;
-    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
-        if (!br_host_is_bruit(kv->host, node))
-            return PEERS_DROP_LIVES;
+    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;)
         if (!bruit_member_has_trait(engine_of(kv), node, BRUIT_TRAIT_FILTERING))
-            oldest = PEERS_KEEP_LIVES;
-    }
-    return oldest;
+            return false;
+    return true;
 }
 
 struct br_kv_owner_life br_kv_life_of_owner(const struct br_kv *kv, struct bruit_bytes owner)
 {
     bruit_node node = bruit_member_find(engine_of(kv), owner);
     bool is_writer = node == bruit_member_self(engine_of(kv));
-    bool names_life = node != 0 && !(is_writer && oldest_peers(kv) == PEERS_DROP_LIVES);
-    return (struct br_kv_owner_life){.number = names_life ? br_host_life(kv->host, node) : 0, .is_writer = is_writer};
+    return (struct br_kv_owner_life){.number = node != 0 ? br_host_life(kv->host, node) : 0, .is_writer = is_writer};
 }
 
 /* May we delete or rewrite the values that have our name? Not while another process may hold the name, or while we
@@ -359,9 +347,9 @@ static bool is_in_charge(const struct br_kv *kv)
 }
 
 /*
- * After an upgrade, our ephemeral keys may still carry earlier run IDs, and we *migrate* them: we write them again
- * under the present one. Meanwhile we do not advertise BRUIT_TRAIT_FILTERING, or other members would hide the keys that
- * we have yet to rewrite. We too treat the keys of any run ID under our name as ours.
+ * After a change of `watch`, or on an old disk, our ephemeral keys may carry earlier run IDs, and we *migrate* them: we
+ * write them again under the present one. Meanwhile we do not advertise BRUIT_TRAIT_FILTERING, or other members would
+ * hide the keys that we have yet to rewrite. We too treat the keys of any run ID under our name as ours.
  */
 void br_kv_ephemeral_set_migrating(struct br_kv *kv, bool is_migrating)
 {
@@ -392,11 +380,11 @@ static int renew_value(struct br_kv *kv, uint32_t sibling)
 }
 
 /* Deletes or renews a value of our name if readers would otherwise show the wrong thing. Returns whether it has. */
-static bool tend_own_value(struct br_kv *kv, uint32_t sibling, enum peers peers)
+static bool tend_own_value(struct br_kv *kv, uint32_t sibling, bool do_peers_filter)
 {
     uint32_t life = named_life(kv, sibling).number, absence = absence_of(kv, sibling);
-    bool must_renew = !(absence & BR_KV_ENDED) && life != br_kv_run_id(kv) && peers != PEERS_DROP_LIVES;
-    bool readers_would_show = life == 0 || peers != PEERS_FILTER, lacks_room = is_short_of_room(&kv->store);
+    bool must_renew = !(absence & BR_KV_ENDED) && life != br_kv_run_id(kv);
+    bool readers_would_show = life == 0 || !do_peers_filter, lacks_room = is_short_of_room(&kv->store);
     bool must_delete = absence & BR_KV_ENDED && absence & BR_KV_HIDDEN && (readers_would_show || lacks_room);
     if (!must_renew && !must_delete)
         return false;
@@ -419,10 +407,8 @@ static bool tend_own_value(struct br_kv *kv, uint32_t sibling, enum peers peers)
 static void review_migration(struct br_kv *kv)
 {
     struct br_kv_ephemeral *o = &kv->owned;
-    if (o->migrates_until == 0 || oldest_peers(kv) == PEERS_DROP_LIVES) {
-        prolong_migration(kv);
+    if (o->migrates_until == 0)
         return;
-    }
     walk_after(kv, RETRY);
     if (!is_in_charge(kv))
         prolong_migration(kv);
@@ -539,7 +525,7 @@ void br_kv_ephemeral_on_stall(struct br_kv *kv, bruit_time gap)
 static void continue_walk(struct br_kv *kv)
 {
     struct br_kv_ephemeral *o = &kv->owned;
-    enum peers peers = oldest_peers(kv);
+    bool do_peers_filter = do_all_peers_filter(kv);
     for (uint32_t slots = 0, changes = 0; slots < WALK_BUDGET && changes < CHANGE_BUDGET; slots++) {
         if (kv->store.owned_count == 0 || o->cursor >= kv->store.siblings.used) {
             o->cursor = BR_KV_NONE;
@@ -549,7 +535,7 @@ static void continue_walk(struct br_kv *kv)
         if (!is_owned_slot(kv, slot))
             continue;
         changes += judge_value(kv, slot);
-        changes += has_our_name(kv, slot) && tend_own_value(kv, slot, peers);
+        changes += has_our_name(kv, slot) && tend_own_value(kv, slot, do_peers_filter);
     }
 }
 

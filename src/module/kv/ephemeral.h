@@ -33,8 +33,7 @@ struct br_kv_ephemeral {
 void br_kv_ephemeral_init(struct br_kv *kv);
 /* Loads the record "r". Returns 0, or BRUIT_EFORMAT. */
 int br_kv_ephemeral_load(struct br_kv *kv, struct bruit_bytes value);
-/* A disk of release 0.4 may keep our values under earlier run IDs. We *migrate* them: we write them again under
- * the present one. */
+/* Our values may carry earlier run IDs. We *migrate* them: we write them again under the present one. */
 void br_kv_ephemeral_set_migrating(struct br_kv *kv, bool is_migrating);
 /* All records are loaded. */
 void br_kv_ephemeral_start(struct br_kv *kv);

@@ -97,8 +97,8 @@ struct br_config_range br_scenario_config_range(const struct br_scenario *scenar
 {
     struct survey survey = {0};
     walk(scenario, take_in, &survey);
-    if (scenario->older_count > 0)
-        survey.range.weakest.watch_window = 0; /* Serf and release 0.2 know none. */
+    if (scenario->serf_count > 0)
+        survey.range.weakest.watch_window = 0; /* Serf knows none. */
     return survey.range;
 }
 

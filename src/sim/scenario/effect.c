@@ -65,8 +65,8 @@ static bool names_other(const struct br_run_statement *st, uint32_t node)
     return br_run_first(st->run, &st->statement->whom, node) != BRUIT_SIM_NOBODY;
 }
 
-/* These also apply to later processes, so they ask nothing of the present one. But no older member knows them. */
-static bool needs_current_release(enum br_verb verb)
+/* These also apply to later processes, so they ask nothing of the present one. But Serf knows none of them. */
+static bool needs_bruit(enum br_verb verb)
 {
     return verb == BR_ACT_KEEP || verb == BR_ACT_JUDGE || verb == BR_ACT_TLS || verb == BR_ACT_CERTIFY ||
            verb == BR_ACT_TRUST;
@@ -133,9 +133,9 @@ void br_run_note_act(struct br_run_statement *st, uint32_t node)
     BR_ASSERT(node < st->run->count);
     if (st->has_effect)
         return;
-    if (needs_current_release(st->statement->verb) &&
-        br_scenario_release(st->run->scenario, node) != BR_RELEASE_CURRENT) {
-        st->hindrance = "its nodes are like Serf or 0.2, which have neither topics nor TLS";
+    if (needs_bruit(st->statement->verb) &&
+        br_scenario_is_serf(st->run->scenario, node)) {
+        st->hindrance = "its nodes are like Serf, which has neither topics nor TLS";
         return;
     }
     if (needs_process(st->statement) && bruit_sim_engine(st->run->sim, node) == NULL) {
@@ -151,8 +151,8 @@ void br_run_note_act(struct br_run_statement *st, uint32_t node)
         return;
     }
     st->has_effect = !br_run_lacks_module_for(st, node);
-    if (br_scenario_release(st->run->scenario, node) != BR_RELEASE_CURRENT && st->run->scenario->is_like_agent)
-        st->hindrance = "its nodes lack the module for it, since they are like Serf or 0.2";
+    if (br_scenario_is_serf(st->run->scenario, node) && st->run->scenario->is_like_agent)
+        st->hindrance = "its nodes lack the module for it, since they are like Serf";
     else
         st->hindrance = "its nodes lack the module for it; name that in \"modules\", or write \"like agent\"";
 }

@@ -1,9 +1,9 @@
 /* Passes what happens in the world of a run to its truth, its checks, its observer and its recorder. */
 #include "codec/serf.h"
 #include "sim/scenario/hosts.h"
-#include "sim/scenario/older.h"
 #include "sim/scenario/record.h"
 #include "sim/scenario/run.h"
+#include "sim/scenario/serf.h"
 #include "sim/scenario/truth.h"
 
 #include <bruit/status.h>
@@ -42,7 +42,7 @@ static int on_configure(void *context, struct bruit_sim *sim, uint32_t node, str
         engine->meta = encode_zone_tag(run, bruit_sim_zone(sim, node));
     if (scenario->is_unwatched)
         engine->watch = BRUIT_WATCH_OFF;
-    br_run_configure_older(run, node, engine);
+    br_run_configure_serf(run, node, engine);
     struct bruit_config usual;
     bruit_config_lan(&usual);
     run->nodes[node].has_low_memory_max |= engine->memory_max != 0 && engine->memory_max < usual.memory_max;
@@ -63,7 +63,6 @@ static void on_start(void *context, struct bruit_sim *sim, uint32_t node, struct
         br_recorder_timeouts(run->recorder, node, &run->scenario->timeouts, bruit_sim_clock(sim, node));
     }
     br_timeouts_apply(&run->scenario->timeouts, engine);
-    br_run_begin_older(run, node);
     br_run_tls_started(run, node);
     br_run_tell_wall_time(run, node);
     br_truth_started(run, node);

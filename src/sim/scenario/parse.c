@@ -147,8 +147,8 @@ static bool check_sets(struct br_scenario *scenario, struct br_scenario_error *e
     for (uint32_t i = 0; i < scenario->node_setting_count; i++)
         if (!check_set(scenario, &scenario->node_settings[i].who, scenario->node_settings[i].line, error))
             return false;
-    for (uint32_t i = 0; i < scenario->older_count; i++)
-        if (!check_set(scenario, &scenario->older[i].who, scenario->older[i].line, error))
+    for (uint32_t i = 0; i < scenario->serf_count; i++)
+        if (!check_set(scenario, &scenario->serf[i].who, scenario->serf[i].line, error))
             return false;
     if (!check_set(scenario, &scenario->tied, scenario->tied_line, error) ||
         !check_set(scenario, &scenario->tagged, scenario->tagged_line, error))
@@ -172,10 +172,10 @@ static bool is_set_again(const struct br_scenario *scenario, uint32_t index, uin
     return false;
 }
 
-static bool is_made_older_again(const struct br_scenario *scenario, uint32_t index, uint32_t node)
+static bool is_made_serf_again(const struct br_scenario *scenario, uint32_t index, uint32_t node)
 {
-    for (uint32_t i = index + 1; i < scenario->older_count; i++)
-        if (br_scenario_has(scenario, &scenario->older[i].who, scenario->config.seed, node))
+    for (uint32_t i = index + 1; i < scenario->serf_count; i++)
+        if (br_scenario_has(scenario, &scenario->serf[i].who, scenario->config.seed, node))
             return true;
     return false;
 }
@@ -207,8 +207,8 @@ static void find_idle_settings(struct br_words *w)
     } else {
         note_if_unused(scenario, &scenario->tied, scenario->tied_line, 0, NULL);
     }
-    for (uint32_t i = 0; i < scenario->older_count; i++)
-        note_if_unused(scenario, &scenario->older[i].who, scenario->older[i].line, i, is_made_older_again);
+    for (uint32_t i = 0; i < scenario->serf_count; i++)
+        note_if_unused(scenario, &scenario->serf[i].who, scenario->serf[i].line, i, is_made_serf_again);
     for (uint32_t i = 0; i < scenario->node_setting_count; i++)
         if (!scenario->node_settings[i].is_of_restart)
             note_if_unused(scenario, &scenario->node_settings[i].who, scenario->node_settings[i].line, i, is_set_again);

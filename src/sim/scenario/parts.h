@@ -66,7 +66,7 @@ const char *br_link_usage(size_t index, const char **meaning);
 void br_read_end_for(struct br_words *w, struct br_statement *s);
 
 /* Reads what stands behind `node NODES like`. */
-void br_read_older(struct br_words *w, const struct br_node_set *who);
+void br_read_like_serf(struct br_words *w, const struct br_node_set *who);
 
 /* Notes a setting that has no effect. Line 0 is none. */
 void br_note_idle(struct br_scenario *scenario, uint32_t line, const char *why);

@@ -42,7 +42,6 @@ void br_recorder_wall(struct br_recorder *recorder, uint32_t node, uint64_t wall
 struct br_timeouts;
 void br_recorder_timeouts(struct br_recorder *recorder, uint32_t node, const struct br_timeouts *timeouts,
                           bruit_time now);
-void br_recorder_older(struct br_recorder *recorder, uint32_t node, bruit_time now);
 void br_recorder_seeds(struct br_recorder *recorder, const struct bruit_sim *sim, uint32_t node,
                        const struct bruit_seed *seeds, size_t count);
 void br_recorder_offer(struct br_recorder *recorder, uint32_t node, uint8_t flags, bruit_time now);

@@ -96,9 +96,8 @@ static void describe_own_settings(struct br_report *report, const struct br_scen
         (void)br_scenario_key(&setting->value, setting->key, &name, value, sizeof value);
         set_own(report, &count, setting->line, name, value);
     }
-    for (uint32_t i = 0; i < scenario->older_count; i++)
-        set_own(report, &count, scenario->older[i].line, "like",
-                scenario->older[i].release == BR_RELEASE_SERF ? "serf" : "0.2");
+    for (uint32_t i = 0; i < scenario->serf_count; i++)
+        set_own(report, &count, scenario->serf[i].line, "like", "serf");
     if (scenario->tied_line != 0)
         set_own(report, &count, scenario->tied_line, "tied", "service");
     if (scenario->tagged_line != 0)

@@ -204,7 +204,7 @@ struct br_run {
     struct bruit_cipher cipher;
     bool has_cipher;
     const struct bruit_module **modules;          /* what the world's configuration points to */
-    const struct bruit_module *older_modules[16]; /* of the older member that is being started */
+    const struct bruit_module *serf_modules[16]; /* of the member like Serf that is being started */
     uint8_t tags[16];                             /* of the node that is being started */
     bruit_time end;                               /* when it is over, as far as that is known */
     bool was_decided_early;                       /* `until decided` has ended it before its time */

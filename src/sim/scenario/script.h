@@ -26,7 +26,7 @@
 #define BR_SCENARIO_GROUPS_MAX 32
 #define BR_SCENARIO_TEXT_MAX 2048 /* what is thrown at a port, and metadata */
 #define BR_SCENARIO_NAME_MAX 32   /* of groups, checks and trace records */
-#define BR_SCENARIO_OLDER_MAX 8
+#define BR_SCENARIO_SERF_MAX 8
 #define BR_SCENARIO_IDLE_MAX 8
 #define BR_SET_ITEMS_MAX 12
 #define BR_SCENARIO_KEYS_MAX 64 /* of the engine's configuration */
@@ -188,13 +188,10 @@ struct br_node_setting {
     bool is_of_restart;        /* applies from the restart in its line on */
 };
 
-enum br_release { BR_RELEASE_CURRENT, BR_RELEASE_0_2, BR_RELEASE_SERF };
-
 /* What `node NODES like serf` says. */
-struct br_older_nodes {
+struct br_serf_nodes {
     uint32_t line;
     struct br_node_set who;
-    enum br_release release;
 };
 
 enum br_begin {
@@ -224,8 +221,8 @@ struct br_scenario {
     uint32_t modules;      /* bits: see br_scenario_modules */
     uint32_t clones;       /* how many statements add a node: `clone`, and `replace` without `by` */
     uint8_t *added_zones;  /* of these nodes; owned */
-    struct br_older_nodes older[BR_SCENARIO_OLDER_MAX];
-    uint32_t older_count;
+    struct br_serf_nodes serf[BR_SCENARIO_SERF_MAX];
+    uint32_t serf_count;
     struct br_node_set tied; /* their services are tied to their processes */
     struct br_node_set tagged; /* they have the tag `zone` */
     struct br_timeouts timeouts;
@@ -278,8 +275,8 @@ char *br_scenario_read(const char *path, size_t *size, struct br_scenario_error 
 bool br_scenario_has(const struct br_scenario *scenario, const struct br_node_set *set, uint64_t seed,
                      uint32_t node);
 
-/* What the node acts as. Serf has none of bruit's own modules, and 0.2 has no topics; neither watches. */
-enum br_release br_scenario_release(const struct br_scenario *scenario, uint32_t node);
+/* Such a node has none of bruit's own modules, and does not watch. */
+bool br_scenario_is_serf(const struct br_scenario *scenario, uint32_t node);
 
 /* The engine's keys, for printing them: name and value of number `index`; false past the last. */
 bool br_scenario_key(const struct bruit_config *config, size_t index, const char **name, char *value,

@@ -45,7 +45,7 @@ const struct bruit_instance *br_offer_find(const struct br_run *run, uint32_t ob
 bool br_run_is_tied(const struct br_run *run, uint32_t node)
 {
     return br_scenario_has(run->scenario, &run->scenario->tied, run->scenario->config.seed, node) &&
-           br_scenario_release(run->scenario, node) == BR_RELEASE_CURRENT;
+           !br_scenario_is_serf(run->scenario, node);
 }
 
 static void change_offer(struct br_run *run, uint32_t node, uint8_t flags)

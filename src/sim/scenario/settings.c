@@ -296,7 +296,7 @@ static void set_node(struct br_words *w)
         br_words_fail(w, "\"nodes N\" sets how many nodes there are; \"node n3 KEY VALUE\" configures one");
     br_words_nodes(w, &setting.who);
     if (br_words_accept(w, "like"))
-        br_read_older(w, &setting.who);
+        br_read_like_serf(w, &setting.who);
     else
         br_read_node_setting(w, setting);
 }
@@ -332,8 +332,8 @@ static const struct setting settings[] = {
      set_group},
     {"profile", "profile lan|wan|local", "the engine's configuration; stands before its single keys", set_profile},
     {"like", "like agent", "the agent's defaults, all its modules and a disk; stands before single keys", set_like},
-    {"node", "node NODES KEY VALUE | like serf | like 0.2",
-     "a key of the engine's configuration, for these alone; or they act as Serf, or as that release", set_node},
+    {"node", "node NODES KEY VALUE | like serf",
+     "a key of the engine's configuration, for these alone; or they act as Serf", set_node},
     {"modules", "modules none | status event query coord kv service topic conflict keys owner direct aggregate",
      "what the engines carry; the default is status", set_modules},
     {"tied", "tied NODES", "their services are bound to their processes, and get no grace period", set_tied},

@@ -351,35 +351,6 @@ static void test_as_with_heartbeats_we_delete_an_earlier_life_once_our_name_is_o
     assert_true(held_count() == 0 && ask_whether_settled() == 1);
 }
 
-/* No setting makes a puppet announce an older version, so the test changes what n0 has heard. */
-static void list_as_release_0_3(uint32_t node)
-{
-    uint8_t *versions = (uint8_t *)br_fragment_vsn(br_core_fragment(&engine->core, member_of(node))).data;
-    versions[BR_VSN_PMAX] = BR_PROTOCOL_MAX;
-    br_engine_member_changed(engine, member_of(node));
-}
-
-/*
- * E30. Release 0.3 passes a value on without its run ID. If our own copy named one, we would never rewrite the value,
- * and readers of the other copy would still show it after our crash.
- */
-static void test_a_value_written_beside_release_0_3_is_written_again_when_that_store_has_left(void **state)
-{
-    (void)state;
-    w->config.watch = BRUIT_WATCH_ON;
-    w->config.push_pull_interval = 0;
-    begin(1);
-    list_as_release_0_3(1);
-    put_for("n0", "job");
-    uint64_t writes = br_kv_of(engine)->store.counter;
-    world_run(w, 5 * S);
-    assert_int_equal(br_kv_of(engine)->store.counter, writes);
-    world_leave(w, 1, S);
-    world_run(w, 5 * S);
-    assert_int_equal(br_kv_of(engine)->store.counter, writes + 1);
-    assert_true(shows("job"));
-}
-
 /* Invariant 5. No peer reaches us while our name is held, and after the migration we would delete what it brings. */
 static void test_a_migration_gets_a_whole_grace_after_our_name_was_held(void **state)
 {
@@ -421,7 +392,6 @@ int main(void)
         TEST(test_a_value_for_an_owner_that_has_been_gone_for_a_grace_is_hidden_at_once),
         TEST(test_a_hidden_value_costs_one_write_of_the_disk_and_no_timer_until_its_delete),
         TEST(test_as_with_heartbeats_we_delete_an_earlier_life_once_our_name_is_ours),
-        TEST(test_a_value_written_beside_release_0_3_is_written_again_when_that_store_has_left),
         TEST(test_a_migration_gets_a_whole_grace_after_our_name_was_held),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

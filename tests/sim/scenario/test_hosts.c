@@ -1,4 +1,4 @@
-/* Scenario statements for hosts and older members: each takes effect, is recorded as a fault, and replays. */
+/* Scenario statements for hosts and members like Serf: each takes effect, is recorded as a fault, and replays. */
 #include "sim/scenario/record.h"
 #include "sim/scenario/run.h"
 
@@ -129,9 +129,9 @@ static uint32_t life_at(const struct br_run *run, uint32_t observer, uint32_t su
     return member.life;
 }
 
-static void test_older_members_know_no_lives(void **state)
+static void test_serf_and_members_that_do_not_watch_know_no_lives(void **state)
 {
-    struct br_run *run = play("nodes 4\nwatch on\nmodules status kv\nnode n1 like serf\nnode n2 like 0.2\n"
+    struct br_run *run = play("nodes 4\nwatch on\nmodules status kv\nnode n1 like serf\nnode n2 watch off\n"
                               "begin stopped\nat 0s start all over 1s\nat 5s put n0 k v");
     struct bruit_kv_entry entry;
     (void)state;
@@ -146,7 +146,7 @@ static void test_older_members_know_no_lives(void **state)
 static void test_every_node_can_be_replayed(void **state)
 {
     static const char text[] = "nodes 6\nwatch on\nmodules status kv service\nhas_store yes\nfor 130s\n"
-                               "node n1 like serf\nnode n2 like 0.2\nnode n3 watch off\n"
+                               "node n1 like serf\nnode n2,n3 watch off\n"
                                "zones 2\ntagged all\nat 1s put n0 z v ack 2 ack-zones 2\n"
                                "at 0s wall n0 behind 1h\nat 2s put n0 k v\nat 3s firewall n4 for 20s\n"
                                "at 5s firewall n0 forgets\nat 9s suspend n3 for 20s\nat 30s replace n5\n"
@@ -174,7 +174,7 @@ static void test_mistakes_get_advice(void **state)
 {
     static const char *const cases[][2] = {
         {"at 1s firewall n1 forgts", "\"forgets\""}, {"at 1s wall n1 ahaed 1s", "\"ahead\""},
-        {"at 1s replace n1..n2", "a line for each"}, {"node n1 like 0.1", "serf or 0.2"},
+        {"at 1s replace n1..n2", "a line for each"}, {"node n1 like 0.7", "NODES watch off"},
         {"node n10 like serf", "there is no n10"},
     };
     (void)state;
@@ -194,7 +194,7 @@ int main(void)
         cmocka_unit_test(test_a_replaced_host_never_returns),
         cmocka_unit_test(test_a_rule_about_all_holds_for_a_later_node),
         cmocka_unit_test(test_force_leave_prunes_only_if_told_to),
-        cmocka_unit_test(test_older_members_know_no_lives),
+        cmocka_unit_test(test_serf_and_members_that_do_not_watch_know_no_lives),
         cmocka_unit_test(test_every_node_can_be_replayed),
         cmocka_unit_test(test_mistakes_get_advice),
     };

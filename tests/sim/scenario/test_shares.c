@@ -55,9 +55,12 @@ static bool is_like_agent(scenario_t scenario)
            br_scenario_carries(scenario, &bruit_service_module);
 }
 
-static bool has_older(scenario_t scenario, enum br_release release)
+static bool has_unwatched_node(scenario_t scenario)
 {
-    return br_scenario_release(scenario, scenario->config.nodes - 1) == release;
+    for (uint32_t i = 0; i < scenario->node_setting_count; i++)
+        if (scenario->is_like_agent && scenario->node_settings[i].value.watch == BRUIT_WATCH_OFF)
+            return true;
+    return false;
 }
 
 static bool is_last_word(scenario_t scenario, statement_t s, enum br_verb verb)
@@ -85,8 +88,8 @@ static bool is_partial(scenario_t scenario, statement_t s)
     X("the agent's defaults, modules and disk", 50, true)                                                         \
     X("a key for encryption", 7, c->key_count > 0)                                                                \
     X("mixed settings", 5, c->node_setting_count > 0)                                                             \
-    X("members that act as Serf", 2, has_older(c, BR_RELEASE_SERF))                                               \
-    X("members that act as 0.2", 2, has_older(c, BR_RELEASE_0_2))                                                 \
+    X("members that act as Serf", 2, br_scenario_is_serf(c, c->config.nodes - 1))                                      \
+    X("agents that do not watch", 2, has_unwatched_node(c))                                                       \
     X("an owned key", 35, s->verb == BR_ACT_PUT && s->number == BRUIT_KV_OWNED)                                   \
     X("a key that is owned by another", 12, s->verb == BR_ACT_PUT && s->has_whom)                                 \
     X("an expiring key", 25, s->verb == BR_ACT_PUT && s->number == BRUIT_KV_EXPIRES)                              \

@@ -242,9 +242,10 @@ PLANT(bruit_time, br_kv_forgetting_time, const struct br_kv *kv)
     return planted_bug == FORGETS_EARLY ? 30 * BRUIT_SECOND : __real_br_kv_forgetting_time(kv);
 }
 
-PLANT(bool, br_host_is_bruit, const struct bruit_host *host, bruit_node node)
+PLANT(bool, bruit_member_has_trait, const struct bruit_engine *engine, bruit_node node, enum bruit_trait trait)
 {
-    return planted_bug != SUCCESSOR_DELETES && __real_br_host_is_bruit(host, node);
+    bool is_hidden = planted_bug == SUCCESSOR_DELETES && trait == BRUIT_TRAIT_FILTERING;
+    return (!is_hidden || node == bruit_member_self(engine)) && __real_bruit_member_has_trait(engine, node, trait);
 }
 
 PLANT(void, br_kv_ephemeral_start, struct br_kv *kv)
@@ -411,9 +412,9 @@ static const struct proof proofs[] = {
     {KEEPS_EARLIER_LIFE, "lifetimes", "at 5s put n1 lease x owned\nat 12s restart n1"},
     {KEEPS_EARLIER_LIFE, "lifetimes", "at 5s put n1 lease x owned\nat 12s restart n1 after 40s"},
     /* A value that names no life must end too, if the disk or the first sync brings it. */
-    {KEEPS_EARLIER_LIFE, "lifetimes", "node n2 like 0.2\nat 5s put n2 lease x owned by n1\nat 12s restart n1 alone"},
+    {KEEPS_EARLIER_LIFE, "lifetimes", "node n1 watch off\nat 5s put n2 lease x owned by n1\nat 12s restart n1 alone"},
     {KEEPS_EARLIER_LIFE, "lifetimes",
-     "node n2 like 0.2\nat 5s put n2 lease x owned by n1\n"
+     "node n1 watch off\nat 5s put n2 lease x owned by n1\n"
      "at 12s restart n1 without state"},
     /* An owner that has long been in touch with other stores has no first sync left to excuse it. */
     {PROLONGS_FIRST_SYNC, "lifetimes",

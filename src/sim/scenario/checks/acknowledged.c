@@ -85,7 +85,7 @@ static bool has_disk(const struct br_run *run, uint32_t node)
 /* A disk that the writer cannot have missed. Serf agents and heartbeats do not pass on who has one (K12). */
 static bool is_live_disk(const struct br_run *run, const struct awaited *write, uint32_t node)
 {
-    if (!has_disk(run, node) || run->scenario->older_count > 0 || run->limits.detector == BRUIT_DETECTOR_HEARTBEAT)
+    if (!has_disk(run, node) || run->scenario->serf_count > 0 || run->limits.detector == BRUIT_DETECTOR_HEARTBEAT)
         return false;
     bruit_time met = br_truth_met_since(run, write->writer, node);
     return node == write->writer || (met != BRUIT_NEVER && met + BR_TRUTH_STEADY <= write->written);

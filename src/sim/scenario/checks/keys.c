@@ -59,19 +59,14 @@ static bool may_miss_life(const struct br_run *run, uint32_t writer, uint32_t ow
     return bruit_sim_starts(run->sim, owner) > 1 && !br_truth_pair(run, writer, owner)->is_witness;
 }
 
-/* A value for an owner that has left names the life that has left. An older store would drop that. */
+/* A value for an owner that has left names the life that has left. Serf passes the leave on without it. */
 static bool has_heard_leave(const struct br_run *run, uint32_t writer, uint32_t owner)
 {
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, writer);
     struct bruit_member member;
-    return run->scenario->older_count == 0 &&
+    return run->scenario->serf_count == 0 &&
            bruit_member_get(engine, bruit_member_find(engine, bruit_sim_name(run->sim, owner)), &member) == 0 &&
            member.state == BRUIT_LEFT && member.life != 0 && !br_run_is_member(run, owner);
-}
-
-static bool knows_no_life(const struct br_run *run, uint32_t writer, uint32_t owner)
-{
-    return !run->truth->nodes[owner].watches || br_scenario_release(run->scenario, writer) != BR_RELEASE_CURRENT;
 }
 
 static bool has_had_time_to_compare(const struct br_run *run, uint32_t node)
@@ -133,7 +128,7 @@ static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owne
     if (lifetime_of(value) == BRUIT_KV_OWNED && owner != node) {
         value->may_be_outlived = may_miss_life(run, node, owner);
         value->is_after_leave = value->may_be_outlived && has_heard_leave(run, node, owner);
-        value->names_no_life = !value->is_after_leave && knows_no_life(run, node, owner);
+        value->names_no_life = !value->is_after_leave && !run->truth->nodes[owner].watches;
         /* The life that it names may be one that has left, or that of a clone. */
         value->may_end = (value->may_be_outlived && ledger->has_ever_left[owner]) || run->nodes[owner].is_odd;
         value->may_be_outlived |= value->names_no_life && may_be_in_first_sync(run, ledger, owner);

@@ -137,7 +137,7 @@ static bool is_missed_for_timeout(const struct br_run *run, const struct value *
 }
 
 /*
- * No scenario fills a quarter of a store, so room is no cause. Invariant 5 does not hold beside older stores or for an
+ * No scenario fills a quarter of a store, so room is no cause. Invariant 5 does not hold beside stores that do not filter, or for an
  * owner without a run ID: there, another process of the owner's name deletes too (E23, E26).
  */
 static bool has_cause_for_delete(const struct br_run *run, const struct ledger *ledger, const struct value *value)
@@ -162,8 +162,7 @@ void br_follow_end(const struct br_run *run, struct ledger *ledger, struct value
             continue;
         const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
         bool has_trait = bruit_member_has_trait(engine, bruit_member_self(engine), BRUIT_TRAIT_FILTERING);
-        bool is_current = br_scenario_release(run->scenario, node) == BR_RELEASE_CURRENT;
-        ledger->has_store_without_filter |= !has_trait || !is_current;
+        ledger->has_store_without_filter |= !has_trait;
         value->was_hidden |= value->may_be_outlived || br_hides_value(run, value, node);
         if (meets_owner(run, value, node))
             value->copies[node].met_owner_at = br_run_now(run);

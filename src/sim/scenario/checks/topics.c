@@ -481,9 +481,9 @@ static bruit_time calm_since(const struct br_run *run)
     return br_time_min(since, br_run_calm_since(run));
 }
 
-static bool is_current_member(const struct br_run *run, uint32_t node)
+static bool is_bruit_member(const struct br_run *run, uint32_t node)
 {
-    return br_run_is_member(run, node) && br_scenario_release(run->scenario, node) == BR_RELEASE_CURRENT;
+    return br_run_is_member(run, node) && !br_scenario_is_serf(run->scenario, node);
 }
 
 /* Also the messages that its program has not read yet. */
@@ -504,7 +504,7 @@ uint32_t br_run_unserved_reader(const struct br_run *run)
                 held = count_had(run, feed, node);
         for (uint32_t node = 0; node < run->count; node++) {
             uint32_t owed = feed->at[node].is_heir && feed->count > feed->lost_by_heirs ? feed->count : held;
-            if (is_current_member(run, node) && owed > count_had(run, feed, node) &&
+            if (is_bruit_member(run, node) && owed > count_had(run, feed, node) &&
                 !is_excused(run, topics, node, &feed->messages[owed - 1]))
                 return node;
         }
@@ -524,7 +524,7 @@ static bool is_able(const struct br_run *run, const struct br_topic_truth *topic
 {
     bool is_busy =
         run->nodes[node].judges[0] != NULL && topics->readers[node].read_at + BR_TRUTH_REPAIR_TIME > br_run_now(run);
-    return is_current_member(run, node) && !run->nodes[node].is_odd && !is_busy &&
+    return is_bruit_member(run, node) && !run->nodes[node].is_odd && !is_busy &&
            !has_met_memory_max(run, topics, node);
 }
 

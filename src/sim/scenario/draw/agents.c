@@ -61,7 +61,7 @@ static void draw_settings(struct br_draw *d)
         draw_mixed_settings(d);
     if (d->nodes >= 3 && one_in(d, 5)) {
         say(d, "node n%u..n%u", between(d, 2, d->nodes - 1), d->nodes - 1);
-        say(d, " like %s\n", one_in(d, 2) ? "serf" : "0.2");
+        say(d, " %s\n", one_in(d, 2) ? "like serf" : "watch off");
     }
 }
 

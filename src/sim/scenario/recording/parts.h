@@ -14,7 +14,7 @@
  *     BIRTH      comes before START: config.wall_clock u64
  *     PULLING    u32: the next entry came in the middle of a pull, after so many outputs
  *     TIMEOUTS   the fields of struct br_timeouts, u64 each; without this entry they have their defaults
- *     OLDER      nothing: the process acts as an older release
+ *     OLDER      nothing. Only old recordings have it, and a replay skips it
  *     WALL       the wall clock u64                FORCE_LEAVE  bytes: FORGET without pruning
  *     CLOCKS     member u64, event u64: what the disk remembered
  *     INPUT      enum bruit_sim_input_type u8, and its parts (STORED: token u64, error u32; LOADED: three times bytes)

@@ -365,12 +365,6 @@ void br_recorder_timeouts(struct br_recorder *r, uint32_t node, const struct br_
     put_u64(r, timeouts->service_grace);
 }
 
-void br_recorder_older(struct br_recorder *r, uint32_t node, bruit_time now)
-{
-    if (node == r->node)
-        put_head(r, BR_RECORD_OLDER, now);
-}
-
 void br_recorder_seeds(struct br_recorder *r, const struct bruit_sim *sim, uint32_t node,
                        const struct bruit_seed *seeds, size_t count)
 {

@@ -1,5 +1,4 @@
 /* Reads a recording and runs its engine again; see record.h and parts.h. */
-#include "sim/scenario/older.h"
 #include "sim/scenario/recording/parts.h"
 #include "sim/scenario/topics.h"
 
@@ -504,7 +503,7 @@ static void replay_entry(struct replay *p)
             break;
         case BR_RECORD_PULLING: pull(p, br_read_u32(r), now); break;
         case BR_RECORD_TIMEOUTS: set_timeouts(p); break;
-        case BR_RECORD_OLDER: br_scenario_make_older(p->engine); break;
+        case BR_RECORD_OLDER: break;
         case BR_RECORD_WALL: bruit_kv_wall_time(p->engine, br_read_u64(r), now); break;
         case BR_RECORD_CLOCKS: set_clocks(p); break;
         case BR_RECORD_INPUT: input(p, now); break;

@@ -101,13 +101,13 @@ void br_run_tls_cloned(struct br_run *run, uint32_t node, uint32_t copy)
 
 /* ---- processes ---- */
 
-/* Returns 0, or BRUIT_ENOMEM. Serf and older releases have no TLS. */
+/* Returns 0, or BRUIT_ENOMEM. Serf has no TLS. */
 static int read_files(struct br_run *run, uint32_t node)
 {
     struct br_tls_host *host = &run->tls->hosts[node];
     const struct br_tls_files *files = br_tls_files_of(run, node);
     struct bruit_tls_options options = {
-        .mode = br_scenario_release(run->scenario, node) == BR_RELEASE_CURRENT ? files->mode : BRUIT_TLS_OFF,
+        .mode = br_scenario_is_serf(run->scenario, node) ? BRUIT_TLS_OFF : files->mode,
         .provider = &host->provider.provider,
         .pattern = BR_SIM_TLS_PATTERN,
         .key_lifetime = run->scenario->key_lifetime,
