@@ -358,32 +358,29 @@ bool br_read_link(struct br_words *w, struct bruit_sim_link *link)
 
 /* ------------------------------------------------------------------ settings that a later line takes back */
 
-/* These are no errors, because earlier releases ran such files. */
-static void add_idle(struct br_scenario *scenario, struct br_idle_setting setting)
+void br_refuse_idle(struct br_words *w, uint32_t line, const char *why)
 {
-    if (setting.line != 0 && scenario->idle_count++ < BR_SCENARIO_IDLE_MAX)
-        scenario->idle_settings[scenario->idle_count - 1] = setting;
-}
-
-void br_note_idle(struct br_scenario *scenario, uint32_t line, const char *why)
-{
-    add_idle(scenario, (struct br_idle_setting){line, why, false});
+    if (line == 0 || w->failed)
+        return;
+    br_words_fail(w, "this setting has no effect: %s", why);
+    w->error->line = line;
 }
 
 void br_note_partial(struct br_scenario *scenario, uint32_t line, const char *why)
 {
-    add_idle(scenario, (struct br_idle_setting){line, why, true});
+    if (line != 0 && scenario->partial_count++ < BR_SCENARIO_PARTIAL_MAX)
+        scenario->partial_settings[scenario->partial_count - 1] = (struct br_partial_setting){line, why};
 }
 
 void br_note_set(struct br_words *w, uint32_t *last)
 {
-    br_note_idle(w->scenario, *last, "a later line sets the same again, and replaces it");
+    br_refuse_idle(w, *last, "a later line sets the same again; remove one of the two");
     *last = w->line;
 }
 
 static void note_replaced(struct br_words *w, uint32_t *last)
 {
-    br_note_idle(w->scenario, *last, "a later \"profile\" or \"like agent\" replaces it; write that one first");
+    br_refuse_idle(w, *last, "a later \"profile\" or \"like agent\" replaces it; write that one first");
     *last = 0;
 }
 

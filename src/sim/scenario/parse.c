@@ -180,9 +180,10 @@ static bool is_made_serf_again(const struct br_scenario *scenario, uint32_t inde
     return false;
 }
 
-static void note_if_unused(struct br_scenario *scenario, const struct br_node_set *set, uint32_t line, uint32_t index,
+static void refuse_if_unused(struct br_words *w, const struct br_node_set *set, uint32_t line, uint32_t index,
                            bool (*is_replaced)(const struct br_scenario *scenario, uint32_t index, uint32_t node))
 {
+    const struct br_scenario *scenario = w->scenario;
     bool is_empty = true;
     for (uint32_t node = 0; node < scenario->config.nodes + scenario->clones; node++) {
         if (!br_scenario_has(scenario, set, scenario->config.seed, node))
@@ -191,35 +192,33 @@ static void note_if_unused(struct br_scenario *scenario, const struct br_node_se
             return;
         is_empty = false;
     }
-    br_note_idle(scenario, line,
-                 is_empty ? "it names no node; a share is rounded" : "a later line sets the same for all its nodes");
+    br_refuse_idle(w, line,
+                 is_empty ? "it names no node; a share is rounded, so write a larger one" : "a later line sets the same for all its nodes; remove one of the two");
 }
 
-static void find_idle_settings(struct br_words *w)
+static void refuse_idle_settings(struct br_words *w)
 {
     struct br_scenario *scenario = w->scenario;
     if (!br_scenario_carries(scenario, &bruit_status_module))
-        br_note_idle(scenario, scenario->status_timeout_line, "the nodes lack the module \"status\"");
+        br_refuse_idle(w, scenario->status_timeout_line, "the nodes lack the module \"status\"; name it in \"modules\"");
     if (!br_scenario_carries(scenario, &bruit_service_module)) {
         static const char why[] = "there are no services without \"modules status kv service\"";
-        br_note_idle(scenario, scenario->tied_line, why);
-        br_note_idle(scenario, scenario->grace_line, why);
+        br_refuse_idle(w, scenario->tied_line, why);
+        br_refuse_idle(w, scenario->grace_line, why);
     } else {
-        note_if_unused(scenario, &scenario->tied, scenario->tied_line, 0, NULL);
+        refuse_if_unused(w, &scenario->tied, scenario->tied_line, 0, NULL);
     }
     for (uint32_t i = 0; i < scenario->serf_count; i++)
-        note_if_unused(scenario, &scenario->serf[i].who, scenario->serf[i].line, i, is_made_serf_again);
+        refuse_if_unused(w, &scenario->serf[i].who, scenario->serf[i].line, i, is_made_serf_again);
     for (uint32_t i = 0; i < scenario->node_setting_count; i++)
         if (!scenario->node_settings[i].is_of_restart)
-            note_if_unused(scenario, &scenario->node_settings[i].who, scenario->node_settings[i].line, i, is_set_again);
-    note_if_unused(scenario, &scenario->tagged, scenario->tagged_line, 0, NULL);
-    if (scenario->config.zones < 2) {
-        br_note_idle(scenario, scenario->across_line, "there is only one zone; \"zones N\" sets how many");
-        scenario->has_across = false; /* a link that does not exist must excuse nothing */
-    }
+            refuse_if_unused(w, &scenario->node_settings[i].who, scenario->node_settings[i].line, i, is_set_again);
+    refuse_if_unused(w, &scenario->tagged, scenario->tagged_line, 0, NULL);
+    if (scenario->config.zones < 2)
+        br_refuse_idle(w, scenario->across_line, "there is only one zone; \"zones N\" sets how many");
     br_note_late_links(w);
     if (scenario->settle == 0)
-        br_note_idle(scenario, scenario->settle_line, "\"settle 0\" does not wait for agreement; write \"settle 1s\"");
+        br_refuse_idle(w, scenario->settle_line, "\"settle 0\" does not wait for agreement; write \"settle 1s\"");
 }
 
 /* The whole of it, as the world will see it. What the engine says of names and addresses is the world's to fill in. */
@@ -295,7 +294,8 @@ int br_scenario_parse_seeded(struct br_scenario **out, struct bruit_bytes text, 
         scenario->config.seed = *seed;
     ok = ok && check_sets(scenario, error) && br_place_added_nodes(scenario) && check_config(scenario, error);
     if (ok)
-        find_idle_settings(w);
+        refuse_idle_settings(w);
+    ok = ok && !w->failed;
     free(w);
     if (!ok) {
         br_scenario_free(scenario);

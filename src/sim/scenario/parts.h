@@ -69,7 +69,7 @@ void br_read_end_for(struct br_words *w, struct br_statement *s);
 void br_read_like_serf(struct br_words *w, const struct br_node_set *who);
 
 /* Notes a setting that has no effect. Line 0 is none. */
-void br_note_idle(struct br_scenario *scenario, uint32_t line, const char *why);
+void br_refuse_idle(struct br_words *w, uint32_t line, const char *why);
 void br_note_partial(struct br_scenario *scenario, uint32_t line, const char *why); /* it counts only in part */
 /* This line sets what the line in `*last` has set, and takes its place there. */
 void br_note_set(struct br_words *w, uint32_t *last);

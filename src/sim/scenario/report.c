@@ -15,7 +15,7 @@
 #define BRUIT_REVISION BRUIT_VERSION
 #endif
 
-#define WARNINGS_MAX BR_SCENARIO_IDLE_MAX
+#define WARNINGS_MAX BR_SCENARIO_PARTIAL_MAX
 
 static void set_time(struct br_report *report, const char *key, bruit_time time)
 {
@@ -215,12 +215,12 @@ static void warn(struct br_report *report, uint32_t line, bool is_partial, const
 
 static void list_warnings(struct br_report *report, const struct br_run *run)
 {
-    uint32_t count = run->scenario->idle_count;
+    uint32_t count = run->scenario->partial_count;
     if (run->scenario->statement_count == 0)
         br_report_note(report, "Warning: the scenario has no action and no expectation.");
-    for (uint32_t i = 0; i < count && i < BR_SCENARIO_IDLE_MAX; i++) {
-        const struct br_idle_setting *idle = &run->scenario->idle_settings[i];
-        warn(report, idle->line, idle->is_partial, idle->why);
+    for (uint32_t i = 0; i < count && i < BR_SCENARIO_PARTIAL_MAX; i++) {
+        const struct br_partial_setting *setting = &run->scenario->partial_settings[i];
+        warn(report, setting->line, true, setting->why);
     }
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
         const char *warning = br_run_warning(&run->statements[i]);

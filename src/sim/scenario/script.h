@@ -27,7 +27,7 @@
 #define BR_SCENARIO_TEXT_MAX 2048 /* what is thrown at a port, and metadata */
 #define BR_SCENARIO_NAME_MAX 32   /* of groups, checks and trace records */
 #define BR_SCENARIO_SERF_MAX 8
-#define BR_SCENARIO_IDLE_MAX 8
+#define BR_SCENARIO_PARTIAL_MAX 8
 #define BR_SET_ITEMS_MAX 12
 #define BR_SCENARIO_KEYS_MAX 64 /* of the engine's configuration */
 #define BR_SCENARIO_NODE_SETTINGS_MAX 256
@@ -200,11 +200,10 @@ enum br_begin {
     BR_BEGIN_STOPPED,
 };
 
-/* A setting that can have no effect, or only a part of it. */
-struct br_idle_setting {
+/* A setting that has only a part of its effect. */
+struct br_partial_setting {
     uint32_t line;
     const char *why; /* static */
-    bool is_partial;
 };
 
 struct br_scenario {
@@ -243,8 +242,8 @@ struct br_scenario {
     uint32_t tied_line, tagged_line, across_line, settle_line; /* the last of each; 0: none */
     uint32_t status_timeout_line, grace_line;     /* the same */
     bool is_like_agent;
-    struct br_idle_setting idle_settings[BR_SCENARIO_IDLE_MAX]; /* the first ones */
-    uint32_t idle_count;                                        /* of all */
+    struct br_partial_setting partial_settings[BR_SCENARIO_PARTIAL_MAX]; /* the first ones */
+    uint32_t partial_count;                                        /* of all */
     bool is_unwatched; /* overrides the setting `watch` of each node, for a comparison with probes alone */
     struct br_node_setting *node_settings;
     uint32_t node_setting_count;

@@ -80,8 +80,8 @@ def what_a_run_is_made_of_comes_first(lab):
     assert ["seed", "7"] in [line.split() for line in lab.run("run", "--seed", "7", path).stdout.splitlines()]
     share = "nodes 4\nnode 25% but n0,n1 probe_interval 2s\nfor 1s\nseed "
     empty, full = lab.write("empty.scn", share + "1\n"), lab.write("full.scn", share + "3\n")
-    assert "names no node" in lab.run("run", "--seed", "1", full).stdout
-    assert "names no node" not in lab.run("run", "--seed", "3", empty).stdout
+    assert "names no node" in lab.run("run", "--seed", "1", full).stderr
+    assert "names no node" not in lab.run("run", "--seed", "3", empty).stderr
 
 
 def json_is_json(lab):
@@ -420,7 +420,7 @@ def shrinking_reads_the_whole_file_and_says_where_it_gave_up(lab):
     wrong = "nodes 3\nat 1s expect n1 dead\n"
     assert "--runs 0 is used up" in lab.run("shrink", "--runs", "0", lab.write("wrong.scn", wrong)).stderr
     assert "used up" not in lab.run("shrink", "wrong.scn").stderr
-    assert lab.run("shrink", "--runs", "1", lab.write("long.scn", "loss 0%\n" * 5000 + wrong)).returncode == GOOD
+    assert lab.run("shrink", "--runs", "1", lab.write("long.scn", "at 0s calm\n" * 5000 + wrong)).returncode == GOOD
     assert "mistake.scn:3: " in lab.run("shrink", lab.write("mistake.scn", "# one\n\nat 1s kil n1\n")).stderr
     assert lab.run("shrink", "--seed", "1", "wrong.scn", "long.scn").returncode == REFUSED
 

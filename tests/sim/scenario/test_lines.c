@@ -20,6 +20,7 @@ struct example {
 };
 
 #define PASSES "Verdict: nothing wrong"
+#define IDLE " is refused, this setting has no effect: "
 
 static void tell(const char *lines, char *told, size_t size)
 {
@@ -31,8 +32,10 @@ static void tell(const char *lines, char *told, size_t size)
     (void)snprintf(text, sizeof text, "%s", lines);
     for (char *at; (at = strchr(text, ';')) != NULL;)
         *at = '\n';
-    if (br_scenario_parse(&scenario, br_bytes(text, strlen(text)), &error) != 0)
-        fail_msg("%s: %s", lines, error.text);
+    if (br_scenario_parse(&scenario, br_bytes(text, strlen(text)), &error) != 0) {
+        (void)snprintf(told, size, "line %u is refused, %s", (unsigned)error.line, error.text);
+        return;
+    }
     assert_int_equal(br_run_new(&run, scenario, &(struct br_run_options){0}, text, sizeof text), 0);
     if (strstr(lines, "#overlook") != NULL)
         overlook_slow_links(run);
@@ -436,15 +439,15 @@ static void test_a_line_that_can_do_nothing_gets_a_warning(void **state)
         {"nodes 3;like agent;at 1s put n0 k v owned by 0%", "line 3 proves nothing: "},
         {"nodes 3;at 1s delay 2h of n1", "line 2 proves nothing: it was dropped"},
         {"nodes 3;at 1s network latency 2h", "line 2 proves nothing: it was dropped"},
-        {"nodes 3;tied n1;at 1s calm", "line 2 proves nothing: there are no services"},
-        {"nodes 4;node 10% like serf;at 1s calm", "line 2 proves nothing: it names no node"},
-        {"nodes 4;node 10% gossip_nodes 1;at 1s calm", "line 2 proves nothing: it names no node"},
-        {"nodes 4;like agent;tied 10%;at 1s calm", "line 3 proves nothing: it names no node"},
-        {"nodes 3;across loss 100%;at 1s calm", "line 2 proves nothing: there is only one zone"},
-        {"nodes 3;probe_interval 2s;like agent;at 1s calm", "line 2 proves nothing: a later"},
-        {"nodes 3;probe_interval 2s;profile wan;at 1s calm", "line 2 proves nothing: a later"},
-        {"nodes 3;profile wan;like agent;at 1s calm", "line 2 proves nothing: a later"},
-        {"nodes 3;modules kv;like agent;at 1s calm", "line 2 proves nothing: a later"},
+        {"nodes 3;tied n1;at 1s calm", "line 2" IDLE "there are no services"},
+        {"nodes 4;node 10% like serf;at 1s calm", "line 2" IDLE "it names no node"},
+        {"nodes 4;node 10% gossip_nodes 1;at 1s calm", "line 2" IDLE "it names no node"},
+        {"nodes 4;like agent;tied 10%;at 1s calm", "line 3" IDLE "it names no node"},
+        {"nodes 3;across loss 100%;at 1s calm", "line 2" IDLE "there is only one zone"},
+        {"nodes 3;probe_interval 2s;like agent;at 1s calm", "line 2" IDLE "a later"},
+        {"nodes 3;probe_interval 2s;profile wan;at 1s calm", "line 2" IDLE "a later"},
+        {"nodes 3;profile wan;like agent;at 1s calm", "line 2" IDLE "a later"},
+        {"nodes 3;modules kv;like agent;at 1s calm", "line 2" IDLE "a later"},
         {"nodes 20;group a 10%;group b 10%;at 1s calm", "line 3 counts only in part: equal shares"},
         {"nodes 20;group a 10%;group b 20% but a;at 1s calm", PASSES},
     };
@@ -689,7 +692,7 @@ static void test_a_warning_names_the_real_reason(void **state)
         {"nodes 3;at 1s kill n1;at 1s clone n1;at 2s start n3;at 3s expect n1 alive at n3", "nothing: it is about no"},
         {"nodes 3;at 1s replace n1;at 2s clone n1,n2", "nothing: its nodes were replaced"},
         {"nodes 3;like agent;at 1s memory n0 0%;at 2s event n0 a 60000", "line 4 proves nothing: the engines refused"},
-        {"nodes 3;zones 2;latency 5ms;across latency 30ms;latency 9ms;at 1s calm", "line 3 proves nothing: a later"},
+        {"nodes 3;zones 2;latency 5ms;across latency 30ms;latency 9ms;at 1s calm", "line 3" IDLE "a later"},
         {"nodes 3;at 1s restart all with probe_interval 600ms over 60s;at 10s restart n2 with probe_timeout 800ms;"
          "at 20s restart n2 with probe_timeout 300ms",
          PASSES},
@@ -777,25 +780,25 @@ static void test_a_word_out_of_its_place_is_not_its_own_correction(void **state)
     assert_non_null(strstr(error.text, "a second time"));
 }
 
-static void test_a_setting_that_a_later_line_takes_back_gets_a_warning(void **state)
+static void test_a_setting_that_a_later_line_takes_back_is_refused(void **state)
 {
     static const struct example examples[] = {
-        {"nodes 5;nodes 3;at 1s calm", "line 1 proves nothing: a later line sets the same"},
-        {"nodes 3;loss 1%;latency 1ms;loss 0%;at 1s calm", "line 2 proves nothing: a later line sets the same"},
-        {"nodes 3;probe_interval 2s;probe_interval 3s;at 1s calm", "line 2 proves nothing: a later line sets the same"},
-        {"nodes 3;node n1 probe_interval 2s;node n1,n2 probe_interval 3s", "line 2 proves nothing: a later line sets"},
+        {"nodes 5;nodes 3;at 1s calm", "line 1" IDLE "a later line sets the same"},
+        {"nodes 3;loss 1%;latency 1ms;loss 0%;at 1s calm", "line 2" IDLE "a later line sets the same"},
+        {"nodes 3;probe_interval 2s;probe_interval 3s;at 1s calm", "line 2" IDLE "a later line sets the same"},
+        {"nodes 3;node n1 probe_interval 2s;node n1,n2 probe_interval 3s", "line 2" IDLE "a later line sets"},
         {"nodes 3;node n1,n2 probe_interval 2s;node n1 probe_interval 3s;node n2 gossip_nodes 2;at 1s calm", PASSES},
-        {"nodes 3;like agent;node n1 like serf;node n1 like serf", "line 3 proves nothing: a later line sets"},
-        {"nodes 3;modules kv;modules status;at 1s calm", "line 2 proves nothing: a later line sets the same"},
-        {"nodes 3;probe_interval 2s;gossip_nodes 2;profile wan;at 1s calm", "line 2 proves nothing: a later"},
-        {"nodes 3;zones 2;across loss 1%;across loss 0%;at 1s calm", "line 3 proves nothing: a later line"},
+        {"nodes 3;like agent;node n1 like serf;node n1 like serf", "line 3" IDLE "a later line sets"},
+        {"nodes 3;modules kv;modules status;at 1s calm", "line 2" IDLE "a later line sets the same"},
+        {"nodes 3;probe_interval 2s;gossip_nodes 2;profile wan;at 1s calm", "line 2" IDLE "a later"},
+        {"nodes 3;zones 2;across loss 1%;across loss 0%;at 1s calm", "line 3" IDLE "a later line"},
         {"nodes 3;zones 2;across latency 9ms;loss 1%;at 1s calm", "line 4 counts only in part: it stands behind"},
         {"nodes 3;zones 2;loss 1%;across latency 9ms;latency 1ms;at 1s calm", PASSES},
         {"nodes 3;like agent;profile wan;modules kv;group a n1;group b n2;without keys;without bounds;at 1s calm",
          PASSES},
-        {"nodes 3;settle 0s;at 1s calm", "line 2 proves nothing: \"settle 0\""},
+        {"nodes 3;settle 0s;at 1s calm", "line 2" IDLE "\"settle 0\""},
         {"nodes 3;across loss 50%;at 1s calm",
-         "nothing: there is only one zone; \"zones N\" sets how many.\n" PASSES "."},
+         "line 2" IDLE "there is only one zone"},
     };
     (void)state;
     TRY_ALL(examples);
@@ -941,7 +944,7 @@ int main(void)
         cmocka_unit_test(test_a_paused_node_is_waited_for_and_is_no_witness),
         cmocka_unit_test(test_a_warning_names_the_real_reason),
         cmocka_unit_test(test_a_word_out_of_its_place_is_not_its_own_correction),
-        cmocka_unit_test(test_a_setting_that_a_later_line_takes_back_gets_a_warning),
+        cmocka_unit_test(test_a_setting_that_a_later_line_takes_back_is_refused),
         cmocka_unit_test(test_a_warning_comes_exactly_where_a_line_has_done_less_than_it_says),
         cmocka_unit_test(test_a_key_that_is_written_twice_is_not_checked),
         cmocka_unit_test(test_a_query_without_an_answer_names_who_owes_it),

@@ -455,6 +455,14 @@ static const struct proof proofs[] = {
      "at 8s kill n0\nat 12s restart n2 without state join n1"},
 };
 
+static bool has_line(const char *story, const char *start)
+{
+    for (const char *at = story; (at = strstr(at, start)) != NULL; at++)
+        if (at == story || at[-1] == '\n')
+            return true;
+    return false;
+}
+
 /* A bug often trips several checks, and the first would end the run. So only the one of the proof is heard. */
 static uint64_t judge(const struct proof *proof, enum bug bug, struct br_judgement *verdict)
 {
@@ -462,7 +470,9 @@ static uint64_t judge(const struct proof *proof, enum bug bug, struct br_judgeme
     size_t check = 0;
     while (strcmp(br_checks[check]->name, proof->check) != 0)
         check++;
-    (void)snprintf(text, sizeof text, "nodes 3\nlike agent\nat 0s seed all with all\nfor 200s\n%s\n", proof->story);
+    (void)snprintf(text, sizeof text, "%slike agent\nat 0s seed all with all\n%s%s\n",
+                   has_line(proof->story, "nodes ") ? "" : "nodes 3\n", has_line(proof->story, "for ") ? "" : "for 200s\n",
+                   proof->story);
     planted_bug = (int)bug;
     has_had_absence = has_had_failure = has_had_leave = false;
     br_swarm_judge_without(br_bytes(text, strlen(text)), ~(UINT64_C(1) << check), verdict);

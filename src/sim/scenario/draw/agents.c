@@ -2,7 +2,12 @@
  * Seeds that run what users run: the agent's defaults, all its modules and a disk. Each agent offers a service, some
  * own keys, and some publish, before and between the incidents of incidents.c.
  */
+#include "base/bytes.h"
+#include "base/check.h"
 #include "sim/scenario/draw/fleet.h"
+#include "sim/scenario/script.h"
+
+#include <string.h>
 
 /* ---- settings ---- */
 
@@ -46,6 +51,23 @@ static void draw_timeouts(struct br_draw *d)
             say(d, "%s %us\n", names[i], seconds[br_rng_below(&d->timeouts, 4)]);
 }
 
+/* A random `node` line may name no node, or a later one may replace it. The parser refuses such a line. */
+static void drop_idle_settings(struct br_draw *d)
+{
+    struct br_scenario *scenario = NULL;
+    struct br_scenario_error error;
+    while (br_scenario_parse(&scenario, br_bytes(d->text, d->size), &error) != 0 && error.line > 0) {
+        char *line = d->text;
+        for (uint32_t i = 1; i < error.line; i++)
+            line = strchr(line, '\n') + 1;
+        BR_ASSERT(strncmp(line, "node ", 5) == 0);
+        size_t size = strcspn(line, "\n") + 1;
+        memmove(line, line + size, strlen(line + size) + 1);
+        d->size -= size;
+    }
+    br_scenario_free(scenario);
+}
+
 static void draw_settings(struct br_draw *d)
 {
     say(d, "nodes %u\nlike agent\n", d->nodes);
@@ -63,6 +85,7 @@ static void draw_settings(struct br_draw *d)
         say(d, "node n%u..n%u", between(d, 2, d->nodes - 1), d->nodes - 1);
         say(d, " %s\n", one_in(d, 2) ? "like serf" : "watch off");
     }
+    drop_idle_settings(d);
 }
 
 /* Returns whether the agents have seeds. n0 and n1 are then among them. */
