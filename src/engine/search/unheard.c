@@ -75,7 +75,6 @@ static uint32_t find_member_at(const struct bruit_engine *engine, const struct b
 static bool is_in_our_network(const struct br_core *core, const struct bruit_addr *addr)
 {
     struct bruit_addr own = br_core_addr(core, core->self);
-    own = br_addr_unmapped(&own);
     return own.size == addr->size && br_addr_is_loopback(&own) == br_addr_is_loopback(addr);
 }
 
