@@ -1,4 +1,7 @@
 /* Whom a store that stops asks, who may fetch from it, and what it reports (docs/spec/wire/kv.md#graceful-shutdown). */
+#include "engine/engine.h"
+#include "member/process.h"
+
 #include "module/kv/puppets.h"
 
 #define STOPS_TOO BR_KV_ANSWER
@@ -373,6 +376,24 @@ static void test_the_only_store_logs_its_keys_when_it_leaves_members_without_one
     assert_int_equal(world_traced(w, 0, "keys, which its disk keeps: 1"), 1);
 }
 
+/* n1 restarts during our stop, and n2 is silent. What the old process of n1 has said must not bar the new one. */
+static void test_the_successor_of_a_peer_that_stopped_too_can_take_our_writes(void **state)
+{
+    (void)state;
+    stop_with_writes(2, 10);
+    answer(1, STOPS_TOO, 0);
+    uint32_t slot = member_of(1), life = engine->core.view.life[slot];
+    br_process_expect_restart(&engine->core, slot);
+    br_kv_flush_on_process(br_kv_of(engine), slot);
+    br_view_set_life(&engine->core.view, slot, life);
+    br_kv_flush_on_process(br_kv_of(engine), slot);
+    world_run(w, 300 * MS);
+    assert_null(stop_done());
+    answer(1, ANSWER, 10);
+    world_run(w, 50 * MS);
+    assert_true(stop_done() != NULL && stop_done()->error == 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -395,6 +416,7 @@ int main(void)
         TEST(test_a_restart_with_a_failed_disk_fails_until_a_peer_has_the_writes),
         TEST(test_a_peer_that_stops_with_our_context_confirms_our_writes),
         TEST(test_the_only_store_logs_its_keys_when_it_leaves_members_without_one),
+        TEST(test_the_successor_of_a_peer_that_stopped_too_can_take_our_writes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -525,6 +525,31 @@ static void test_a_fetch_from_a_stale_store_brings_only_what_it_has_announced(vo
     assert_true(kv_siblings(w, 0, "old") == 2 && head.sibling_count == 1 && read_write(r, "old").value.size == 5000);
 }
 
+/* A start leaves tombstones on the disk, and one change rewrites only some. A lost dot could bring its write back. */
+static void test_a_new_value_keeps_the_dot_of_a_tombstone_whose_record_it_replaces(void **state)
+{
+    enum { TOMBSTONES = 200 };
+    char key[16];
+    (void)state;
+    begin_with_a_disk(1);
+    for (uint64_t counter = 1; counter <= TOMBSTONES; counter++) {
+        br_writer_init(&out, buffer, sizeof buffer);
+        br_kv_write_key_record(&out, &(struct br_kv_key_record){.sibling_count = 1});
+        br_kv_write_item(&out, &(struct br_kv_write){.dot = {5, counter}, .hlc = 1, .is_delete = true}, false);
+        (void)snprintf(key, sizeof key, "kgone%u", (unsigned)counter);
+        plant_record(bruit_text(key));
+    }
+    restart();
+    const struct br_kv_disk *disk = &br_kv_of(engine)->disk;
+    assert_int_equal(disk->dirty_count, TOMBSTONES);
+    (void)snprintf(key, sizeof key, "gone%u", (unsigned)disk->dirty[0].dot.counter); /* the last to be rewritten */
+    kv_put(w, 0, key, "new");
+    assert_true(disk->dirty_count > 0);
+    restart();
+    for (uint64_t counter = 1; counter <= TOMBSTONES; counter++)
+        assert_true(has_seen((struct br_kv_dot){5, counter}));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -555,6 +580,7 @@ int main(void)
         TEST(test_a_stale_store_gives_the_archive_as_long_as_it_takes),
         TEST(test_two_stale_stores_take_each_others_pushes),
         TEST(test_a_fetch_from_a_stale_store_brings_only_what_it_has_announced),
+        TEST(test_a_new_value_keeps_the_dot_of_a_tombstone_whose_record_it_replaces),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
