@@ -418,13 +418,6 @@ static void review_migration(struct br_kv *kv)
         br_kv_ephemeral_set_migrating(kv, false);
 }
 
-bool br_kv_ephemeral_is_settled(const struct br_kv *kv)
-{
-    /* If we have no run ID, we say yes at once. Readers could not tell our new values from the old, and would hide
-     * both. */
-    return kv->store.hidden.own_count == 0 || br_kv_run_id(kv) == 0;
-}
-
 /*
  * A peer has sent a value with our name. If it names no run ID, we take it for that of an earlier process in two
  * cases. The first is that our initial sync brings it. The second is that our own member wrote it and we did not

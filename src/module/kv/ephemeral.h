@@ -45,9 +45,6 @@ uint32_t br_kv_run_id(const struct br_kv *kv);
 struct br_kv_owner_life br_kv_life_of_owner(const struct br_kv *kv, struct bruit_bytes owner);
 /* Is the owner of this value live, and known to be another process than the one that the value was written for? */
 bool br_kv_ephemeral_is_outlived(const struct br_kv *kv, uint32_t sibling);
-/* Have we deleted all values of our earlier processes from our store? A member of release 0.4 waits for that
- * before it shows our values again. */
-bool br_kv_ephemeral_is_settled(const struct br_kv *kv);
 
 /* The store has got this owned value, by a write of ours or of a peer. */
 void br_kv_ephemeral_on_value(struct br_kv *kv, uint32_t sibling);

@@ -65,8 +65,6 @@ bool br_kv_catchup_is_store_empty(const struct br_kv *kv);
 /* May the initial sync still bring keys? If an empty store has given up waiting, that is so only while it has a
  * source, or soon after a peer has joined. */
 bool br_kv_catchup_may_learn_more(const struct br_kv *kv);
-/* Has our initial sync ended? Also true if the store serves without that, and has compared with `peer`. */
-bool br_kv_catchup_has_caught_up_with(const struct br_kv *kv, bruit_node peer);
 /* The comparison has much to fetch. If its peer is in another zone, this pings members of ours, and returns whether
  * the comparison should wait for their answers. */
 bool br_kv_catchup_seek_near_source(struct br_kv *kv);

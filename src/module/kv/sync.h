@@ -237,7 +237,7 @@ bool br_kv_archive_is_late(const struct br_kv *kv);
 
 void br_kv_ping(struct br_kv *kv, bruit_node to);
 /* Our whole answer to a ping. */
-void br_kv_write_pong(struct br_kv *kv, struct br_writer *w, bruit_node asker);
+void br_kv_write_pong(struct br_kv *kv, struct br_writer *w);
 /* Pings some random peers. The first that answers replaces the silent peer of the comparison. */
 void br_kv_search_peer(struct br_kv *kv);
 /* A peer has answered a ping. `r` stands at the number of live members that the peer lists. */

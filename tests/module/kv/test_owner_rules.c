@@ -172,7 +172,7 @@ static void test_only_a_stall_of_a_second_begins_the_grace_anew(void **state)
     }
 }
 
-static void test_a_full_store_says_that_it_is_settled(void **state)
+static void test_a_full_store_says_in_its_pong_that_it_is_unsynced(void **state)
 {
     (void)state;
     begin_without_lives(1);
@@ -185,7 +185,6 @@ static void test_a_full_store_says_that_it_is_settled(void **state)
     struct heard *h = EXPECT_ONE(1, BR_KV_LEAVES);
     assert_true(stat_now().is_incomplete && (h->session.flags & BR_KV_UNSYNCED));
     assert_int_equal(br_read_u32(&h->body), 2); /* the members that it lists */
-    assert_int_equal(br_read_u8(&h->body), 1);
 }
 
 static void test_the_program_hears_of_an_absence_only_when_it_hides_a_value(void **state)
@@ -323,17 +322,6 @@ static void test_a_hidden_value_costs_one_write_of_the_disk_and_no_timer_until_i
     assert_true(br_kv_ephemeral_deadline(br_kv_of(engine)) == BRUIT_NEVER);
 }
 
-static uint8_t ask_whether_settled(void)
-{
-    forget_heard();
-    begin_session(1, BR_KV_BRANCHES, 0, 0);
-    br_write_u64(&out, 0);
-    say(1);
-    struct heard *h = EXPECT_ONE(1, BR_KV_LEAVES);
-    (void)br_read_u32(&h->body);
-    return br_read_u8(&h->body);
-}
-
 /* The puppets lack the trait, like members with heartbeats. */
 static void test_as_with_heartbeats_we_delete_an_earlier_life_once_our_name_is_ours(void **state)
 {
@@ -345,10 +333,10 @@ static void test_as_with_heartbeats_we_delete_an_earlier_life_once_our_name_is_o
     receive_owned("n0", 1, br_kv_life_of_owner(br_kv_of(engine), bruit_text("n0")).number ^ 1);
     world_settle(w, 0);
     world_run(w, 10 * GRACE);
-    assert_true(held_count() == 1 && !shows(key_name(1)) && ask_whether_settled() == 0);
+    assert_true(held_count() == 1 && !shows(key_name(1)));
     hold_name(false);
     world_run(w, S);
-    assert_true(held_count() == 0 && ask_whether_settled() == 1);
+    assert_true(held_count() == 0);
 }
 
 /* Invariant 5. No peer reaches us while our name is held, and after the migration we would delete what it brings. */
@@ -380,7 +368,7 @@ int main(void)
         TEST(test_each_owner_has_a_grace_of_its_own),
         TEST(test_a_stall_begins_the_grace_anew_and_shows_no_hidden_value),
         TEST(test_only_a_stall_of_a_second_begins_the_grace_anew),
-        TEST(test_a_full_store_says_that_it_is_settled),
+        TEST(test_a_full_store_says_in_its_pong_that_it_is_unsynced),
         TEST(test_the_program_hears_of_an_absence_only_when_it_hides_a_value),
         TEST(test_one_tick_hides_256_values),
         TEST(test_a_value_is_hidden_soon_after_a_shortage_of_memory),

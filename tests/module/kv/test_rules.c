@@ -173,7 +173,7 @@ static void test_on_a_link_no_member_speaks_for_another(void **state)
     assert_int_equal(count_of(1, BR_KV_LEAVES) + count_of(2, BR_KV_LEAVES), 0);
     assert_int_equal(kv_drops(w, 0, BRUIT_DROP_KV_STRANGER), 1);
     say(2);
-    assert_int_equal(br_reader_left(&EXPECT_ONE(2, BR_KV_LEAVES)->body), 5);
+    assert_int_equal(br_reader_left(&EXPECT_ONE(2, BR_KV_LEAVES)->body), 4);
 }
 
 /* ---- writes that wait for holders ---- */

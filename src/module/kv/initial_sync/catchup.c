@@ -304,13 +304,6 @@ bool br_kv_catchup_may_learn_more(const struct br_kv *kv)
                                            : br_kv_catchup_is_awaited(kv);
 }
 
-/* A comparison with `peer` is enough, and an incomplete store makes one with each peer that answers. Waiting until
- * the store is complete could take a day, if a seed is down. */
-bool br_kv_catchup_has_caught_up_with(const struct br_kv *kv, bruit_node peer)
-{
-    return !br_kv_catchup_is_active(kv) || (!br_kv_catchup_is_awaited(kv) && br_kv_contact_peek(kv, peer).is_compared);
-}
-
 uint8_t br_kv_catchup_flags(const struct br_kv *kv)
 {
     if (!br_kv_catchup_is_active(kv)) /* a store that has refused keys must not become a newcomer's source */

@@ -22,27 +22,11 @@ void br_kv_ping(struct br_kv *kv, bruit_node to)
     (void)br_kv_send(kv, to, br_writer_bytes(&w)); /* lost: the peer counts as silent */
 }
 
-/* The last byte of the answer to a ping. */
-enum {
-    SETTLED = 1,
-    UNCOMPARED = 2, /* settled, but not yet compared with the asker; an earlier SETTLED still holds */
-};
-
-/* Tells an `asker` of release 0.4 whether we have deleted the values of our earlier processes. Only then does it
- * show our hidden values again. Our store need not be complete for that. */
-static uint8_t settlement_for(struct br_kv *kv, bruit_node asker)
-{
-    if (!br_kv_ephemeral_is_settled(kv) || br_kv_catchup_is_awaited(kv))
-        return 0;
-    return br_kv_catchup_has_caught_up_with(kv, asker) ? SETTLED : UNCOMPARED;
-}
-
-void br_kv_write_pong(struct br_kv *kv, struct br_writer *w, bruit_node asker)
+void br_kv_write_pong(struct br_kv *kv, struct br_writer *w)
 {
     uint8_t flags = br_kv_catchup_pong_flags(kv);
     br_kv_begin_session(kv, w, BR_KV_LEAVES, 0, BR_KV_ANSWER | BR_KV_LAST | flags);
     br_write_u32(w, (uint32_t)bruit_member_alive_count(bruit_host_engine(kv->host)));
-    br_write_u8(w, settlement_for(kv, asker));
 }
 
 void br_kv_search_peer(struct br_kv *kv)
