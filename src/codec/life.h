@@ -29,7 +29,7 @@ enum br_trait {
     BR_TRAIT_CONTINUED = 128,   /* it follows an announced restart, with the same number if its disk had that */
 };
 
-/* The bits of "More". A member neither keeps nor passes on bits that its release does not know. */
+/* The bits of "More". A member also keeps and passes on those of BR_MORE_KEPT that it does not know. */
 #define BR_MORE_BRUIT 1u       /* every process with a "Life" sets it */
 #define BR_MORE_FILTERING 2u   /* its kv module hides the values of other lives, and its own name its life */
 #define BR_MORE_FLOODS 4u      /* its kv module takes floods, and passes them on */
@@ -37,14 +37,11 @@ enum br_trait {
 #define BR_MORE_DIGESTS 16u    /* it repairs topics by anti-entropy */
 #define BR_MORE_COPIES 32u     /* it confirms the writes of others in batches */
 #define BR_MORE_DISK 128u      /* its kv module has a disk */
-/* The bits that every member of this release has, and that a relay of 0.4 to 0.7 may leave out. */
-#define BR_MORE_NEWER (BR_MORE_ZONES | BR_MORE_DIGESTS | BR_MORE_COPIES)
-#define BR_MORE_KNOWN (BR_MORE_BRUIT | BR_MORE_FILTERING | BR_MORE_FLOODS | BR_MORE_NEWER | BR_MORE_DISK)
-/* The bytes of "More" for each member in a sync. A reader takes any width. */
-#define BR_MORE_WIDTH (BR_MORE_KNOWN > 255 ? 2u : 1u)
+/* A member of 0.7 passes on only these. */
+#define BR_MORE_OF_0_7 0x9fu
+#define BR_MORE_KEPT 0x7fffu
 /* Only in the view, which has it for each member: see br_process_rests_on_link(). */
 #define BR_MORE_RESTS_ON_LINK 0x8000u
-_Static_assert(BR_MORE_KNOWN < BR_MORE_RESTS_ON_LINK, "widen br_view.more and BR_MORE_WIDTH");
 
 /* All that a message says of a process. */
 struct br_life {
@@ -65,7 +62,7 @@ struct br_life {
 
 /* What each key takes at most, with its value. */
 #define BR_LIFE_SIZE 10
-#define BR_MORE_SIZE (6u + BR_MORE_WIDTH)
+#define BR_MORE_SIZE 8u
 #define BR_CAUSE_SIZE 7
 
 static inline uint32_t br_life_number(uint32_t life)

@@ -35,6 +35,7 @@ struct br_core {
     uint32_t incarnation; /* the highest number we ever used for ourselves */
     uint32_t life;        /* our own (codec/life.h); 0: we neither keep nor pass on those of others */
     uint32_t more;        /* our further traits, which we tell only beside a life */
+    uint16_t more_heard;  /* all further traits that any other member has had */
     uint8_t capabilities; /* of our own modules; 0: it does not matter who else runs bruit */
     bool leaving;         /* we said goodbye: news that we are alive is not ours any more */
     bool is_address_gone; /* the host lacks ours at present, whether or not the program has given it up */
@@ -101,7 +102,7 @@ static inline struct br_life br_core_life(const struct br_core *core, uint32_t s
         return br_core_own_life(core);
     if (!(core->view.life[slot] & BR_TRAIT_LINKS))
         return (struct br_life){0};
-    return (struct br_life){core->view.life[slot], core->view.more[slot] & BR_MORE_KNOWN};
+    return (struct br_life){core->view.life[slot], core->view.more[slot] & BR_MORE_KEPT};
 }
 
 static inline bool br_core_tells_life(const struct br_core *core, uint32_t slot, struct br_life life)

@@ -62,13 +62,13 @@ static bool is_process_news(const struct br_core *core, uint32_t slot, enum br_h
         return br_kinship_of(core->view.life[slot], life.word) == BR_KIN_ANNOUNCED;
     if (br_process_rests_on_link(core, slot) && life.word & BR_TRAIT_LINKS)
         return true;
-    uint32_t stripped = known.more == 0 ? BR_MORE_KNOWN : BR_MORE_NEWER & ~known.more; /* by an older relay */
+    uint32_t stripped = BR_MORE_KEPT & ~BR_MORE_OF_0_7 & ~known.more; /* by a relay of 0.7 */
     if (is_copy)
         return life.word & BR_TRAIT_LINKS && (known.word == 0 || (known.word == life.word && life.more & stripped));
     if (heard == BR_HEARD_MEMBER)
         return br_view_is_live(&core->view, slot) &&
                ((known.word ^ life.word) & (BR_TRAIT_LINKS | BR_TRAIT_LARGE_VALUES) ||
-                known.more != (life.more & BR_MORE_KNOWN) || (life.word == 0 && core->view.life[slot] != 0));
+                known.more != (life.more & BR_MORE_KEPT) || (life.word == 0 && core->view.life[slot] != 0));
     return true;
 }
 
@@ -94,7 +94,8 @@ static void hold_life(struct br_core *core, uint32_t slot, uint32_t word, uint32
 {
     BR_ASSERT(slot != core->self);
     br_view_set_life(&core->view, slot, word);
-    core->view.more[slot] = (uint16_t)(more & BR_MORE_KNOWN);
+    core->view.more[slot] = (uint16_t)(more & BR_MORE_KEPT);
+    core->more_heard |= core->view.more[slot];
 }
 
 /*
@@ -112,10 +113,9 @@ void br_process_store(struct br_core *core, uint32_t slot, enum br_heard heard, 
 {
     if (core->life == 0 || slot == core->self)
         return;
-    /* Release 0.3 relays `word` without `more`, and 0.4 to 0.6 without newer bits. An equal word names the same
-     * process, so we keep what the relay has left out. */
+    /* A relay of 0.7 drops newer bits of `more`. An equal word names the same process, so we keep those bits. */
     bool is_relayed = life.word == core->view.life[slot] && br_life_number(life.word) != 0 && heard != BR_HEARD_MEMBER;
-    uint32_t kept = is_relayed ? core->view.more[slot] & (life.more == 0 ? BR_MORE_KNOWN : BR_MORE_NEWER) : 0;
+    uint32_t kept = is_relayed ? core->view.more[slot] & ~BR_MORE_OF_0_7 : 0;
     if (life.word & BR_TRAIT_LINKS)
         hold_life(core, slot, life.word, life.more | kept);
     else if (life.word & BR_TRAIT_RESTARTING)
@@ -239,7 +239,7 @@ void br_process_begin(struct br_core *core, bool watches)
 {
     struct br_rng rng;
     BR_ASSERT(core->life == 0);
-    core->more = BR_MORE_BRUIT | BR_MORE_NEWER;
+    core->more = BR_MORE_BRUIT | BR_MORE_ZONES | BR_MORE_DIGESTS | BR_MORE_COPIES;
     if (!watches)
         return;
     br_rng_init(&rng, core->config.seed ^ core->now, "life"); /* A program may use one seed for every start. */

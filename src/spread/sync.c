@@ -171,10 +171,16 @@ static inline uint32_t next_listed(const struct br_view *view, uint32_t slot)
 /* Type byte and a map of seven keys with their largest values, but without the sums and what it has for each member. */
 #define HEADER_SIZE_MAX 176
 
+/* The bytes of "More" for each member. A reader takes any width. */
+static unsigned more_width(const struct br_core *core)
+{
+    return (core->more | core->more_heard) > UINT8_MAX ? 2 : 1;
+}
+
 static size_t header_size_per_member(const struct br_core *core)
 {
     return (core->capabilities != 0 ? 1u : 0u) + (br_core_keeps_lives(core) ? 4u : 0u) +
-           (br_core_own_life(core).more != 0 ? BR_MORE_WIDTH : 0u);
+           (br_core_own_life(core).more != 0 ? more_width(core) : 0u);
 }
 
 /* The same among the members of `part`; NULL: all. */
@@ -223,10 +229,10 @@ static void write_pushpull_header(struct br_writer *w, const struct br_core *cor
             br_store_u32(at, br_core_life(core, slot).word);
     }
     if (fits && br_core_own_life(core).more != 0) {
-        header->mores = br_bytes(at, BR_MORE_WIDTH * (size_t)header->nodes);
+        header->mores = br_bytes(at, more_width(core) * (size_t)header->nodes);
         for (uint32_t slot = next_carried(view, part, 0); slot < view->used;
              slot = next_carried(view, part, slot))
-            for (unsigned byte = BR_MORE_WIDTH; byte-- > 0;)
+            for (unsigned byte = more_width(core); byte-- > 0;)
                 *at++ = (uint8_t)(br_core_life(core, slot).more >> 8 * byte);
     }
     br_pushpull_header_encode(w, header);

@@ -137,7 +137,7 @@ static void test_an_ack_tells_the_life_and_the_traits_only_from_the_address_of_t
     begin();
     announce(1, 0);
     for (unsigned at = 2; at >= 1; at--) {
-        ack_as(at, (struct br_ack){.seq = next_probe(), .life = LIFE(5), .more = BR_MORE_KNOWN});
+        ack_as(at, (struct br_ack){.seq = next_probe(), .life = LIFE(5), .more = BR_MORE_KEPT});
         assert_int_equal(br_host_life(host, slot_of(1)), at == 1 ? 5 : 0);
         assert_int_equal(bruit_member_has_trait(engine, slot_of(1), BRUIT_TRAIT_DISK), at == 1);
     }

@@ -212,46 +212,21 @@ static void test_traits_are_counted_among_the_living(void **state)
     assert_false(br_has_trait(&t.core, peer, (enum bruit_trait)200));
 }
 
-/* Release 0.3 passes the life on without the further traits. Only the member itself can say that it has none. */
-static void test_further_traits_survive_a_relay_by_release_0_3(void **state)
+/* Only the member itself can say that it has lost such a trait. */
+static void test_newer_traits_survive_a_relay_by_release_0_7(void **state)
 {
-    const struct br_life whole = {OLD | WATCHES, BR_MORE_BRUIT | 1u << 31}, cut = {.word = OLD | WATCHES};
+    const struct br_life cut = {OLD | WATCHES, BR_MORE_OF_0_7}, whole = {cut.word, BR_MORE_KEPT};
     (void)state;
-    store(cut.word);
-    assert_false(br_has_trait(&t.core, peer, BRUIT_TRAIT_MORE_TRAITS));
+    br_process_store(&t.core, peer, BR_HEARD_COPY, cut, false);
     assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_COPY, whole), BR_PROCESS_STORE);
-    assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_MEMBER, whole), BR_PROCESS_STORE);
-    br_process_store(&t.core, peer, BR_HEARD_MEMBER, whole, false);
-    assert_int_equal(br_core_life(&t.core, peer).more, BR_MORE_BRUIT);
-    assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_MEMBER, whole), BR_PROCESS_KEEP);
-    store(cut.word);
-    assert_true(br_has_trait(&t.core, peer, BRUIT_TRAIT_MORE_TRAITS));
+    br_process_store(&t.core, peer, BR_HEARD_COPY, whole, false);
+    br_process_store(&t.core, peer, BR_HEARD_COPY, cut, false);
+    assert_int_equal(br_core_life(&t.core, peer).more, whole.more);
+    assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_MEMBER, (struct br_life){cut.word, UINT32_MAX}),
+                     BR_PROCESS_KEEP);
     assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_MEMBER, cut), BR_PROCESS_STORE);
     br_process_store(&t.core, peer, BR_HEARD_MEMBER, cut, false);
-    assert_false(br_has_trait(&t.core, peer, BRUIT_TRAIT_MORE_TRAITS));
-}
-
-static void test_the_trait_for_zones_survives_a_relay_by_release_0_5(void **state)
-{
-    const struct br_life cut = {OLD | WATCHES, BR_MORE_BRUIT}, whole = {cut.word, cut.more | BR_MORE_ZONES};
-    (void)state;
-    br_process_store(&t.core, peer, BR_HEARD_COPY, cut, false);
-    assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_COPY, whole), BR_PROCESS_STORE);
-    br_process_store(&t.core, peer, BR_HEARD_COPY, whole, false);
-    br_process_store(&t.core, peer, BR_HEARD_COPY, cut, false);
-    assert_true(br_has_trait(&t.core, peer, BRUIT_TRAIT_ZONES));
-}
-
-static void test_the_trait_for_digests_survives_a_relay_by_release_0_6(void **state)
-{
-    const struct br_life cut = {OLD | WATCHES, BR_MORE_BRUIT | BR_MORE_ZONES};
-    const struct br_life whole = {cut.word, cut.more | BR_MORE_DIGESTS};
-    (void)state;
-    br_process_store(&t.core, peer, BR_HEARD_COPY, cut, false);
-    assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_COPY, whole), BR_PROCESS_STORE);
-    br_process_store(&t.core, peer, BR_HEARD_COPY, whole, false);
-    br_process_store(&t.core, peer, BR_HEARD_COPY, cut, false);
-    assert_true(br_has_trait(&t.core, peer, BRUIT_TRAIT_TOPIC_DIGESTS));
+    assert_false(br_has_trait(&t.core, peer, BRUIT_TRAIT_COPIES));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -271,9 +246,7 @@ int main(void)
         TEST(test_we_continue_only_the_life_that_a_disk_names),
         TEST(test_the_first_incarnation_counts_quarter_seconds_since_2026),
         TEST(test_traits_are_counted_among_the_living),
-        TEST(test_further_traits_survive_a_relay_by_release_0_3),
-        TEST(test_the_trait_for_zones_survives_a_relay_by_release_0_5),
-        TEST(test_the_trait_for_digests_survives_a_relay_by_release_0_6),
+        TEST(test_newer_traits_survive_a_relay_by_release_0_7),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -278,7 +278,7 @@ static void test_a_rumour_has_room_for_the_largest_values_of_our_own_keys(void *
     begin(3);
     core->capabilities = 1;
     core->life = UINT32_MAX;
-    core->more = core->view.more[ring[1]] = BR_MORE_KNOWN;
+    core->more = core->view.more[ring[1]] = BR_MORE_KEPT;
     br_view_set_capabilities(&core->view, ring[1], 255);
     br_view_set_life(&core->view, ring[1], UINT32_MAX);
     core->view.cause[ring[1]] = br_cause_make(BRUIT_CAUSE_CRASHED, 15);
