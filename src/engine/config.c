@@ -254,12 +254,22 @@ static const char *check_pair(const struct bruit_module *a, const struct bruit_m
     return NULL;
 }
 
+/* A member with a foreign module under such a bit would get the messages of the agents' module. */
+static bool has_taken_capability(const struct bruit_module *module)
+{
+    uint8_t bit = module->capability;
+    const char *owner = bit == 1 ? "kv" : bit == 2 ? "aggregate" : bit == 64 ? "service" : NULL;
+    return owner != NULL && strcmp(owner, module->name) != 0;
+}
+
 static const char *check_module(const struct bruit_module *module)
 {
     if (module == NULL || module->struct_size != sizeof *module || module->name == NULL)
         return "a module without a name, or of another version of the library";
     if ((module->capability & (module->capability - 1)) != 0)
         return "a module's capability is one bit, or none";
+    if (has_taken_capability(module))
+        return "the capabilities 1, 2 and 64 belong to bruit's own modules: choose one of 4, 8, 16, 32 and 128";
     if (module->message_type_count > 0 && module->on_message == NULL)
         return "a module claims message types and has no on_message";
     if (module->section_key_count > 0 && module->export_section == NULL)
@@ -276,10 +286,8 @@ static const char *check_module(const struct bruit_module *module)
 
 bool br_config_skips_module(const struct bruit_config *c, size_t index)
 {
-    const struct bruit_module *module = c->modules[index];
-    bool is_service = module->capability == 64 && strcmp(module->name, "service") == 0;
-    for (size_t i = 0; i < c->module_count; i++)
-        if (c->modules[i] == module ? i < index : is_service && c->modules[i]->capability == 64)
+    for (size_t i = 0; i < index; i++)
+        if (c->modules[i] == c->modules[index])
             return true;
     return false;
 }

@@ -107,15 +107,6 @@ static void init_machines(struct bruit_engine *engine, bruit_time now)
     engine->stop.deadline = BRUIT_NEVER;
 }
 
-/* Programs of earlier releases may use these bits, so it is no error. */
-static void warn_of_taken_capability(const struct bruit_engine *engine, const struct bruit_module *module)
-{
-    uint8_t bit = module->capability;
-    const char *owner = bit == 1 ? "kv" : bit == 2 ? "aggregate" : bit == 64 ? "service" : NULL;
-    if (owner != NULL && strcmp(owner, module->name) != 0)
-        BR_TRACE(&engine->core.tracer, capability_taken, .name = module->name, .bit = bit, .owner = owner);
-}
-
 static int add_module(struct bruit_engine *engine, const struct bruit_module *module)
 {
     BR_ASSERT(engine->host_count < BR_MODULES_MAX);
@@ -130,7 +121,6 @@ static int add_module(struct bruit_engine *engine, const struct bruit_module *mo
         engine->message_owner[module->message_types[i]] = (uint8_t)engine->host_count;
     engine->has_document |= module->section_key_count > 0;
     engine->wants_payload |= module->ack_payload != NULL;
-    warn_of_taken_capability(engine, module);
     engine->core.capabilities |= module->capability;
     if (module->capability != 0)
         br_life_take_links(engine);

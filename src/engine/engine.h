@@ -320,7 +320,7 @@ void br_engine_member_changed(struct bruit_engine *engine, uint32_t slot);
 
 /*
  * A released program may add its own modules to the standard ones, and these have grown since. So a module that is
- * listed again is left out, and so is the service module if the program's own has its capability.
+ * listed again is left out.
  */
 bool br_config_skips_module(const struct bruit_config *config, size_t index);
 

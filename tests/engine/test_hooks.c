@@ -150,24 +150,6 @@ static void test_one_failed_member_is_reaped_early(void **state)
     world_free(w);
 }
 
-static void test_a_module_with_the_capability_of_services_still_starts(void **state)
-{
-    static const struct bruit_module own = {.struct_size = sizeof own, .name = "own", .capability = 64};
-    const struct bruit_module *modules[16];
-    struct world *w = world_new(1);
-    (void)state;
-    bruit_config_standard_modules(&w->config);
-    for (size_t i = 0; i < w->config.module_count; i++)
-        modules[i] = w->config.modules[i];
-    modules[w->config.module_count++] = &own;
-    w->config.modules = modules;
-    assert_int_equal(world_start(w, world_add(w)), 0);
-    assert_non_null(bruit_engine_module(w->nodes[0].engine, &own));
-    assert_null(bruit_engine_module(w->nodes[0].engine, &bruit_service_module));
-    assert_int_equal(world_traced(w, 0, "has capability 64"), 1);
-    world_free(w);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -176,7 +158,6 @@ int main(void)
         cmocka_unit_test(test_the_name_rule_applies_to_ourselves_too),
         cmocka_unit_test(test_one_member_gets_no_stream_pings),
         cmocka_unit_test(test_one_failed_member_is_reaped_early),
-        cmocka_unit_test(test_a_module_with_the_capability_of_services_still_starts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

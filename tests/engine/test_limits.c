@@ -238,7 +238,7 @@ static struct bruit_module claiming_module(const char *name, uint8_t capability,
 
 static bool fits_beside_the_first(const struct bruit_module *second)
 {
-    struct bruit_module first = claiming_module("first", 2, 0, 2);
+    struct bruit_module first = claiming_module("first", 8, 0, 2);
     const struct bruit_module *modules[] = {&first, second, &bruit_direct_module};
     struct bruit_config config = w->nodes[0].config;
     config.modules = modules;
@@ -258,7 +258,10 @@ static void test_modules_claim_nothing_twice_and_handle_what_they_claim(void **s
     MOST(struct_size, sizeof base);
     BAD(name, "first");
     BAD(name, NULL);
+    BAD(capability, 8);
+    BAD(capability, 1);
     BAD(capability, 2);
+    BAD(capability, 64);
     BAD(capability, 12);
     MOST(message_type_count, 1);
     MOST(section_key_count, 1);

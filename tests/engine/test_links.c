@@ -80,7 +80,7 @@ static int init(void *self, struct bruit_host *host)
         .on_broadcast_done = on_broadcast_done,     \
     }
 static const struct bruit_module talk_module = MODULE("talk", 0);
-static const struct bruit_module other_module = MODULE("other", 64);
+static const struct bruit_module other_module = MODULE("other", 32);
 static const struct bruit_module *const modules[] = {&other_module, &talk_module};
 static const struct bruit_bytes keys[] = {{(const uint8_t *)"0123456789abcdef", 16},
                                           {(const uint8_t *)"fedcba9876543210", 16}};
@@ -354,15 +354,6 @@ static void test_a_broadcast_of_order_3_is_finished(void **state)
     world_free(w);
 }
 
-static void test_a_module_with_the_capability_of_services_is_warned(void **state)
-{
-    struct world *w = cluster(0);
-    (void)state;
-    assert_int_equal(world_traced(w, 2, "has capability 64, which agents use for service"), 1);
-    assert_int_equal(world_traced(w, 1, "has capability"), 0);
-    world_free(w);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -378,7 +369,6 @@ int main(void)
         cmocka_unit_test(test_an_unhurried_message_finds_a_dead_link_too_and_delays_no_other_finding),
         cmocka_unit_test(test_a_second_holder_of_a_name_gets_no_link),
         cmocka_unit_test(test_a_broadcast_of_order_3_is_finished),
-        cmocka_unit_test(test_a_module_with_the_capability_of_services_is_warned),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

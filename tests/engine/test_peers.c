@@ -18,7 +18,7 @@
 #define S BRUIT_SECOND
 #define MS BRUIT_MILLISECOND
 #define TYPE 0xb7
-#define BIT 64
+#define BIT 32
 
 struct whisper {
     struct bruit_host *host;
