@@ -370,7 +370,7 @@ struct br_kv_key_record {
 void br_kv_read_key_record(struct br_reader *r, struct br_kv_key_record *record);
 void br_kv_write_key_record(struct br_writer *w, const struct br_kv_key_record *record);
 
-/* What old disks have under "a" (module/kv/upgrade.c). After it come the earlier actors of the store, with their last seen writes. */
+/* The record "a" of old disks. After it come the earlier actors of the store, with their last seen writes. */
 struct br_kv_actor_record {
     uint64_t actor;
     uint64_t counter;   /* of the last own write that another member has seen */

@@ -30,13 +30,13 @@ enum br_trait {
 };
 
 /* The bits of "More". A member also keeps and passes on those of BR_MORE_KEPT that it does not know. */
-#define BR_MORE_BRUIT 1u       /* every process with a "Life" sets it */
-#define BR_MORE_FILTERING 2u   /* its kv module hides the values of other lives, and its own name its life */
-#define BR_MORE_FLOODS 4u      /* its kv module takes floods, and passes them on */
-#define BR_MORE_ZONES 8u       /* it spreads data zone by zone */
-#define BR_MORE_DIGESTS 16u    /* it repairs topics by anti-entropy */
-#define BR_MORE_COPIES 32u     /* it confirms the writes of others in batches */
-#define BR_MORE_DISK 128u      /* its kv module has a disk */
+#define BR_MORE_BRUIT 1u     /* every process with a "Life" sets it */
+#define BR_MORE_FILTERING 2u /* its kv module hides the values of other lives, and its own name its life */
+#define BR_MORE_FLOODS 4u    /* its kv module takes floods, and passes them on */
+#define BR_MORE_ZONES 8u     /* it spreads data zone by zone */
+#define BR_MORE_DIGESTS 16u  /* it repairs topics by anti-entropy */
+#define BR_MORE_COPIES 32u   /* it confirms the writes of others in batches */
+#define BR_MORE_DISK 128u    /* its kv module has a disk */
 /* A member of 0.7 passes on only these. */
 #define BR_MORE_OF_0_7 0x9fu
 #define BR_MORE_KEPT 0x7fffu

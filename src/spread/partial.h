@@ -40,7 +40,7 @@ struct br_partial {
     bruit_time due_at; /* BRUIT_NEVER: none is owed */
     bruit_time latest; /* the bound of `due_at` */
     bruit_time rest_until;
-    uint32_t late_joins;  /* learnt from syncs since our last one */
+    uint32_t late_joins; /* learnt from syncs since our last one */
     uint8_t serf_served; /* successors that have had their sync of this turn */
     bool owes_random;
     bool expects_gaps; /* so the buckets are small */

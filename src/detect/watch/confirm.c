@@ -305,8 +305,8 @@ static bool add_asker(struct br_confirm *exam, struct br_asker asker)
  */
 static void take_sign_of_crash(struct br_watch *w, struct br_confirm *exam, bool is_new)
 {
-    bool is_outdated =
-        is_new && (exam->dial == BR_CONFIRM_OPEN || (exam->steps > 0 && !exam->is_ours)) && !(exam->evidence & BRUIT_EVIDENCE_CLOSED);
+    bool is_outdated = is_new && (exam->dial == BR_CONFIRM_OPEN || (exam->steps > 0 && !exam->is_ours)) &&
+                       !(exam->evidence & BRUIT_EVIDENCE_CLOSED);
     if (is_outdated)
         renumber(w, exam);
     doubt_old_word(w, exam);

@@ -147,8 +147,7 @@ static bool has_many_idle_actors(const struct br_kv *kv)
     for (uint32_t i = 0; i < c->actor_count; i++)
         idle += is_idle_actor(kv, &c->actors[c->order[i]]);
     return idle > kv->options.actors_kept || idle > c->actors_max / 4 ||
-           (idle > 0 && c->actor_count + LOOK_EVERY > ACTORS_MANY) ||
-           (idle > 0 && c->actor_count > c->actors_max / 2);
+           (idle > 0 && c->actor_count + LOOK_EVERY > ACTORS_MANY) || (idle > 0 && c->actor_count > c->actors_max / 2);
 }
 
 static void archive_idle_actors(struct br_kv *kv)

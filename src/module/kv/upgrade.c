@@ -8,7 +8,7 @@
  * delete: if the actor is only new to the peer, another member brings the values back. Until then the store hides from
  * peers that have forgotten actors, and merges normally with all others. No time ends that state.
  *
- * Members of the older releases set and heed the same flags, so they also reset their stale stores against ours.
+ * Members of 0.7 set and heed the same flags.
  */
 #include "base/array.h"
 #include "module/kv/core.h"

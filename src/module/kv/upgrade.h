@@ -1,4 +1,4 @@
-/* Compatibility with disks and members of releases 0.1 and 0.2, which forgot actors. upgrade.c explains the rules. */
+/* Compatibility with disks of releases 0.1 and 0.2, which forgot actors. upgrade.c explains the rules. */
 #ifndef BR_MODULE_KV_UPGRADE_H
 #define BR_MODULE_KV_UPGRADE_H
 

@@ -34,9 +34,8 @@ static bool takes_counts(const struct br_topic *t, const struct br_topic_peer *p
 {
     if (peer->node == 0 || peer->is_stopping)
         return false;
-    return peer->was_heard ||
-           (!br_topic_is_open(peer) && !br_is_plain_cluster(bruit_host_config(t->host)) &&
-            bruit_member_has_trait(bruit_host_engine(t->host), peer->node, BRUIT_TRAIT_MORE_TRAITS));
+    return peer->was_heard || (!br_topic_is_open(peer) && !br_is_plain_cluster(bruit_host_config(t->host)) &&
+                               bruit_member_has_trait(bruit_host_engine(t->host), peer->node, BRUIT_TRAIT_MORE_TRAITS));
 }
 
 /*

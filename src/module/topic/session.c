@@ -218,8 +218,7 @@ static bool may_give_way(const struct br_topic *t, uint8_t index)
             return false;
     }
     return br_topic_is_open(peer) && !peer->we_want && !peer->is_stopping &&
-           stay >= SESSION_STAY_MIN + 2 * peer->round_trip &&
-           !br_topic_has_heartbeats(t);
+           stay >= SESSION_STAY_MIN + 2 * peer->round_trip && !br_topic_has_heartbeats(t);
 }
 
 /* A hub has more sites than slots, so they take turns at its feeds: the guest that has stayed longest goes. */

@@ -235,10 +235,10 @@ struct br_topic_peer {
     bool we_want;
     bool they_want;
     bool owes_hello;
-    bool is_blocked; /* the link is full */
-    bool has_failed; /* we cannot reach the member, or it has no room */
-    bool lacks_feed; /* the member lacks a feed that we have room for, because some member refused it */
-    bool was_heard;  /* a hello of it has come, in this session or an earlier one */
+    bool is_blocked;  /* the link is full */
+    bool has_failed;  /* we cannot reach the member, or it has no room */
+    bool lacks_feed;  /* the member lacks a feed that we have room for, because some member refused it */
+    bool was_heard;   /* a hello of it has come, in this session or an earlier one */
     bool is_stopping; /* these two are from its last hello */
     bool says_heir;
 };
@@ -389,9 +389,9 @@ struct br_topic {
     struct br_topic_near near[BR_TOPIC_SIDES][BR_TOPIC_NEAR];
     bruit_node nearest[BR_TOPIC_SIDES]; /* when we last chose neighbours */
     struct br_topic_key own_keys[BR_TOPIC_SIDES / 2];
-    uint64_t zone;         /* our own */
-    bruit_node unreached;  /* a neighbour that gives us no session; or 0 */
-    int64_t alarm_until;   /* until then, some member has such a neighbour; or 0 */
+    uint64_t zone;        /* our own */
+    bruit_node unreached; /* a neighbour that gives us no session; or 0 */
+    int64_t alarm_until;  /* until then, some member has such a neighbour; or 0 */
     bool has_rings;
     bool are_rings_stale;
     int64_t awake_until; /* we keep our sessions until then, even without feeds */

@@ -133,8 +133,7 @@ void br_run_note_act(struct br_run_statement *st, uint32_t node)
     BR_ASSERT(node < st->run->count);
     if (st->has_effect)
         return;
-    if (needs_bruit(st->statement->verb) &&
-        br_scenario_is_serf(st->run->scenario, node)) {
+    if (needs_bruit(st->statement->verb) && br_scenario_is_serf(st->run->scenario, node)) {
         st->hindrance = "its nodes are like Serf, which has neither topics nor TLS";
         return;
     }

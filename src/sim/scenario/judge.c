@@ -215,9 +215,9 @@ static bool holds_values(const struct br_run_statement *st, char why[WHY_MAX])
     struct bruit_bytes key = {st->statement->text, st->statement->text_size};
     for (uint32_t o = 0; o < run->count; o++) {
         struct bruit_kv_entry entry;
-        bool is_older =
+        bool is_serf =
             br_scenario_carries(run->scenario, &bruit_kv_module) && !br_run_has_module(run, o, &bruit_kv_module);
-        if (!br_run_is_observer(st, o) || !br_run_is_member(run, o) || is_older)
+        if (!br_run_is_observer(st, o) || !br_run_is_member(run, o) || is_serf)
             continue;
         uint32_t count = bruit_kv_get(bruit_sim_engine(run->sim, o), key, 0, &entry) == 0 ? entry.sibling_count : 0;
         if (count == st->statement->number)

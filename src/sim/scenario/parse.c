@@ -181,7 +181,7 @@ static bool is_made_serf_again(const struct br_scenario *scenario, uint32_t inde
 }
 
 static void refuse_if_unused(struct br_words *w, const struct br_node_set *set, uint32_t line, uint32_t index,
-                           bool (*is_replaced)(const struct br_scenario *scenario, uint32_t index, uint32_t node))
+                             bool (*is_replaced)(const struct br_scenario *scenario, uint32_t index, uint32_t node))
 {
     const struct br_scenario *scenario = w->scenario;
     bool is_empty = true;
@@ -193,14 +193,16 @@ static void refuse_if_unused(struct br_words *w, const struct br_node_set *set, 
         is_empty = false;
     }
     br_refuse_idle(w, line,
-                 is_empty ? "it names no node; a share is rounded, so write a larger one" : "a later line sets the same for all its nodes; remove one of the two");
+                   is_empty ? "it names no node; a share is rounded, so write a larger one"
+                            : "a later line sets the same for all its nodes; remove one of the two");
 }
 
 static void refuse_idle_settings(struct br_words *w)
 {
     struct br_scenario *scenario = w->scenario;
     if (!br_scenario_carries(scenario, &bruit_status_module))
-        br_refuse_idle(w, scenario->status_timeout_line, "the nodes lack the module \"status\"; name it in \"modules\"");
+        br_refuse_idle(w, scenario->status_timeout_line,
+                       "the nodes lack the module \"status\"; name it in \"modules\"");
     if (!br_scenario_carries(scenario, &bruit_service_module)) {
         static const char why[] = "there are no services without \"modules status kv service\"";
         br_refuse_idle(w, scenario->tied_line, why);

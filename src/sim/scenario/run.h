@@ -203,13 +203,13 @@ struct br_run {
     bool has_refusal; /* a line has an error that only the run could find */
     struct bruit_cipher cipher;
     bool has_cipher;
-    const struct bruit_module **modules;          /* what the world's configuration points to */
+    const struct bruit_module **modules;         /* what the world's configuration points to */
     const struct bruit_module *serf_modules[16]; /* of the member like Serf that is being started */
-    uint8_t tags[16];                             /* of the node that is being started */
-    bruit_time end;                               /* when it is over, as far as that is known */
-    bool was_decided_early;                       /* `until decided` has ended it before its time */
-    bool wants_stop;                              /* at the first finding */
-    bool outlasts_liveness;                       /* but not at one that is only an expectation */
+    uint8_t tags[16];                            /* of the node that is being started */
+    bruit_time end;                              /* when it is over, as far as that is known */
+    bool was_decided_early;                      /* `until decided` has ended it before its time */
+    bool wants_stop;                             /* at the first finding */
+    bool outlasts_liveness;                      /* but not at one that is only an expectation */
     bool is_stopping;
     struct br_recorder *recorder;      /* or NULL */
     FILE *trace;                       /* or NULL */

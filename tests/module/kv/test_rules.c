@@ -750,7 +750,7 @@ static void test_a_peer_that_answers_a_ping_replaces_a_silent_one(void **state)
     give_turn();
     begin_session(3, BR_KV_LEAVES, 0, ANSWER);
     br_write_u32(&out, 1); /* the members that it lists */
-    say(3); /* too early */
+    say(3);                /* too early */
     assert_int_equal(await(PING, 3 * S), 2);
     (void)EXPECT_ONE(3, PING);
     EXPECT_NONE(1, PING);

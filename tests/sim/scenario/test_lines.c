@@ -797,8 +797,7 @@ static void test_a_setting_that_a_later_line_takes_back_is_refused(void **state)
         {"nodes 3;like agent;profile wan;modules kv;group a n1;group b n2;without keys;without bounds;at 1s calm",
          PASSES},
         {"nodes 3;settle 0s;at 1s calm", "line 2" IDLE "\"settle 0\""},
-        {"nodes 3;across loss 50%;at 1s calm",
-         "line 2" IDLE "there is only one zone"},
+        {"nodes 3;across loss 50%;at 1s calm", "line 2" IDLE "there is only one zone"},
     };
     (void)state;
     TRY_ALL(examples);

@@ -88,7 +88,7 @@ static bool is_partial(scenario_t scenario, statement_t s)
     X("the agent's defaults, modules and disk", 50, true)                                                         \
     X("a key for encryption", 7, c->key_count > 0)                                                                \
     X("mixed settings", 5, c->node_setting_count > 0)                                                             \
-    X("members that act as Serf", 2, br_scenario_is_serf(c, c->config.nodes - 1))                                      \
+    X("members that act as Serf", 2, br_scenario_is_serf(c, c->config.nodes - 1))                                 \
     X("agents that do not watch", 2, has_unwatched_node(c))                                                       \
     X("an owned key", 35, s->verb == BR_ACT_PUT && s->number == BRUIT_KV_OWNED)                                   \
     X("a key that is owned by another", 12, s->verb == BR_ACT_PUT && s->has_whom)                                 \

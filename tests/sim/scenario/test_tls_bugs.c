@@ -119,8 +119,7 @@ static struct br_judgement judge(enum bug bug, const char *check, const char *st
     uint64_t others = 0;
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
         others |= (uint64_t)(strcmp(br_checks[i]->name, check) != 0) << i;
-    (void)snprintf(text, sizeof text,
-                   "nodes 4\nlike agent\ntls require lifetime 1m\nat 0s seed all with all\n%s%s\n",
+    (void)snprintf(text, sizeof text, "nodes 4\nlike agent\ntls require lifetime 1m\nat 0s seed all with all\n%s%s\n",
                    strncmp(story, "for ", 4) == 0 || strstr(story, "\nfor ") != NULL ? "" : "for 100s\n", story);
     planted_bug = (int)bug;
     br_swarm_judge_without(br_bytes_string(text), bug == NO_BUG ? 0 : others, &verdict);

@@ -471,8 +471,8 @@ static uint64_t judge(const struct proof *proof, enum bug bug, struct br_judgeme
     while (strcmp(br_checks[check]->name, proof->check) != 0)
         check++;
     (void)snprintf(text, sizeof text, "%slike agent\nat 0s seed all with all\n%s%s\n",
-                   has_line(proof->story, "nodes ") ? "" : "nodes 3\n", has_line(proof->story, "for ") ? "" : "for 200s\n",
-                   proof->story);
+                   has_line(proof->story, "nodes ") ? "" : "nodes 3\n",
+                   has_line(proof->story, "for ") ? "" : "for 200s\n", proof->story);
     planted_bug = (int)bug;
     has_had_absence = has_had_failure = has_had_leave = false;
     br_swarm_judge_without(br_bytes(text, strlen(text)), ~(UINT64_C(1) << check), verdict);

@@ -567,7 +567,7 @@ bool bruit_kv_can_answer(const struct bruit_engine *engine, struct bruit_bytes n
         return false;
     if (!is_prefix)
         return bruit_kv_get(engine, name, 0, &entry) == 0;
-    bool has_only_disk = kv->is_loaded && kv->catchup->search == BR_KV_SEARCH_UNANSWERED &&
-                         !kv->catchup->is_expected && !br_kv_knows_others(kv);
+    bool has_only_disk = kv->is_loaded && kv->catchup->search == BR_KV_SEARCH_UNANSWERED && !kv->catchup->is_expected &&
+                         !br_kv_knows_others(kv);
     return has_only_disk && bruit_kv_list(engine, name, br_bytes_text(""), &entry);
 }

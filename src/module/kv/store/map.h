@@ -321,8 +321,8 @@ uint32_t br_kv_store_gone(const struct br_kv_store *s, uint32_t key, const struc
 int br_kv_store_join(struct br_kv_store *s, struct br_kv_context *context);
 
 /*
- * Adds all dots of the actor of attributes to the context, if a sibling has come with one. Comparisons carry them to
- * members of older releases, which would otherwise wait for those writes for ever. True: the context has changed.
+ * Adds all dots of the actor of attributes to the context, if a sibling has come with one. A context without them would
+ * differ from that of a member of 0.7, which adds them too. True: the context has changed.
  */
 bool br_kv_store_cover_attributes(struct br_kv_store *s);
 

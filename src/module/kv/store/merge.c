@@ -93,7 +93,7 @@ static enum br_kv_refusal make_pending(struct br_kv_merge *m, const struct br_kv
     if (!fits)
         return BR_KV_PAST_FULL;
     for (uint32_t i = 0; i < count; i++) {
-        if (br_kv_is_attribute(&past[i])) /* without room, the write is like one of an older release */
+        if (br_kv_is_attribute(&past[i])) /* without room, the write lacks the attribute */
             (void)br_kv_past_add(list, &listed, &past[i]);
     }
     if (!m->is_tight)

@@ -137,8 +137,8 @@ static bool is_missed_for_timeout(const struct br_run *run, const struct value *
 }
 
 /*
- * No scenario fills a quarter of a store, so room is no cause. Invariant 5 does not hold beside stores that do not filter, or for an
- * owner without a run ID: there, another process of the owner's name deletes too (E23, E26).
+ * No scenario fills a quarter of a store, so room is no cause. Invariant 5 does not hold beside stores that do not
+ * filter, or for an owner without a run ID: there, another process of the owner's name deletes too (E23, E26).
  */
 static bool has_cause_for_delete(const struct br_run *run, const struct ledger *ledger, const struct value *value)
 {

@@ -524,8 +524,7 @@ static bool is_able(const struct br_run *run, const struct br_topic_truth *topic
 {
     bool is_busy =
         run->nodes[node].judges[0] != NULL && topics->readers[node].read_at + BR_TRUTH_REPAIR_TIME > br_run_now(run);
-    return is_bruit_member(run, node) && !run->nodes[node].is_odd && !is_busy &&
-           !has_met_memory_max(run, topics, node);
+    return is_bruit_member(run, node) && !run->nodes[node].is_odd && !is_busy && !has_met_memory_max(run, topics, node);
 }
 
 /* What a publisher has handed over is due only if no member is outside the island: that member may be the heir. */

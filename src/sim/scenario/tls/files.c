@@ -106,13 +106,13 @@ static int read_files(struct br_run *run, uint32_t node)
 {
     struct br_tls_host *host = &run->tls->hosts[node];
     const struct br_tls_files *files = br_tls_files_of(run, node);
-    struct bruit_tls_options options = {
-        .mode = br_scenario_is_serf(run->scenario, node) ? BRUIT_TLS_OFF : files->mode,
-        .provider = &host->provider.provider,
-        .pattern = BR_SIM_TLS_PATTERN,
-        .key_lifetime = run->scenario->key_lifetime,
-        .is_renewed = host->mode != BRUIT_TLS_OFF && (host->provider.own.serial != files->certificate.serial ||
-                                                      host->provider.trusted != files->trusted)};
+    struct bruit_tls_options options = {.mode = br_scenario_is_serf(run->scenario, node) ? BRUIT_TLS_OFF : files->mode,
+                                        .provider = &host->provider.provider,
+                                        .pattern = BR_SIM_TLS_PATTERN,
+                                        .key_lifetime = run->scenario->key_lifetime,
+                                        .is_renewed = host->mode != BRUIT_TLS_OFF &&
+                                                      (host->provider.own.serial != files->certificate.serial ||
+                                                       host->provider.trusted != files->trusted)};
     enum bruit_tls_mode before = host->mode;
     if (before != BRUIT_TLS_OFF && host->provider.trusted & ~files->trusted)
         br_tls_note_drop(run, node);
