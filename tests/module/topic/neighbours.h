@@ -28,6 +28,7 @@ struct heard {
 };
 
 static struct world *w;
+static enum bruit_detector detector = BRUIT_DETECTOR_SWIM;
 static struct bruit_engine *engine;
 static struct bruit_topic_reader reader;
 static uint64_t feed; /* that the frames are about */
@@ -173,6 +174,7 @@ static inline void begin_without_sessions(uint32_t neighbours)
 {
     w = world_new(3);
     w->trace_level = BRUIT_TRACE_WARN;
+    w->config.detector = detector;
     puppets_start(w, &bruit_topic_module, neighbours);
     engine = w->nodes[0].engine;
     feed = THEIRS;

@@ -530,12 +530,13 @@ static void test_old_messages_are_skipped_250_ms_later_if_another_neighbour_may_
     assert_true(is_all_read());
 }
 
-/* Our rings need the neighbours that we have chosen, and a guest that stops needs us as its heir. */
-static void test_the_oldest_guest_gives_way_but_no_neighbour_and_none_that_stops(void **state)
+#define GUESTS_MAX (BR_TOPIC_PEERS_MAX - BR_TOPIC_SIDES - 4)
+
+/* All places for guests are taken, the first by one that stops. Another comes, and only guests[refused] must go. */
+static void crowd_guests(uint32_t refused)
 {
     enum { ALL = 31 };
     uint32_t guests[ALL], count = 0;
-    (void)state;
     begin_without_sessions(ALL);
     publish(10);
     uint32_t chosen = wanted(0);
@@ -544,15 +545,30 @@ static void test_the_oldest_guest_gives_way_but_no_neighbour_and_none_that_stops
             HELLO(node, .is_first = true, .wants = true);
         else
             guests[count++] = node;
-    uint32_t room = BR_TOPIC_PEERS_MAX - BR_TOPIC_SIDES - 4;
-    assert_true(count > room);
-    for (uint32_t i = 0; i < room; i++)
+    assert_true(count > GUESTS_MAX);
+    for (uint32_t i = 0; i < GUESTS_MAX; i++)
         HELLO(guests[i], .is_first = true, .wants = true, .is_stopping = i == 0);
     world_run(w, 11 * S);
     forget_heard();
-    HELLO(guests[room], .is_first = true, .wants = true);
+    HELLO(guests[GUESTS_MAX], .is_first = true, .wants = true);
     for (uint32_t node = 1; node <= ALL; node++)
-        assert_int_equal(hear(node).hello.is_full, node == guests[1]);
+        assert_int_equal(hear(node).hello.is_full, node == guests[refused]);
+}
+
+/* Our rings need the neighbours that we have chosen, and a guest that stops needs us as its heir. */
+static void test_the_oldest_guest_gives_way_but_no_neighbour_and_none_that_stops(void **state)
+{
+    (void)state;
+    crowd_guests(1);
+}
+
+/* A guest that was sent away would have no digests to find what it misses. */
+static void test_with_heartbeats_no_guest_gives_way(void **state)
+{
+    (void)state;
+    detector = BRUIT_DETECTOR_HEARTBEAT;
+    crowd_guests(GUESTS_MAX);
+    detector = BRUIT_DETECTOR_SWIM;
 }
 
 int main(void)
@@ -588,6 +604,7 @@ int main(void)
         TEST(test_a_member_that_has_caught_up_after_a_gap_waits_again_before_the_next),
         TEST(test_old_messages_are_skipped_250_ms_later_if_another_neighbour_may_have_them),
         TEST(test_the_oldest_guest_gives_way_but_no_neighbour_and_none_that_stops),
+        TEST(test_with_heartbeats_no_guest_gives_way),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
