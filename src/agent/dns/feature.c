@@ -7,6 +7,8 @@
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
 
+#include <bruit/kv.h>
+
 #include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -119,9 +121,23 @@ static int open_dns(struct br_agent *agent)
         error = load_zone(agent, options, agent->why);
     for (size_t i = 0; error == 0 && i < dns->binds.count; i++)
         error = listen_for_dns(agent, dns, dns->binds.items[i]);
-    if (error == 0) /* a build at the first query would keep all queries waiting, for a second with 150,000 instances */
-        (void)br_agent_prepare_catalog(agent);
     return error;
+}
+
+/*
+ * All queries wait while the catalogue is built, for up to a second with 170,000 instances, so we do not leave that to
+ * the first one. Before the sync it would cost several times as much, because records come in no useful order.
+ */
+static void build_catalog_if_synced(struct br_agent *agent)
+{
+    if (br_agent_dns_stats(agent) != NULL && bruit_kv_is_synced(agent->engine))
+        (void)br_agent_prepare_catalog(agent);
+}
+
+static void on_dns_event(struct br_agent *agent, const struct bruit_event *event)
+{
+    if (event->type == BRUIT_EVENT_KV_SYNCED)
+        build_catalog_if_synced(agent);
 }
 
 static void reload_dns(struct br_agent *agent, struct br_options *fresh)
@@ -220,6 +236,8 @@ const struct br_feature br_feature_dns = {
     .state_size = sizeof(struct dns),
     .open = open_dns,
     .error_prefix = "Error starting the DNS server: ",
+    .start = build_catalog_if_synced,
+    .engine_event = on_dns_event,
     .reload = reload_dns,
     .stop = stop_dns,
 };

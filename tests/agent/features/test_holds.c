@@ -356,6 +356,23 @@ static void test_an_agent_with_dns_has_its_catalogue_before_the_first_query(void
     assert_int_equal(key_reads, 0);
 }
 
+static void test_the_catalogue_of_a_newcomer_is_built_after_its_sync(void **state)
+{
+    (void)state;
+    f.flags[2] = "-retry-join=127.0.0.9";
+    start_serving(true);
+    assert_false(bruit_kv_is_synced(f.engine));
+    key_reads = 0;
+    put_node("host", "10.1.0.1");
+    take_events();
+    assert_int_equal(key_reads, 0);
+    assert_int_equal(bruit_kv_expect_join(f.engine, false, f.now), 0);
+    for (uint64_t began = __real_uv_hrtime(); key_reads == 0; turn_once(began)) {
+        bruit_tick(f.engine, f.now += BRUIT_SECOND);
+        take_events();
+    }
+}
+
 /* ------------------------------------------------------------------ counts */
 
 static void test_stats_and_the_doctor_read_no_instance(void **state)
@@ -455,6 +472,7 @@ int main(void)
         TEST(test_a_large_service_is_sliced_and_shows_one_state),
         TEST(test_external_records_are_read_in_slices),
         TEST(test_an_agent_with_dns_has_its_catalogue_before_the_first_query),
+        TEST(test_the_catalogue_of_a_newcomer_is_built_after_its_sync),
         TEST(test_stats_and_the_doctor_read_no_instance),
         TEST(test_an_empty_answer_reads_no_address),
         TEST(test_a_reload_measures_only_the_definitions_that_have_changed),
