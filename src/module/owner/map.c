@@ -31,7 +31,8 @@ struct choices {
 };
 
 static void arrange(struct br_owner_map *map);
-static double draw(uint64_t key, const struct br_owner_entry *entry, double limit);
+static double draw(uint64_t number, const struct br_owner_entry *entry, double limit);
+static uint64_t greatest_useful_number(double limit, uint32_t weight_max);
 static void consider(struct choices *chosen, const struct br_owner_entry *entry, double time, size_t wanted,
                      const uint32_t *in_rounds);
 
@@ -51,22 +52,33 @@ struct br_owner_entry br_owner_entry(struct bruit_bytes name, bruit_node node, u
 
 void br_owner_map_finish(struct br_owner_map *map)
 {
-    map->total_weight = 0;
-    for (uint32_t i = 0; i < map->count; i++)
+    map->total_weight = map->weight_max = 0;
+    for (uint32_t i = 0; i < map->count; i++) {
         map->total_weight += map->entries[i].weight;
+        if (map->weight_max < map->entries[i].weight)
+            map->weight_max = map->entries[i].weight;
+    }
     arrange(map);
 }
 
 size_t br_owner_map_find(const struct br_owner_map *map, struct bruit_bytes key, const struct br_owner_subset *subset,
                          bruit_node *owners, size_t count)
 {
-    struct choices chosen = {.count = 0, .limit = DBL_MAX};
-    uint64_t hash = br_siphash13(key_key, key);
+    struct choices chosen;
+    uint64_t hash = br_siphash13(key_key, key), number_max = UINT64_MAX;
     BR_ASSERT(count > 0 && count <= BRUIT_OWNERS_MAX);
+    chosen.count = 0;
+    chosen.limit = DBL_MAX;
     for (uint32_t i = 0; i < map->count; i++) {
-        double time = draw(hash, &map->entries[i], chosen.limit);
-        if (time <= chosen.limit && (subset == NULL || subset->contains(subset->context, map->entries[i].node)))
-            consider(&chosen, &map->entries[i], time, count, map->in_rounds);
+        const struct br_owner_entry *entry = &map->entries[i];
+        uint64_t number = br_mix64(hash ^ entry->id);
+        if (BR_LIKELY(number > number_max))
+            continue;
+        double time = draw(number, entry, chosen.limit);
+        if (time > chosen.limit || (subset != NULL && !subset->contains(subset->context, entry->node)))
+            continue;
+        consider(&chosen, entry, time, count, map->in_rounds);
+        number_max = greatest_useful_number(chosen.limit, map->weight_max);
     }
     for (size_t i = 0; i < chosen.count; i++)
         owners[i] = chosen.items[i].entry->node;
@@ -76,18 +88,25 @@ size_t br_owner_map_find(const struct br_owner_map *map, struct bruit_bytes key,
 /* ---- drawing ---- */
 
 /*
- * The member's time for the key, or something above `limit` if it is above.
+ * The member's time for its random number, or something above `limit` if it is above.
  *
  * p is uniform in (0, 1), in the middle of one of 2^52 steps, so it and 1 - p are exact; -ln(1 - p) is exponential. It
  * is never less than p, which costs no logarithm and sorts nearly all members out. 2^-40 is far more than the
  * logarithm is off, so what is sorted out is above the limit indeed: what remains does not depend on the order.
  */
-static double draw(uint64_t key, const struct br_owner_entry *entry, double limit)
+static double draw(uint64_t number, const struct br_owner_entry *entry, double limit)
 {
-    double p = ((double)(br_mix64(key ^ entry->id) >> 12) + 0.5) * 0x1p-52;
-    if (BR_LIKELY(p * entry->scale * (1.0 - 0x1p-40) > limit))
+    double p = ((double)(number >> 12) + 0.5) * 0x1p-52;
+    if (p * entry->scale * (1.0 - 0x1p-40) > limit)
         return DBL_MAX;
     return -br_num_log(1.0 - p) * entry->scale;
+}
+
+/* For a greater number, draw() is above `limit` at any weight. So most members cost one comparison of integers. */
+static uint64_t greatest_useful_number(double limit, uint32_t weight_max)
+{
+    double p_max = limit < 1.0 ? limit * (double)weight_max * (1.0 + 0x1p-30) + 0x1p-50 : 1.0;
+    return p_max < 1.0 ? (uint64_t)(int64_t)(p_max * 0x1p62) << 2 : UINT64_MAX;
 }
 
 /* ---- choosing ---- */

@@ -37,6 +37,7 @@ struct br_owner_map {
     uint32_t in_rounds[BRUIT_OWNERS_MAX +
                        1]; /* [r]: how many a zone's first r members are, of all zones together */
     uint64_t total_weight; /* of all */
+    uint32_t weight_max;
 };
 
 /* 0 < weight <= BRUIT_OWNER_WEIGHT_MAX. */
