@@ -87,9 +87,10 @@ static void test_a_count_without_memory_is_an_error_and_never_too_low(void **sta
     begin(2, BRUIT_WATCH_ON);
     put(1, "a");
     world_run(w, S);
-    for (uint64_t nth = 1; nth <= 2; nth++) { /* the reader, and the lists of a service */
-        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + nth;
+    for (int i = 0; i < 2; i++) { /* the reader fails, and then the lists of a service */
+        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + 1;
         assert_int_equal(count_passing(), BRUIT_ENOMEM);
+        assert_int_equal(bruit_service_count(engine, "other", BRUIT_HEALTH_PASSING), 0); /* builds the index */
     }
     assert_int_equal(count_passing(), 1);
 }
