@@ -38,7 +38,7 @@ void br_py_remains(struct br_py_member *member, char *text, size_t size);
 /*
  * Runs an operation on the member's engine; the tables of operations.h say which arguments each takes. It returns 0
  * with an array of the results in `out`, or an error with a sentence or nothing. The caller releases `out`. No
- * operation waits for the network, and those that only read run on the caller's thread.
+ * operation waits for the network, and most run on the caller's thread.
  */
 int br_py_call(struct br_py_member *member, struct br_blob *out, const char *operation, const char *name,
                size_t name_size, const char *value, size_t value_size, uint64_t number, double real,

@@ -217,7 +217,11 @@ int br_py_call(struct br_py_member *member, struct br_blob *out, const char *ope
     struct bruit_uv *uv = borrow_driver(member);
     if (uv == NULL)
         return BRUIT_ECLOSED;
-    int error = br_py_execute(&call, bruit_uv_engine(uv), bruit_uv_now(uv));
+    bruit_time now = bruit_uv_now(uv);
+    bool is_input = call.operation->access == BR_PY_QUICK;
+    int error = is_input && member->thread->has_left ? BRUIT_ECLOSED : br_py_execute(&call, bruit_uv_engine(uv), now);
+    if (is_input)
+        br_thread_loop_note_input(&member->thread->lender, now);
     give_back(member);
     return error;
 }

@@ -204,7 +204,7 @@ const struct br_py_operation br_py_message_operations[] = {
     {"answer direct", answer_direct, &bruit_direct_module, BR_PY_INPUT},   /* number: handle, value -> is the link up */
     {"fail direct", fail_direct, &bruit_direct_module, BR_PY_INPUT},       /* the same */
 
-    {"broadcast", broadcast_plain, &bruit_delegate_module, BR_PY_INPUT}, /* name, value */
+    {"broadcast", broadcast_plain, &bruit_delegate_module, BR_PY_QUICK}, /* name, value */
     {"set state", set_plain_state, &bruit_delegate_module, BR_PY_INPUT}, /* value */
     {0},
 };

@@ -264,8 +264,8 @@ static const struct br_py_operation operations[] = {
      * -> request or nil for BRUIT_KV_AGAIN, is synced.
      * Without options it is the engine's own write, for simulated members.
      */
-    {"put", put_key, &bruit_kv_module, BR_PY_INPUT},
-    {"delete", delete_key, &bruit_kv_module, BR_PY_INPUT},         /* the same without a value */
+    {"put", put_key, &bruit_kv_module, BR_PY_QUICK},
+    {"delete", delete_key, &bruit_kv_module, BR_PY_QUICK},         /* the same without a value */
     {"forget write", forget_write, &bruit_kv_module, BR_PY_INPUT}, /* number: request */
     {"list", list_keys, &bruit_kv_module, BR_PY_READ},             /* name: prefix, value: the last key -> entries */
     /* name: prefix, number: cursor -> keys or nil for a gap, cursor */
@@ -277,8 +277,8 @@ static const struct br_py_operation operations[] = {
     {"is complete", tell_completeness, NULL, BR_PY_READ},
     {"add note", add_note, NULL, BR_PY_INPUT}, /* value */
 
-    {"publish number", publish_number, &bruit_aggregate_module, BR_PY_INPUT}, /* name, real */
-    {"publish text", publish_text, &bruit_aggregate_module, BR_PY_INPUT},     /* name, value */
+    {"publish number", publish_number, &bruit_aggregate_module, BR_PY_QUICK}, /* name, real */
+    {"publish text", publish_text, &bruit_aggregate_module, BR_PY_QUICK},     /* name, value */
     {"withdraw", withdraw_value, &bruit_aggregate_module, BR_PY_INPUT},       /* name */
     /* name, number: what, real -> the answer's fields, or nothing */
     {"aggregate", compute_aggregate, &bruit_aggregate_module, BR_PY_READ},

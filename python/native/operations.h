@@ -32,6 +32,7 @@ struct br_py_context {
 
 enum br_py_access {
     BR_PY_INPUT, /* it runs on the member's thread */
+    BR_PY_QUICK, /* an input that is frequent and small: the caller's thread runs it, and the member's sends */
     BR_PY_READ,  /* it gives the engine no input, so the caller's thread runs it */
 };
 

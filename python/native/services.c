@@ -95,7 +95,7 @@ static int list_service_names(struct br_py_context *c)
 }
 
 const struct br_py_operation br_py_service_operations[] = {
-    {"put service", put_service, &bruit_service_module, BR_PY_INPUT},       /* options: bruit_service */
+    {"put service", put_service, &bruit_service_module, BR_PY_QUICK},       /* options: bruit_service */
     {"remove service", remove_service, &bruit_service_module, BR_PY_INPUT}, /* options: the ID -> whether it existed */
     {"service grace", set_grace, &bruit_service_module, BR_PY_INPUT},       /* number: duration */
     /* name, value: a tag, number: the worst health -> instances */
