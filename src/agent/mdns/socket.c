@@ -15,8 +15,8 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-static const uint8_t group4[4] = {224, 0, 0, 251};
-static const uint8_t group6[16] = {0xff, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xfb};
+static const struct bruit_addr group4 = {.ip = {224, 0, 0, 251}, .port = BR_MDNS_PORT, .size = 4};
+static const struct bruit_addr group6 = {.ip = {0xff, 2, [15] = 0xfb}, .port = BR_MDNS_PORT, .size = 16};
 
 /* The sockets. */
 enum { LISTEN4, LISTEN6, ASK4, ASK6, SOCKETS };
@@ -30,7 +30,7 @@ struct br_mdns {
     unsigned open_handles;
     struct br_mdns_finder *finder; /* while we listen */
     struct bruit_addr *seen;       /* those handed out, then those that wait for it */
-    size_t seen_count, told_count, seen_capacity;
+    size_t seen_count, told_count;
     bool is_full_told;
     uint64_t window; /* the second in which `answers` were given */
     unsigned answers;
@@ -43,29 +43,6 @@ static void on_message(uv_udp_t *socket, ssize_t size, const uv_buf_t *buffer, c
 
 /* ------------------------------------------------------------------ sockets */
 
-union endpoint {
-    struct sockaddr any;
-    struct sockaddr_in in;
-    struct sockaddr_in6 in6;
-};
-
-static union endpoint group_of(const struct br_mdns *mdns, bool is_ipv6)
-{
-    union endpoint group;
-    memset(&group, 0, sizeof group);
-    if (is_ipv6) {
-        group.in6.sin6_family = AF_INET6;
-        group.in6.sin6_port = htons(BR_MDNS_PORT);
-        group.in6.sin6_scope_id = mdns->options.interface;
-        memcpy(&group.in6.sin6_addr, group6, sizeof group6);
-    } else {
-        group.in.sin_family = AF_INET;
-        group.in.sin_port = htons(BR_MDNS_PORT);
-        memcpy(&group.in.sin_addr, group4, sizeof group4);
-    }
-    return group;
-}
-
 static int set_option(int fd, int level, int name, const void *value, size_t size)
 {
     return setsockopt(fd, level, name, value, (socklen_t)size) == 0 ? 0 : uv_translate_sys_error(errno);
@@ -76,7 +53,7 @@ static int join_group4(const struct br_mdns *mdns, int fd, bool is_listener)
 {
     struct ip_mreqn request = {.imr_ifindex = (int)mdns->options.interface};
     if (is_listener)
-        memcpy(&request.imr_multiaddr, group4, sizeof group4);
+        memcpy(&request.imr_multiaddr, group4.ip, group4.size);
     return set_option(fd, IPPROTO_IP, is_listener ? IP_ADD_MEMBERSHIP : IP_MULTICAST_IF, &request,
                       sizeof request);
 }
@@ -87,7 +64,7 @@ static int join_group6(const struct br_mdns *mdns, int fd, bool is_listener)
     if (!is_listener)
         return set_option(fd, IPPROTO_IPV6, IPV6_MULTICAST_IF, &mdns->options.interface,
                           sizeof mdns->options.interface);
-    memcpy(&request.ipv6mr_multiaddr, group6, sizeof group6);
+    memcpy(&request.ipv6mr_multiaddr, group6.ip, group6.size);
     return set_option(fd, IPPROTO_IPV6, IPV6_JOIN_GROUP, &request, sizeof request);
 }
 
@@ -95,20 +72,12 @@ static int join_group6(const struct br_mdns *mdns, int fd, bool is_listener)
  * A responder is bound to its group on IPv4, so that it hears nothing else: whoever can send to us by unicast may be
  * anywhere, and would have us answer to whom he names. IPv6 wants an interface for that, so there `is_on_link` decides.
  */
-static int bind_socket(struct br_mdns *mdns, uv_udp_t *socket, bool is_ipv6, bool is_listener)
+static int bind_socket(uv_udp_t *socket, bool is_ipv6, bool is_listener)
 {
-    union endpoint to = group_of(mdns, is_ipv6);
-    if (is_ipv6)
-        memset(&to.in6.sin6_addr, 0, sizeof to.in6.sin6_addr);
-    else if (!is_listener)
-        memset(&to.in.sin_addr, 0, sizeof to.in.sin_addr);
-    if (is_ipv6)
-        to.in6.sin6_scope_id = 0;
-    if (!is_listener)
-        to.in.sin_port = 0; /* in the same place in both */
-    return uv_udp_bind(socket, &to.any,
-                       is_listener ? UV_UDP_REUSEADDR | (is_ipv6 ? UV_UDP_IPV6ONLY : 0)
-                                   : (is_ipv6 ? UV_UDP_IPV6ONLY : 0));
+    struct bruit_addr any = {.port = is_listener ? BR_MDNS_PORT : 0, .size = is_ipv6 ? 16 : 4};
+    union br_sockaddr name;
+    (void)br_sockaddr_write(&name, is_listener && !is_ipv6 ? &group4 : &any, AF_UNSPEC);
+    return uv_udp_bind(socket, &name.any, (is_listener ? UV_UDP_REUSEADDR : 0) | (is_ipv6 ? UV_UDP_IPV6ONLY : 0));
 }
 
 static void on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
@@ -140,7 +109,7 @@ static int open_socket(struct br_mdns *mdns, int which)
         return error;
     socket->data = mdns;
     mdns->open_handles++;
-    error = bind_socket(mdns, socket, is_ipv6, is_listener);
+    error = bind_socket(socket, is_ipv6, is_listener);
     if (error == 0)
         error = uv_fileno((uv_handle_t *)socket, &fd);
     if (error == 0)
@@ -210,7 +179,10 @@ static unsigned ask(struct br_mdns *mdns, const struct br_dns_name *name, uint16
     uv_buf_t buffer = uv_buf_init((char *)question, (unsigned)size);
     unsigned count = 0;
     for (int i = ASK4; i <= ASK6; i++) {
-        union endpoint to = group_of(mdns, i == ASK6);
+        struct bruit_addr group = i == ASK6 ? group6 : group4;
+        union br_sockaddr to;
+        group.scope = i == ASK6 ? mdns->options.interface : 0;
+        (void)br_sockaddr_write(&to, &group, AF_UNSPEC);
         if (mdns->is_bound[i] && uv_udp_try_send(&mdns->sockets[i], &buffer, 1, &to.any) > 0)
             count++;
     }
@@ -263,15 +235,11 @@ static bool is_known(const struct br_mdns *mdns, const struct bruit_addr *addr)
 static bool remember(struct br_mdns *mdns, const struct bruit_addr *addr)
 {
     BR_ASSERT(mdns->told_count <= mdns->seen_count);
-    if (mdns->seen_count == mdns->seen_capacity) {
-        size_t capacity = mdns->seen_capacity == 0 ? 8 : 2 * mdns->seen_capacity;
-        struct bruit_addr *grown =
-            capacity > BR_MDNS_SEEN_MAX ? NULL : realloc(mdns->seen, capacity * sizeof *grown);
-        if (grown == NULL)
-            return false;
-        mdns->seen = grown;
-        mdns->seen_capacity = capacity;
-    }
+    struct bruit_addr *grown =
+        mdns->seen_count == BR_MDNS_SEEN_MAX ? NULL : realloc(mdns->seen, (mdns->seen_count + 1) * sizeof *grown);
+    if (grown == NULL)
+        return false;
+    mdns->seen = grown;
     mdns->seen[mdns->seen_count++] = *addr;
     return true;
 }
@@ -305,13 +273,6 @@ static bool is_on_link(const struct sockaddr *from)
     if (from->sa_family != AF_INET6)
         return true;
     return IN6_IS_ADDR_LINKLOCAL(&in6->sin6_addr) || IN6_IS_ADDR_LOOPBACK(&in6->sin6_addr);
-}
-
-/* RFC 6762 (6): answers come from the port of multicast DNS, or are none. */
-static bool is_from_responder(const struct sockaddr *from)
-{
-    const struct sockaddr_in *in = (const void *)from; /* the port is in the same place in both families */
-    return in->sin_port == htons(BR_MDNS_PORT);
 }
 
 static bool may_answer(struct br_mdns *mdns)
@@ -349,6 +310,7 @@ static void on_message(uv_udp_t *socket, ssize_t size, const uv_buf_t *buffer, c
     struct bruit_bytes message = br_bytes(buffer->base, (size_t)size);
     if (is_listener)
         answer(mdns, socket, message, from);
-    if (mdns->finder != NULL && is_from_responder(from))
+    /* RFC 6762 (6): answers come from the port of multicast DNS, or are none. */
+    if (mdns->finder != NULL && source.port == BR_MDNS_PORT)
         take_response(mdns, message);
 }
