@@ -46,11 +46,11 @@ bool br_log_open_files(struct br_log *log, const char *path, const struct br_log
 {
     struct stat status;
     BR_ASSERT(log->file == NULL && log->redirected == NULL);
-    if (fstat(log->fd, &status) == 0 && S_ISREG(status.st_mode))
-        log->redirected = br_log_file_new(NULL, log->fd); /* without a thread, the loop writes */
+    if (fstat(log->fd, &status) == 0 && S_ISREG(status.st_mode)) /* without a thread, the loop writes */
+        log->redirected = br_log_file_new(NULL, log->fd, (struct br_log_rotation){0});
     if (path == NULL)
         return true;
-    log->file = br_log_file_new_rotating(path, rotation);
+    log->file = br_log_file_new(path, -1, *rotation);
     if (log->file == NULL)
         br_log_note(log, "Failed to open the log file '%s': %s: its folder must exist and be writable", path,
                     strerror(errno));

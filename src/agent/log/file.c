@@ -147,7 +147,7 @@ static int start_writer(struct br_log_file *file)
     return error;
 }
 
-static struct br_log_file *create_log_file(const char *path, int fd, struct br_log_rotation rotation)
+struct br_log_file *br_log_file_new(const char *path, int fd, struct br_log_rotation rotation)
 {
     BR_ASSERT((path == NULL) == (fd >= 0));
     size_t size = path == NULL ? 1 : strlen(path) + 1;
@@ -165,16 +165,6 @@ static struct br_log_file *create_log_file(const char *path, int fd, struct br_l
     free(file);
     errno = error;
     return NULL;
-}
-
-struct br_log_file *br_log_file_new(const char *path, int fd)
-{
-    return create_log_file(path, fd, (struct br_log_rotation){.age = 0});
-}
-
-struct br_log_file *br_log_file_new_rotating(const char *path, const struct br_log_rotation *rotation)
-{
-    return create_log_file(path, -1, *rotation);
 }
 
 void br_log_file_add(struct br_log_file *file, const char *prefix, struct bruit_bytes text)

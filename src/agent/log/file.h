@@ -13,11 +13,8 @@
 
 struct br_log_file;
 
-/* Appends to `path`, or to the open `fd` if `path` is NULL. Returns NULL with errno set. */
-struct br_log_file *br_log_file_new(const char *path, int fd);
-
-/* The same for a path, with the files of a rotation. */
-struct br_log_file *br_log_file_new_rotating(const char *path, const struct br_log_rotation *rotation);
+/* Appends to `path` or its rotated files, or to the open `fd` if `path` is NULL. Returns NULL with errno set. */
+struct br_log_file *br_log_file_new(const char *path, int fd, struct br_log_rotation rotation);
 
 /* Queues one line. */
 void br_log_file_add(struct br_log_file *file, const char *prefix, struct bruit_bytes text);

@@ -236,7 +236,7 @@ static void test_a_hung_log_file_counts_its_lost_lines(void **state)
     long written = 0, lost = 0;
     (void)state;
     assert_int_equal(pipe(hung), 0);
-    struct br_log_file *file = br_log_file_new(NULL, hung[1]);
+    struct br_log_file *file = br_log_file_new(NULL, hung[1], (struct br_log_rotation){0});
     memset(line, 'x', sizeof line);
     for (int i = 0; i < LINES; i++)
         br_log_file_add(file, "", br_bytes(line, 99));
