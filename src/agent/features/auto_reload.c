@@ -46,7 +46,7 @@ static void on_auto_reload_timer(uv_timer_t *timer)
 {
     struct br_agent *agent = timer->data;
     if (agent->state < BR_AGENT_LEAVING)
-        br_reload_start_automatically(agent);
+        br_reload_start(agent, BR_RELOAD_AUTOMATIC);
 }
 
 /* Further changes do not put the reload off, or a file that keeps changing would keep a removed token working. */

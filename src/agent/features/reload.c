@@ -309,8 +309,6 @@ static void apply_fresh_secrets(struct br_agent *agent, struct br_reload_attempt
     apply_fresh_trust(agent, attempt);
 }
 
-static void start_attempt(struct br_agent *agent);
-
 static void on_options_read(void *context)
 {
     struct br_reload_attempt *attempt = context;
@@ -352,7 +350,7 @@ static void on_options_read(void *context)
     explicit_bzero(&attempt->keys, sizeof attempt->keys);
     free(attempt);
     if (reload->must_repeat && agent->state < BR_AGENT_LEAVING)
-        start_attempt(agent);
+        br_reload_start(agent, BR_RELOAD_AUTOMATIC);
 }
 
 bool br_reload_is_automatic(const struct br_agent *agent)
@@ -384,17 +382,6 @@ void br_reload_write_stats(const struct br_agent *agent, struct br_blob *out)
     br_pack_string(out, "not_applied", reload->failure);
 }
 
-void br_reload_start(struct br_agent *agent)
-{
-    ((struct br_reload *)br_feature_state(agent, &br_feature_signals))->is_asked_for = true;
-    start_attempt(agent);
-}
-
-void br_reload_start_automatically(struct br_agent *agent)
-{
-    start_attempt(agent);
-}
-
 /* Returns NULL without memory. */
 static struct br_reload_attempt *new_attempt(struct br_agent *agent, struct br_reload *reload)
 {
@@ -413,10 +400,11 @@ static struct br_reload_attempt *new_attempt(struct br_agent *agent, struct br_r
     return attempt;
 }
 
-static void start_attempt(struct br_agent *agent)
+void br_reload_start(struct br_agent *agent, enum br_reload_cause cause)
 {
     struct br_reload *reload = br_feature_state(agent, &br_feature_signals);
     BR_ASSERT(agent->state < BR_AGENT_LEAVING);
+    reload->is_asked_for |= cause == BR_RELOAD_ASKED;
     reload->must_repeat = reload->attempt != NULL;
     if (reload->must_repeat)
         return;
@@ -455,7 +443,7 @@ static const char *execute_reload(struct br_request *request)
         return LEAVING;
     br_call_open(request, &reload->calls, BR_CALL_BLOCKING, reload->started_count + 1);
     br_log_file_reopen(request->agent->log.file);
-    br_reload_start(request->agent);
+    br_reload_start(request->agent, BR_RELOAD_ASKED);
     return NULL;
 }
 

@@ -21,11 +21,11 @@ struct br_reload {
 extern const struct br_rpc_command br_reload_commands[];
 extern const struct br_http_route br_reload_routes[];
 
-/* Starts a reload, or has the running one repeated. The log gets the result. */
-void br_reload_start(struct br_agent *agent);
+/* A reload is automatic for a changed file, or to repeat one. It counts as asked for if any of its causes was. */
+enum br_reload_cause { BR_RELOAD_ASKED, BR_RELOAD_AUTOMATIC };
 
-/* The same for a changed file. */
-void br_reload_start_automatically(struct br_agent *agent);
+/* Starts a reload, or has the running one repeated. The log gets the result. */
+void br_reload_start(struct br_agent *agent, enum br_reload_cause cause);
 
 /* For the hook `reload`: whether nobody has asked for this one. */
 bool br_reload_is_automatic(const struct br_agent *agent);

@@ -29,7 +29,7 @@ static void on_signal(uv_signal_t *handle, int number)
                                     : "hangup");
     if (number == SIGHUP) {
         if (agent->state < BR_AGENT_LEAVING)
-            br_reload_start(agent);
+            br_reload_start(agent, BR_RELOAD_ASKED);
         return;
     }
     signals->has_requested_stop = true;
