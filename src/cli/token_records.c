@@ -1,6 +1,7 @@
 /* The records of signed tokens at an agent; see token_records.h. */
 #include "cli/token_records.h"
 
+#include "agent/invitation/line.h"
 #include "text/pack.h"
 
 #include <stdlib.h>
@@ -60,11 +61,8 @@ size_t br_token_records_end(const struct br_token_records *records, size_t first
 
 bool br_token_batch_add(struct br_blob *batch, struct bruit_bytes record)
 {
-    uint8_t size[4];
-    br_store_u32(size, (uint32_t)record.size);
-    br_blob_add(batch, br_bytes(size, sizeof size));
-    br_blob_add(batch, record);
-    return batch->size + sizeof size + BR_ORDER_NOTE_SIZE_MAX > BR_TOKEN_BATCH_SIZE_MAX;
+    br_items_add(batch, record);
+    return batch->size + sizeof(uint32_t) + BR_ORDER_NOTE_SIZE_MAX > BR_TOKEN_BATCH_SIZE_MAX;
 }
 
 int br_token_batch_give(struct br_blob *batch, struct br_session *session, bool is_restored)

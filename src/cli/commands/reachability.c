@@ -2,6 +2,7 @@
  * 7.6). */
 #include "cli/command.h"
 
+#include "agent/invitation/line.h"
 #include "cli/member.h"
 #include "cli/query.h"
 
@@ -17,27 +18,15 @@ enum name_list { ACKED, MISSING, UNEXPECTED, DUPLICATES, LIST_COUNT };
 
 struct ping_result {
     struct br_members members;
-    struct br_blob names[LIST_COUNT]; /* MessagePack strings, one after the other */
+    struct br_blob names[LIST_COUNT]; /* lists of agent/invitation/line.h */
     size_t alive_count, ack_count;
     bruit_time duration, last_ack; /* since the start of the query */
 };
 
-/* Removes the first name from a list of packed names, and returns it. */
-static struct bruit_bytes take_name(struct bruit_bytes *names)
-{
-    struct br_reader r;
-    BR_ASSERT(names->size > 0);
-    br_reader_init(&r, *names);
-    struct bruit_bytes name = br_mp_read_bytes(&r);
-    BR_ASSERT(!r.failed);
-    *names = br_bytes(r.at, br_reader_left(&r));
-    return name;
-}
-
 static bool has_name(const struct br_blob *names, struct bruit_bytes name)
 {
-    for (struct bruit_bytes rest = br_blob_bytes(names); rest.size > 0;)
-        if (br_bytes_equal(take_name(&rest), name))
+    for (struct bruit_bytes rest = br_blob_bytes(names), item; br_items_take(&rest, &item);)
+        if (br_bytes_equal(item, name))
             return true;
     return false;
 }
@@ -56,15 +45,15 @@ static void record_ack(struct br_cli *cli, struct ping_result *result, struct br
     struct br_member *member = br_members_find(&result->members, from, "alive");
     result->ack_count++;
     if (member != NULL ? member->has_acked : has_name(&result->names[UNEXPECTED], from)) {
-        br_pack_text(&result->names[DUPLICATES], NULL, from);
+        br_items_add(&result->names[DUPLICATES], from);
         write_name_line(cli, "Duplicate response from '", from, "'");
         return;
     }
-    br_pack_text(&result->names[ACKED], NULL, from);
+    br_items_add(&result->names[ACKED], from);
     if (member != NULL)
         member->has_acked = true;
     else
-        br_pack_text(&result->names[UNEXPECTED], NULL, from);
+        br_items_add(&result->names[UNEXPECTED], from);
 }
 
 /* Reads acknowledgements until the query ends, and then lists the alive members that sent none. */
@@ -89,7 +78,7 @@ static void collect_acks(struct br_cli *cli, struct ping_result *result)
                     br_clock_seconds(result->last_ack));
     for (size_t i = 0; i < result->members.count; i++)
         if (br_member_is(&result->members.items[i], "alive") && !result->members.items[i].has_acked)
-            br_pack_text(&result->names[MISSING], NULL, result->members.items[i].name);
+            br_items_add(&result->names[MISSING], result->members.items[i].name);
 }
 
 /* Writes the verdict in Serf's words, which people search for. Returns the error, or NULL if all is well. */
@@ -108,8 +97,9 @@ static const char *write_verdict(struct br_cli *cli, const struct ping_result *r
     bool has_extra = result->ack_count > result->alive_count;
     error = has_extra ? "Received more acks than live nodes!" : "Received less acks than live nodes!";
     br_cli_line(cli, "%s %s", error, has_extra ? "Acks from non-live nodes:" : "Missing acks from:");
-    for (struct bruit_bytes rest = br_blob_bytes(&result->names[has_extra ? UNEXPECTED : MISSING]); rest.size > 0;)
-        write_name_line(cli, "\t", take_name(&rest), "");
+    const struct br_blob *names = &result->names[has_extra ? UNEXPECTED : MISSING];
+    for (struct bruit_bytes rest = br_blob_bytes(names), name; br_items_take(&rest, &name);)
+        write_name_line(cli, "\t", name, "");
     br_cli_line(cli, "This could mean Serf %s due to a misconfiguration or network issue.",
                 has_extra ? "is detecting false-failures" : "gossip packets are being lost");
     br_cli_line(cli, "\nTroubleshooting tips:\n"
@@ -130,8 +120,8 @@ static void write_result_json(struct br_json *json, const struct ping_result *re
     br_json_uint(json, "alive", result->alive_count);
     for (int i = 0; i < LIST_COUNT; i++) {
         br_json_array(json, keys[i]);
-        for (struct bruit_bytes rest = br_blob_bytes(&result->names[i]); rest.size > 0;)
-            br_json_text(json, NULL, take_name(&rest));
+        for (struct bruit_bytes rest = br_blob_bytes(&result->names[i]), name; br_items_take(&rest, &name);)
+            br_json_text(json, NULL, name);
         br_json_close(json);
     }
     br_json_printf(json, "seconds", "%.3f", br_clock_seconds(result->duration));
