@@ -10,19 +10,14 @@ static size_t find_tag(const struct br_tag_set *set, struct bruit_bytes key, boo
 {
     BR_ASSERT(set->count <= BR_TAGS_MAX);
     size_t low = 0, high = set->count;
-    *is_there = false;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        int order = br_bytes_compare(set->tags[middle].key, key);
-        if (order == 0) {
-            *is_there = true;
-            return middle;
-        }
-        if (order < 0)
+        if (br_bytes_compare(set->tags[middle].key, key) < 0)
             low = middle + 1;
         else
             high = middle;
     }
+    *is_there = low < set->count && br_bytes_equal(set->tags[low].key, key);
     return low;
 }
 
