@@ -20,11 +20,7 @@ void br_options_note_no_effect(struct br_options *options, const char *name, con
 /* A text from a flag or a file lies elsewhere than the default, even if it reads the same. */
 static bool is_watch_given(const struct br_options *options)
 {
-    const struct br_option *option;
-    for (size_t i = 0; (option = br_option_at(i)) != NULL; i++)
-        if (option->flag.offset == offsetof(struct br_options, watch))
-            break;
-    return option != NULL && options->watch != option->flag.fallback;
+    return options->watch != br_option_of_flag("watch")->flag.fallback;
 }
 
 /* Returns the last value that -heartbeat gives to this name, or NULL. */

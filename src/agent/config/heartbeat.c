@@ -1,10 +1,10 @@
 /* The flag -heartbeat: see heartbeat.h. */
 #include "agent/config/heartbeat.h"
 
+#include "agent/common/text.h"
 #include "base/check.h"
 #include "text/why.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 enum kind { TIME, NUMBER, MODE, RULE };
@@ -42,9 +42,8 @@ static int read_word(const char *const *words, size_t count, const char *value, 
 
 static int read_number(const char *value, uint32_t *out, char *why)
 {
-    char *end;
-    unsigned long number = strtoul(value, &end, 10);
-    if (value[0] < '0' || value[0] > '9' || *end != 0 || number > UINT32_MAX)
+    uint64_t number;
+    if (!br_number_parse(value, &number) || number > UINT32_MAX)
         return br_why(why, BRUIT_EINVAL, "write a whole number");
     *out = (uint32_t)number;
     return 0;
