@@ -331,7 +331,7 @@ static int check_bind(struct br_options *options, br_options_note_fn note, void 
     int error = br_options_resolve(first, BR_GOSSIP_PORT, &options->bind_addr, why);
     if (error != 0)
         return REFUSE(options->bind, error, "Invalid bind address: %s" ADDRESS_ADVICE, why);
-    if (options->iface == NULL || (br_options_is_interface_guessed(options) && bind_advertised(options)))
+    if (options->iface == NULL || (br_options_is_from_invitation(options, options->iface) && bind_advertised(options)))
         return 0;
     bool is_found = find_on_interface(options->iface, &options->bind_addr, &found);
     br_addr_format_ip(is_found ? &found : &options->bind_addr, host);

@@ -267,10 +267,9 @@ bool br_options_has_address(const struct br_options *options)
     return options->advertise != NULL || binds_one_host(options);
 }
 
-bool br_options_is_interface_guessed(const struct br_options *options)
+bool br_options_is_from_invitation(const struct br_options *options, const char *value)
 {
-    const struct br_config_value *origin =
-        options->iface == NULL ? NULL : br_config_origin(&options->files, options, options->iface);
+    const struct br_config_value *origin = value == NULL ? NULL : br_config_origin(&options->files, options, value);
     const char *slash = origin == NULL ? NULL : strrchr(origin->path, '/');
     return origin != NULL && strcmp(slash != NULL ? slash + 1 : origin->path, BR_MEMBER_SETTINGS) == 0;
 }
@@ -301,7 +300,7 @@ int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
         error = merge_invitation(options, &flags, why);
     if (error == 0)
         error = merge_source(options, &flags, why);
-    if (error == 0 && br_options_is_interface_guessed(options) && binds_one_host(options))
+    if (error == 0 && br_options_is_from_invitation(options, options->iface) && binds_one_host(options))
         options->iface = NULL;
     br_options_release(&flags);
     options->has_datacenter = options->datacenter != NULL;

@@ -232,8 +232,11 @@ extern const size_t br_option_count;
 /* Copies all flags and returns their number. A `room` of BR_OPTIONS_MAX is enough. */
 size_t br_options_flags(struct br_flag *out, size_t room);
 
-/* Is `iface` from the file of `init` and `accept`? They only guess, so an address of the operator's wins. */
-bool br_options_is_interface_guessed(const struct br_options *options);
+/*
+ * Is `value`, a text of `options` or NULL, from the file of `init` and `accept`? They only guess `iface`, so an address
+ * of the operator's wins.
+ */
+bool br_options_is_from_invitation(const struct br_options *options, const char *value);
 
 /* Do -bind or -advertise name a host, and not only a port? */
 bool br_options_has_address(const struct br_options *options);

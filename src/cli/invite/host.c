@@ -39,11 +39,7 @@ static bool is_short_for(struct bruit_bytes label, struct bruit_bytes name)
 /* A name that the operator has set in another file is not the invitation's to change. */
 static bool has_name_of_invitation(const struct br_host *host)
 {
-    const struct br_options *options = &host->options;
-    const struct br_config_value *origin =
-        options->node == NULL ? NULL : br_config_origin(&options->files, options, options->node);
-    const char *file = origin == NULL ? NULL : strrchr(origin->path, '/');
-    return file != NULL && strcmp(file + 1, BR_MEMBER_SETTINGS) == 0;
+    return br_options_is_from_invitation(&host->options, host->options.node);
 }
 
 static int choose_name(struct br_host *host, const char *node, char *why)
