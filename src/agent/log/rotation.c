@@ -1,9 +1,9 @@
 /* The names of rotated log files; see rotation.h. */
+#include "agent/common/host.h"
 #include "agent/log/rotation.h"
 
 #include <dirent.h>
 #include <stdlib.h>
-#include <time.h>
 #include <unistd.h>
 
 /* Nanoseconds since 1970 have this many digits until 2286, so the names sort by age. */
@@ -25,10 +25,8 @@ static struct log_name split_log_path(const char *path)
 void br_log_rotation_name(const char *path, struct br_blob *out)
 {
     struct log_name name = split_log_path(path);
-    struct timespec now = {0};
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    br_blob_printf(out, "%.*s-%010lld%09ld%s", name.folder_size + (int)name.stem_size, path, (long long)now.tv_sec,
-                   (long)now.tv_nsec, name.suffix);
+    br_blob_printf(out, "%.*s-%0*llu%s", name.folder_size + (int)name.stem_size, path, STAMP_DIGITS,
+                   (unsigned long long)br_wall_time(), name.suffix);
 }
 
 static bool is_rotated_file(const struct log_name *name, const char *file)

@@ -30,6 +30,7 @@
  */
 #include "agent/service/state.h"
 
+#include "agent/common/host.h"
 #include "agent/disk/file.h"
 #include "codec/service.h"
 #include "text/json.h"
@@ -65,13 +66,6 @@ struct br_local_states {
     bool is_failing;
     char path[];
 };
-
-static bruit_time wall_time(void)
-{
-    uv_timeval64_t wall = {0};
-    (void)uv_gettimeofday(&wall); /* without a clock, no saved state is valid */
-    return (bruit_time)wall.tv_sec * BRUIT_SECOND + (bruit_time)wall.tv_usec * BRUIT_MICROSECOND;
-}
 
 /* ------------------------------------------------------------------ saving */
 
@@ -169,7 +163,7 @@ static void on_states_saved(void *context, const char *failure)
 static struct br_blob print_states(struct br_local *local, bruit_time origin, bruit_time now)
 {
     struct br_json json = {.layout = BR_JSON_COMPACT};
-    bruit_time wall = wall_time(), uptime = uv_hrtime();
+    bruit_time wall = br_wall_time(), uptime = uv_hrtime();
     br_json_object(&json, NULL);
     br_json_uint(&json, "version", FILE_VERSION);
     br_json_uint(&json, "wall_ms", wall / BRUIT_MILLISECOND);
@@ -297,7 +291,8 @@ static bruit_time read_duration(const json_t *object, const char *key)
  */
 static bruit_time time_since_save(const json_t *root)
 {
-    bruit_time wall = wall_time(), saved_wall = read_duration(root, "wall_ms");
+    /* Without a clock, no saved state is valid. */
+    bruit_time wall = br_wall_time(), saved_wall = read_duration(root, "wall_ms");
     bruit_time uptime = uv_hrtime(), saved_uptime = read_duration(root, "uptime_ms");
     if (uptime >= saved_uptime)
         return br_time_max(br_time_since(saved_wall, wall), uptime - saved_uptime);
@@ -311,7 +306,7 @@ static bruit_time time_since_save(const json_t *root)
 static bruit_time proven_time_since_save(const json_t *root)
 {
     bruit_time uptime = uv_hrtime(), saved_uptime = read_duration(root, "uptime_ms");
-    return br_time_min(br_time_since(read_duration(root, "wall_ms"), wall_time()),
+    return br_time_min(br_time_since(read_duration(root, "wall_ms"), br_wall_time()),
                        uptime >= saved_uptime ? uptime - saved_uptime : uptime);
 }
 

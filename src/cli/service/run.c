@@ -12,6 +12,7 @@
  * have done to the service meanwhile (agent/service/wrapper.c).
  */
 #include "cli/service/child.h"
+#include "agent/common/host.h"
 #include "cli/service/definition.h"
 #include "cli/service/loopback.h"
 #include "cli/service/notes.h"
@@ -545,11 +546,8 @@ static int run_service(struct br_cli *cli)
     uint64_t random;
     if (bruit_entropy_os(NULL, (uint8_t *)&random, sizeof random) != 0)
         return br_cli_error(cli, "Error reading random data: the operating system gave none");
-    struct timespec now = {0};
-    (void)clock_gettime(CLOCK_REALTIME, &now); /* the monotonic clock differs between hosts and boots */
-    (void)snprintf(w.token, sizeof w.token, "%016llx%016llx",
-                   (unsigned long long)now.tv_sec * BRUIT_SECOND + (unsigned long long)now.tv_nsec,
-                   (unsigned long long)random);
+    /* The monotonic clock differs between hosts and boots. */
+    (void)snprintf(w.token, sizeof w.token, "%016" PRIx64 "%016" PRIx64, br_wall_time(), random);
     int code = read_service(&w, &set, why) != 0 ? br_cli_error(cli, "%s", why) : run_command(&w, &stops);
     br_blob_release(&w.definitions);
     json_decref(set);
