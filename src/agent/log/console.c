@@ -1,8 +1,10 @@
 /* Console and log of the agent; see console.h. */
 #include "agent/log/console.h"
 
+#include "agent/common/host.h"
 #include "base/check.h"
 #include "text/blob.h"
+#include "text/date.h"
 #include "text/json.h"
 #include "text/quote.h"
 #include "text/spelling.h"
@@ -256,17 +258,13 @@ static void print_as_json(struct br_log *log, int level, struct bruit_bytes modu
                                          [BRUIT_TRACE_INFO] = "info",
                                          [BRUIT_TRACE_DEBUG] = "debug"};
     struct br_json json = {.layout = BR_JSON_COMPACT};
-    struct timespec now = {0};
-    struct tm parts = {0};
-    char second[24] = "";
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    (void)gmtime_r(&now.tv_sec, &parts);
-    (void)strftime(second, sizeof second, "%Y-%m-%dT%H:%M:%S", &parts);
+    bruit_time now = br_wall_time();
+    const char *second = BR_UTC_TEXT("%Y-%m-%dT%H:%M:%S", now / BRUIT_SECOND);
     br_json_object(&json, NULL);
     br_json_string(&json, "@level", level > BRUIT_TRACE_DEBUG ? "trace" : levels[level]);
     br_json_text(&json, "@message", message);
     br_json_text(&json, "@module", module);
-    br_json_printf(&json, "@timestamp", "\"%s.%06ldZ\"", second, (long)now.tv_nsec / 1000);
+    br_json_printf(&json, "@timestamp", "\"%s.%06uZ\"", second, (unsigned)(now % BRUIT_SECOND / BRUIT_MICROSECOND));
     br_json_close(&json);
     if (!json.out.failed)
         print(log, level, "", (const char *)json.out.data, json.out.size);

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "driver/uv/sock.h"
+#include "text/date.h"
 #include "text/why.h"
 
 #include <errno.h>
@@ -97,16 +98,11 @@ void br_syslog_line(void *context, const struct br_log_line *line)
 {
     struct br_syslog *syslog = context;
     struct bruit_bytes text = message_of(line);
-    char packet[BR_LOG_LINE_MAX + 96], stamp[32];
-    time_t now = time(NULL);
-    struct tm parts;
-    if (localtime_r(&now, &parts) == NULL || strftime(stamp, sizeof stamp, "%b %e %H:%M:%S", &parts) == 0)
-        return;
-    int level =
-        line->level >= BRUIT_TRACE_OFF && line->level <= BRUIT_TRACE_TRACE ? line->level : BRUIT_TRACE_TRACE;
-    int size =
-        snprintf(packet, sizeof packet, "<%d>%s %s[%ld]: %.*s", syslog->facility * 8 + severities[level],
-                 stamp, syslog->name, (long)getpid(), (int)text.size, (const char *)text.data);
+    char packet[BR_LOG_LINE_MAX + 96];
+    const char *stamp = BR_LOCAL_TEXT("%b %e %H:%M:%S", time(NULL));
+    int level = line->level >= BRUIT_TRACE_OFF && line->level <= BRUIT_TRACE_TRACE ? line->level : BRUIT_TRACE_TRACE;
+    int size = snprintf(packet, sizeof packet, "<%d>%s %s[%ld]: %.*s", syslog->facility * 8 + severities[level], stamp,
+                        syslog->name, (long)getpid(), (int)text.size, (const char *)text.data);
     if (size <= 0)
         return;
     if ((size_t)size >= sizeof packet)

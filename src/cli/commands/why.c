@@ -7,17 +7,14 @@
 #include "cli/command.h"
 
 #include "agent/log/recorder.h"
+#include "text/date.h"
 
 /* Writes one recorded line. Its time is local, so that people can compare it with the agent's log. */
 static void write_history_line(struct br_cli *cli, struct br_reply line)
 {
     struct bruit_bytes text = br_reply_text(line, "Text");
     uint64_t time_ms = br_reply_uint(line, "Time");
-    time_t seconds = (time_t)(time_ms / 1000);
-    struct tm local;
-    char date[32];
-    if (localtime_r(&seconds, &local) == NULL || strftime(date, sizeof date, "%Y/%m/%d %H:%M:%S", &local) == 0)
-        date[0] = 0;
+    const char *date = BR_LOCAL_TEXT("%Y/%m/%d %H:%M:%S", time_ms / 1000);
     br_cli_line(cli, "%s.%03u  %.*s", date, (unsigned)(time_ms % 1000), BR_PRINT_BYTES(text));
     br_json_object(&cli->json, NULL);
     br_json_uint(&cli->json, "time_ms", time_ms);

@@ -9,11 +9,11 @@
 #include "agent/disk/file.h"
 #include "cipher/sign.h"
 #include "cli/authority.h"
+#include "text/date.h"
 #include "text/quote.h"
 
 #include <arpa/inet.h>
 #include <sys/socket.h>
-#include <time.h>
 
 #define PLAIN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/"
 #define INSTALL "sudo install -o bruit -m "
@@ -302,10 +302,7 @@ void br_doctor_report_new_ca(struct br_doctor *doctor)
     const struct br_new_ca *ca = &doctor->new_ca;
     const struct br_members *members = &doctor->reports.members;
     struct br_cli *cli = doctor->cli;
-    char date[32] = "";
-    struct tm parts;
-    if (gmtime_r(&(time_t){(time_t)ca->valid_from}, &parts) != NULL)
-        (void)strftime(date, sizeof date, "%Y-%m-%d %H:%M UTC", &parts);
+    const char *date = BR_UTC_TEXT("%Y-%m-%d %H:%M UTC", ca->valid_from);
     br_cli_line(cli, "\nThe change to %s, a CA that is valid since %s:", ca->path, date);
     br_json_object(&cli->json, "change");
     br_json_string(&cli->json, "step", steps[ca->step].id);

@@ -2,6 +2,7 @@
 #include "cli/kv/entry.h"
 
 #include "agent/common/text.h"
+#include "text/date.h"
 
 /* Bytes of a value that a line of text shows. JSON has all of it. */
 #define SHOWN_MAX 200
@@ -73,11 +74,7 @@ void br_kv_entry_write_lifetime(struct br_blob *out, const struct br_kv_entry *e
 
 const char *br_kv_format_stamp(uint64_t stamp, char out[BR_KV_STAMP_TEXT_MAX])
 {
-    char text[32] = "";
-    time_t seconds = (time_t)(stamp / BRUIT_SECOND);
-    struct tm parts;
-    if (gmtime_r(&seconds, &parts) != NULL)
-        (void)strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &parts);
+    const char *text = BR_UTC_TEXT("%Y-%m-%dT%H:%M:%S", stamp / BRUIT_SECOND);
     (void)snprintf(out, BR_KV_STAMP_TEXT_MAX, "%s.%03uZ", text, (unsigned)(stamp % BRUIT_SECOND / BRUIT_MILLISECOND));
     return out;
 }
