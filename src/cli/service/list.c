@@ -1,4 +1,5 @@
 /* bruit service, service list and service show: read the catalogue. */
+#include "cli/member.h"
 #include "cli/service/commands.h"
 
 struct options {
@@ -103,7 +104,6 @@ static void write_instance_checks(struct br_cli *cli, struct br_replies checks)
 static void write_instance(struct br_cli *cli, struct br_reply instance, struct br_replies tags)
 {
     struct bruit_bytes address = br_reply_text(instance, "Address");
-    struct br_replies meta = br_reply_pairs(instance, "Meta");
     bool is_ipv6 = address.size > 0 && memchr(address.data, ':', address.size) != NULL;
     br_json_object(&cli->json, NULL);
     write_cell(cli, instance, "Node", "node", "|");
@@ -116,12 +116,7 @@ static void write_instance(struct br_cli *cli, struct br_reply instance, struct 
     for (size_t i = 0; i < tags.count; i++)
         write_cell(cli, tags.items[i], NULL, NULL, i + 1 < tags.count ? "," : "");
     br_json_close(&cli->json);
-    br_json_object(&cli->json, "meta");
-    for (size_t i = 0; i < meta.count; i++) {
-        br_json_key(&cli->json, meta.items[i].key);
-        br_json_text(&cli->json, NULL, br_reply_text(meta.items[i], NULL));
-    }
-    br_json_close(&cli->json);
+    br_pairs_write_json(&cli->json, "meta", br_reply_pairs(instance, "Meta"));
     write_instance_checks(cli, br_reply_list(instance, "Checks"));
     br_json_close(&cli->json);
 }
