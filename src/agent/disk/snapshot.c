@@ -338,26 +338,30 @@ void br_snapshot_set_fate(struct br_snapshot *s, struct bruit_bytes name, struct
         write_at_once(s, 0, now);
 }
 
-void br_snapshot_set_status_time(struct br_snapshot *s, struct bruit_bytes name, uint64_t time, bruit_time now)
+static void append_detail(struct br_snapshot *s, const struct br_known_member *member, const char *word,
+                          uint64_t number, bruit_time now)
 {
     struct br_blob line = BR_BLOB_EMPTY;
+    br_lines_add_detail(&line, member, word, number);
+    append(s, &line, now);
+}
+
+void br_snapshot_set_status_time(struct br_snapshot *s, struct bruit_bytes name, uint64_t time, bruit_time now)
+{
     struct br_known_member *member = s->content.has_left ? NULL : br_known_find(&s->content.known, name);
     if (member == NULL || member->status_time == time)
         return;
     member->status_time = time;
-    br_lines_add_detail(&line, member, "joined", member->status_time);
-    append(s, &line, now);
+    append_detail(s, member, "joined", member->status_time, now);
 }
 
 void br_snapshot_set_timeout(struct br_snapshot *s, struct bruit_bytes name, uint32_t seconds, bruit_time now)
 {
-    struct br_blob line = BR_BLOB_EMPTY;
     struct br_known_member *member = s->content.has_left ? NULL : br_known_find(&s->content.known, name);
     if (member == NULL || member->timeout_s == seconds)
         return;
     member->timeout_s = seconds;
-    br_lines_add_detail(&line, member, "timeout", member->timeout_s);
-    append(s, &line, now);
+    append_detail(s, member, "timeout", member->timeout_s, now);
 }
 
 void br_snapshot_set_zone(struct br_snapshot *s, struct bruit_bytes name, struct bruit_bytes zone, bruit_time now)
@@ -376,27 +380,23 @@ void br_snapshot_set_zone(struct br_snapshot *s, struct bruit_bytes name, struct
 
 void br_snapshot_set_server(struct br_snapshot *s, struct bruit_bytes name, bool is_server, bruit_time now)
 {
-    struct br_blob line = BR_BLOB_EMPTY;
     struct br_known_member *member = s->content.has_left ? NULL : br_known_find(&s->content.known, name);
     if (member == NULL || member->is_server == is_server)
         return;
     member->is_server = is_server;
-    br_lines_add_detail(&line, member, "server", is_server);
-    append(s, &line, now);
+    append_detail(s, member, "server", is_server, now);
     write_at_once(s, 0, now); /* like the line of the new member, which it follows */
 }
 
 void br_snapshot_set_loss(struct br_snapshot *s, struct bruit_bytes name, bruit_time age, bruit_time now)
 {
-    struct br_blob line = BR_BLOB_EMPTY;
     struct br_known_member *member = s->content.has_left ? NULL : br_known_find(&s->content.known, name);
     uint64_t lost_at_s = age == 0 ? 0 : wall_seconds_before(age);
     /* Both the clock and the age are rounded, so one time may come out as two neighbouring seconds. */
     if (member == NULL || (lost_at_s <= member->lost_at_s + 1 && member->lost_at_s <= lost_at_s + 1))
         return;
     member->lost_at_s = lost_at_s;
-    br_lines_add_detail(&line, member, "lost", member->lost_at_s);
-    append(s, &line, now);
+    append_detail(s, member, "lost", member->lost_at_s, now);
 }
 
 void br_snapshot_forget(struct br_snapshot *s, struct bruit_bytes name, bruit_time now)
