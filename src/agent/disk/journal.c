@@ -32,28 +32,13 @@ static bool cut_torn_line(struct br_journal *journal)
     return true;
 }
 
-/* Writes and syncs a new file. Returns its descriptor, open for appending, or -1. */
-static int write_beside(const char *path, struct bruit_bytes bytes)
-{
-    int fd = open(path, O_RDWR | O_APPEND | O_CREAT | O_TRUNC | O_CLOEXEC, 0755);
-    if (fd < 0)
-        return -1;
-    if (br_file_write(fd, bytes) && fsync(fd) == 0)
-        return fd;
-    int reason = errno;
-    (void)close(fd);
-    (void)unlink(path);
-    errno = reason;
-    return -1;
-}
-
-/* Writes a new file and renames it. */
+/* Writes and syncs a new file, and renames it. Its descriptor stays open for appending. */
 static bool replace_file(struct br_journal *journal, struct bruit_bytes text, const char *beside)
 {
-    int fd = write_beside(beside, text);
+    int fd = open(beside, O_RDWR | O_APPEND | O_CREAT | O_TRUNC | O_CLOEXEC, 0755);
     if (fd < 0)
         return false;
-    if (rename(beside, journal->path) != 0) {
+    if (!br_file_write(fd, text) || fsync(fd) != 0 || rename(beside, journal->path) != 0) {
         (void)close(fd);
         (void)unlink(beside);
         return false;
