@@ -5,14 +5,6 @@
 #include "codec/tls/pattern.h"
 #include "text/why.h"
 
-static int ask(struct br_backup_source *source, struct br_session *session, const char *command, struct br_blob *body,
-               struct br_reply *reply)
-{
-    session->deadline = br_clock_now() + BR_BACKUP_PATIENCE;
-    int error = br_session_request(session, command, body, reply);
-    return error == 0 ? 0 : br_backup_source_blame(source, session, error);
-}
-
 /* `state` NULL is any. */
 static bool lists_name(struct br_replies listed, struct bruit_bytes name, const char *state)
 {
@@ -52,15 +44,15 @@ int br_backup_fetch_revocations(struct br_backup_source *source, struct br_blob 
                                 struct br_backup_revocations *out)
 {
     struct br_reply stats, listed, signed_notes;
-    int error = ask(source, &source->questions, "stats", NULL, &stats);
+    int error = br_backup_source_ask(source, &source->questions, "stats", NULL, &stats);
     if (error != 0)
         return error;
     struct bruit_bytes in_force = br_reply_text(br_reply_field(stats, "tls"), "notes");
     if (in_force.size == 0 || br_bytes_equal(in_force, br_bytes_text("0")))
         return 0;
-    if ((error = ask(source, &source->questions, "tls-notes", NULL, &listed)) != 0)
+    if ((error = br_backup_source_ask(source, &source->questions, "tls-notes", NULL, &listed)) != 0)
         return error;
-    if ((error = ask(source, &source->siblings, "tls-note-bytes", NULL, &signed_notes)) != 0)
+    if ((error = br_backup_source_ask(source, &source->siblings, "tls-note-bytes", NULL, &signed_notes)) != 0)
         return error;
     add_in_order(notes, br_reply_list(signed_notes, "Notes"), br_reply_list(listed, "Notes"));
     out->count = count_notes(br_blob_bytes(notes));
@@ -77,7 +69,7 @@ int br_backup_plan_revocations(struct br_backup_source *source, struct bruit_byt
     struct br_reader r;
     struct br_reply reply;
     out->count = count_notes(notes);
-    int error = out->count == 0 ? 0 : ask(source, &source->questions, "stats", NULL, &reply);
+    int error = out->count == 0 ? 0 : br_backup_source_ask(source, &source->questions, "stats", NULL, &reply);
     if (error != 0 || out->count == 0)
         return error;
     if (br_reply_text(br_reply_field(reply, "tls"), "mode").size == 0) {
@@ -85,7 +77,7 @@ int br_backup_plan_revocations(struct br_backup_source *source, struct bruit_byt
         (void)br_why(out->why_missed, BRUIT_ENOSYS, "TLS between members is off here: restore again once it is on");
         return 0;
     }
-    if ((error = ask(source, &source->questions, "tls-notes", NULL, &reply)) != 0)
+    if ((error = br_backup_source_ask(source, &source->questions, "tls-notes", NULL, &reply)) != 0)
         return error;
     for (br_reader_init(&r, notes); br_backup_next_note(&r, &note);)
         out->missed += br_tls_note_decode(&parts, note.bytes) == 0 &&
@@ -122,7 +114,7 @@ int br_backup_restore_revocations(struct br_backup_source *source, struct bruit_
         br_pack_map(&body, NULL, 2);
         br_pack_bin(&body, "Note", note.bytes);
         br_pack_bool(&body, "Restored", true);
-        int error = ask(source, &source->questions, "tls-note", &body, &reply);
+        int error = br_backup_source_ask(source, &source->questions, "tls-note", &body, &reply);
         if (error != 0 && error != BRUIT_EREMOTE)
             return error;
         if (error != 0) {

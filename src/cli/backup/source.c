@@ -29,8 +29,8 @@ static int adopt_error(struct br_backup_source *source, struct br_session *sessi
     return error == 0 ? 0 : br_backup_source_blame(source, session, error);
 }
 
-static int ask_agent(struct br_backup_source *source, struct br_session *session, const char *command,
-                     struct br_blob *body, struct br_reply *reply)
+int br_backup_source_ask(struct br_backup_source *source, struct br_session *session, const char *command,
+                         struct br_blob *body, struct br_reply *reply)
 {
     session->deadline = br_clock_now() + BR_BACKUP_PATIENCE;
     return adopt_error(source, session, br_session_request(session, command, body, reply));
@@ -61,7 +61,7 @@ static int ask_for_page(struct br_backup_source *source, struct bruit_bytes pref
     br_pack_bin(&body, "After", after);
     br_pack_bin(&body, "Prefix", prefix);
     br_pack_bool(&body, "Values", true);
-    int error = ask_agent(source, &source->pages, "kv-list", &body, &reply);
+    int error = br_backup_source_ask(source, &source->pages, "kv-list", &body, &reply);
     if (error != 0 && !is_allowed_miss(source, br_session_refusal(&source->pages, error)))
         return error;
     source->page_ms = br_wall_ms();
@@ -83,7 +83,7 @@ static int ask_for_values(struct br_backup_source *source, struct bruit_bytes ke
     br_pack_bool(&body, "All", true);
     br_pack_bin(&body, "Key", key);
     br_pack_bool(&body, "Stale", source->allows_full);
-    int error = ask_agent(source, session, "kv-get", &body, &reply);
+    int error = br_backup_source_ask(source, session, "kv-get", &body, &reply);
     if (error == 0)
         *out = br_reply_list(reply, "Entries");
     enum br_rpc_error refusal = br_session_refusal(session, error);
@@ -113,7 +113,7 @@ void br_backup_source_close(struct br_backup_source *source)
 static int ask_for_caveat(struct br_backup_source *source, enum br_caveat *out)
 {
     struct br_reply reply;
-    int error = ask_agent(source, &source->questions, "readiness", NULL, &reply);
+    int error = br_backup_source_ask(source, &source->questions, "readiness", NULL, &reply);
     if (error != 0)
         return error;
     if (br_reply_type(reply, "Caveat") == BR_MP_INVALID)
@@ -138,7 +138,7 @@ int br_backup_source_check(struct br_backup_source *source, bruit_time patience)
             break;
     }
     if (error == 0)
-        error = ask_agent(source, &source->questions, "kv-stat", NULL, &stat);
+        error = br_backup_source_ask(source, &source->questions, "kv-stat", NULL, &stat);
     if (error != 0)
         return error;
     source->caveat = caveat > source->caveat ? caveat : source->caveat;
@@ -165,7 +165,7 @@ int br_backup_source_count_returning(struct br_backup_source *source, struct bru
     br_pack_uint(&body, "Limit", 1);
     br_pack_bin(&body, "Prefix", prefix);
     br_pack_bool(&body, "Returning", true);
-    int error = ask_agent(source, &source->questions, "kv-list", &body, &reply);
+    int error = br_backup_source_ask(source, &source->questions, "kv-list", &body, &reply);
     if (error == 0)
         *out = br_reply_uint(reply, "Returning");
     return is_allowed_miss(source, br_session_refusal(&source->questions, error)) ? 0 : error;

@@ -63,6 +63,10 @@ void br_backup_source_name_value(const struct br_backup_source *source, size_t i
 /* Does the agent hold more for the current key than its `values`? Those may be hidden ones. */
 bool br_backup_source_has_unshown(const struct br_backup_source *source);
 
+/* br_session_request() on a session of `source`, with BR_BACKUP_PATIENCE. An error has a sentence in `why`. */
+int br_backup_source_ask(struct br_backup_source *source, struct br_session *session, const char *command,
+                         struct br_blob *body, struct br_reply *reply);
+
 /* Passes an error of a session on, with its sentence in `why`. */
 int br_backup_source_blame(struct br_backup_source *source, const struct br_session *session, int error);
 
