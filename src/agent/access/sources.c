@@ -1,6 +1,7 @@
 /* See sources.h. */
 #include "agent/access/sources.h"
 
+#include "agent/common/text.h"
 #include "base/check.h"
 #include "codec/addr.h"
 #include "codec/network/ranges.h"
@@ -68,8 +69,7 @@ bool br_client_sources_admit(struct br_client_sources *sources, enum br_listener
     refused->at_ms = monotonic_ms();
     if (sources->log == NULL || (!is_first && refused->at_ms - refused->logged_ms < LOG_INTERVAL_MS))
         return false;
-    char ip[BRUIT_ADDR_TEXT_MAX];
-    (void)br_addr_format_ip(addr, ip);
+    const char *ip = BR_IP_TEXT(*addr);
     refused->logged_ms = refused->at_ms;
     br_log(sources->log, BRUIT_TRACE_WARN, "agent", "Refused the address %s: %s", ip, listeners[listener].refusal);
     return false;
@@ -94,11 +94,7 @@ void br_client_sources_write_stats(const struct br_client_sources *sources, stru
         count += is_shown(&sources->refused[i], now_ms);
     if (count > 0)
         br_pack_map(out, "refused_sources", count);
-    for (int i = 0; i < BR_LISTENER_COUNT; i++) {
-        char ip[BRUIT_ADDR_TEXT_MAX];
-        if (!is_shown(&sources->refused[i], now_ms))
-            continue;
-        (void)br_addr_format_ip(&sources->refused[i].addr, ip);
-        br_pack_string(out, listeners[i].name, ip);
-    }
+    for (int i = 0; i < BR_LISTENER_COUNT; i++)
+        if (is_shown(&sources->refused[i], now_ms))
+            br_pack_string(out, listeners[i].name, BR_IP_TEXT(sources->refused[i].addr));
 }
