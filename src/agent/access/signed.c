@@ -65,16 +65,11 @@ struct br_token *br_access_find(const struct br_access *access, const struct br_
     return one != NULL ? one->items : NULL;
 }
 
-static int compare_with_removed(const void *hash, const void *removed)
-{
-    return memcmp(hash, removed, sizeof(struct br_sha256));
-}
-
 bool br_access_is_removed(const struct br_access *access, const struct br_sha256 *hash)
 {
     size_t count = access->removed.size / sizeof *hash;
     return access->removed.failed ||
-           (count > 0 && bsearch(hash, access->removed.data, count, sizeof *hash, compare_with_removed) != NULL);
+           (count > 0 && bsearch(hash, access->removed.data, count, sizeof *hash, br_sha256_compare) != NULL);
 }
 
 bool br_access_may_learn(const struct br_access *access, const struct br_sha256 *hash)

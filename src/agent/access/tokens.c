@@ -87,11 +87,6 @@ static bool is_valid_secret(struct bruit_bytes secret)
     return secret.size > 0 && secret.size <= BR_TOKEN_SIZE_MAX;
 }
 
-static int compare_hashes(const void *a, const void *b)
-{
-    return memcmp(a, b, sizeof(struct br_sha256));
-}
-
 bool br_token_parse_hash(struct br_sha256 *hash, struct bruit_bytes hex)
 {
     if (hex.size != 2 * sizeof hash->bytes)
@@ -113,7 +108,7 @@ static const char *judge_name(struct bruit_bytes name, const struct br_sha256 *h
         size++;
     if (size == 0 || size != name.size || size > BR_TOKEN_NAME_MAX)
         return "has an invalid name: write up to 64 letters, digits, '.', '_' and '-' behind name=";
-    if (compare_hashes(&of_name, hash) == 0)
+    if (br_sha256_compare(&of_name, hash) == 0)
         return "has its token as its name, which the log shows: choose another name";
     return NULL;
 }
@@ -219,7 +214,7 @@ static const char *parse_line(struct br_blob *grants, struct bruit_bytes text, u
 static int compare_grants(const void *left, const void *right)
 {
     const struct br_grant *a = left, *b = right;
-    int order = compare_hashes(&a->hash, &b->hash);
+    int order = br_sha256_compare(&a->hash, &b->hash);
     return order != 0 ? order : (a->line > b->line) - (a->line < b->line);
 }
 
@@ -235,7 +230,7 @@ static int gather_token(struct br_token *token, const struct br_grant *grants, s
     struct bruit_bytes name = br_bytes(NULL, 0);
     *token = (struct br_token){.hash = grants->hash, .grants = grants};
     for (const struct br_grant *grant = grants;
-         grant < grants + count && compare_hashes(&grant->hash, &token->hash) == 0; grant++, token->grant_count++) {
+         grant < grants + count && br_sha256_compare(&grant->hash, &token->hash) == 0; grant++, token->grant_count++) {
         if (name.size > 0 && grant->name.size > 0 && !br_bytes_equal(name, grant->name))
             return br_why(why, BRUIT_EINVAL, "line %u gives the token of line %u a second name: make a token for each",
                           grant->line, grants->line);
@@ -372,10 +367,10 @@ bool br_secret_is_placeholder(struct bruit_bytes secret)
 
 const struct br_token *br_tokens_find_hash(const struct br_tokens *tokens, const struct br_sha256 *hash)
 {
-    _Static_assert(offsetof(struct br_grant, hash) == 0, "compare_hashes() takes a grant for its hash");
+    _Static_assert(offsetof(struct br_grant, hash) == 0, "br_sha256_compare() takes a grant for its hash");
     if (tokens->count == 0)
         return NULL;
     const struct br_grant *grant =
-        bsearch(hash, tokens->grants.data, tokens->grants.size / sizeof *grant, sizeof *grant, compare_hashes);
+        bsearch(hash, tokens->grants.data, tokens->grants.size / sizeof *grant, sizeof *grant, br_sha256_compare);
     return grant != NULL ? grant->token : NULL;
 }
