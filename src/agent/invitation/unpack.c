@@ -296,7 +296,6 @@ static bool reuse_pair(const struct br_invitation *group, struct member_files *f
     bool is_good = br_json_file_read(&key, br_blob_string(&files->paths[KEY]), why) == 0;
     struct bruit_bytes text = br_blob_bytes(&key.text), first;
     is_good = is_good && br_pem_take(&text, BR_PEM_KEY, &own->decoded) == 0;
-    br_secret_release(&key.text);
     br_json_file_release(&key);
     struct br_blob decoded = own->decoded;
     *own = *group;
@@ -330,7 +329,6 @@ static int merge_tokens(struct member_files *files, char *why)
         line += size;
     }
     br_secret_release(&fresh);
-    br_secret_release(&old.text);
     br_json_file_release(&old);
     return error;
 }
