@@ -122,7 +122,7 @@ static uint32_t write_key_entries(struct br_blob *out, const struct bruit_engine
     size_t list = br_rpc_begin(out, "Entries");
     for (; count < max && bruit_kv_get(engine, key, count, &entry) == 0; count++)
         write_entry(out, engine, client, &entry, true);
-    br_rpc_end_array(out, list);
+    br_rpc_end_counted_array(out, list, count);
     return count;
 }
 
@@ -206,7 +206,7 @@ static const char *execute_kv_list(struct br_request *request)
         if (is_last)
             break;
     }
-    br_rpc_end_array(out, list);
+    br_rpc_end_counted_array(out, list, count);
     br_pack_bool(out, "Last", is_last && !may_lack_keys);
     if (args->counts_returning)
         br_pack_uint(out, "Returning", br_kv_count_returning(request->agent->engine, args->prefix));
@@ -478,7 +478,7 @@ static int open_kv(struct br_agent *agent)
 }
 
 static const struct br_rpc_command commands[] = {
-    {"kv-get", execute_kv_get, BR_RPC_BODY(get_fields), .rule = {BR_READ_KEY, "Key"}},
+    {"kv-get", execute_kv_get, BR_RPC_BODY(get_fields), .rule = {BR_READ_KEY, "Key"}, .is_batched = true},
     {"kv-list", execute_kv_list, BR_RPC_BODY(list_fields), .rule = {BR_READ_KEY, "Prefix"}},
     {"kv-stat", execute_kv_stat, BR_RPC_NO_BODY, .rule = {.right = BR_READ_ALL}},
     {"kv-watch", execute_kv_watch, BR_RPC_BODY(watch_fields), .rule = {BR_READ_KEY, "Prefix"},

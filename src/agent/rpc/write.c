@@ -10,18 +10,27 @@
 /* The longest head of an array or map, as text/pack.c reserves it. */
 #define HEAD_MAX 9
 
-/* Counts the values from `start` on, and inserts the head of a map or an array before them. */
-static void wrap_values(struct br_blob *out, size_t start, bool is_map)
+static size_t count_values(const struct br_blob *out, size_t start)
+{
+    struct br_reader r;
+    size_t count = 0;
+    if (out->failed || start == out->size)
+        return 0;
+    for (br_reader_init(&r, br_bytes(out->data + start, out->size - start)); br_reader_left(&r) > 0; count++)
+        br_mp_skip(&r);
+    BR_ASSERT(!r.failed);
+    return count;
+}
+
+/* Inserts the head of a map or an array before the `count` values from `start` on. */
+static void wrap_values(struct br_blob *out, size_t start, size_t count, bool is_map)
 {
     uint8_t head[HEAD_MAX];
-    struct br_reader r;
-    size_t count = 0, end = out->size;
+    size_t end = out->size;
     BR_ASSERT(start <= end);
     if (br_blob_reserve(out, HEAD_MAX) == NULL)
         return;
-    for (br_reader_init(&r, br_bytes(out->data + start, end - start)); br_reader_left(&r) > 0; count++)
-        br_mp_skip(&r);
-    BR_ASSERT(!r.failed);
+    BR_ASSERT_SLOW(count == count_values(out, start));
     BR_ASSERT(!is_map || count % 2 == 0);
     if (is_map)
         br_pack_map(out, NULL, count / 2);
@@ -35,12 +44,17 @@ static void wrap_values(struct br_blob *out, size_t start, bool is_map)
 
 void br_rpc_end_map(struct br_blob *out, size_t start)
 {
-    wrap_values(out, start, true);
+    wrap_values(out, start, count_values(out, start), true);
 }
 
 void br_rpc_end_array(struct br_blob *out, size_t start)
 {
-    wrap_values(out, start, false);
+    wrap_values(out, start, count_values(out, start), false);
+}
+
+void br_rpc_end_counted_array(struct br_blob *out, size_t start, size_t count)
+{
+    wrap_values(out, start, count, false);
 }
 
 size_t br_rpc_begin(struct br_blob *out, const char *key)

@@ -19,6 +19,9 @@ size_t br_rpc_begin(struct br_blob *out, const char *key);
 void br_rpc_end_map(struct br_blob *out, size_t start);
 void br_rpc_end_array(struct br_blob *out, size_t start);
 
+/* The same if the caller knows their number, which saves reading them again. */
+void br_rpc_end_counted_array(struct br_blob *out, size_t start, size_t count);
+
 /* Binary data, which is never nil. */
 void br_rpc_write_bytes(struct br_blob *out, const char *key, struct bruit_bytes bytes);
 
