@@ -549,6 +549,22 @@ static void free_view(void *work)
     free(view);
 }
 
+/* Instances and their nodes lie all over the heap, and most visits read little else. A mark has no node. */
+static inline
+    __attribute__((always_inline)) /* or GCC drops the call, which seems to have no effect */
+    void
+    prefetch_items(const struct br_catalog_instance *const *next, size_t count)
+{
+    if (count <= 2 * PREFETCH_COUNT)
+        return;
+    __builtin_prefetch(next[2 * PREFETCH_COUNT]);
+    if (next[PREFETCH_COUNT] == NULL)
+        return;
+    __builtin_prefetch(&next[PREFETCH_COUNT]->checks_index);
+    __builtin_prefetch(&next[PREFETCH_COUNT]->node->modify_index);
+    __builtin_prefetch(&next[PREFETCH_COUNT]->node->health);
+}
+
 /* Visits one item, or writes one row. Returns false if nothing is left. */
 static bool advance_view(struct view *view)
 {
@@ -556,6 +572,7 @@ static bool advance_view(struct view *view)
     const struct br_ranked_row *rows = (void *)view->rows.data;
     unsigned variant = view->request->route->variant;
     if (view->visited_count < view->items.size / sizeof(void *)) {
+        prefetch_items(items + view->visited_count, view->items.size / sizeof(void *) - view->visited_count);
         views[variant].visit(view, items[view->visited_count++]);
     } else if (!view->has_ended) {
         view->has_ended = true;
