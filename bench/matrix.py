@@ -116,7 +116,8 @@ def asking_dns(agent: Server, waits: list[float]) -> Iterator[None]:
 
 def measure(lab: Lab, figure: Figure) -> None:
     """The first round meets cold caches, so DNS asks beside it. The figure is the median of the rounds after it."""
-    work, count = figure.act.begin(lab), 1
+    work = figure.act.begin(lab)
+    count = work.least
     prepare: Callable[[], object] = work.before or (lambda: None)
     prepare()
     has_dns = lab.kind in AGENTS and not figure.row.is_wall and lab.subject.process.returncode is None
@@ -126,7 +127,7 @@ def measure(lab: Lab, figure: Figure) -> None:
         count = min(work.most, count * 8)
         cost, passed = time_round(lab, figure, work, count, waits)
     costs, end = [cost] if work.is_once else [], common.now() + LONG_S
-    count = 1 if work.before else max(1, min(work.most, round(count * ROUND_S / passed)))
+    count = 1 if work.before else max(work.least, min(work.most, round(count * ROUND_S / passed)))
     while not costs or (not work.is_once and len(costs) < (7 if work.before else 3) and common.now() < end):
         prepare()
         costs.append(time_round(lab, figure, work, count)[0])
@@ -158,7 +159,7 @@ def measure_together(figures: list[Figure], programs: Programs, seed: int) -> No
 
 
 def find_programs(options: argparse.Namespace, kinds: set[str]) -> Programs:
-    """Compiles the nodes here, so that any build will do, also that of another release."""
+    """Compiles the nodes here, against the chosen build and its sources."""
     build, out = Path(options.build).resolve(), Path(options.out).resolve() / "nodes"
     source = (build / "CMakeCache.txt").read_text().split("CMAKE_HOME_DIRECTORY:INTERNAL=")[1].splitlines()[0]
     out.mkdir(parents=True, exist_ok=True)

@@ -167,7 +167,11 @@ ENGINE(register_instance)
 
 ENGINE(find)
 {
-    return bruit_service_count(engine, names[mix(turn) % (number / 3)], BRUIT_HEALTH_PASSING);
+    const char *name = names[mix(turn) % (number / 3)];
+    int count = 0;
+    for (const struct bruit_instance *each = NULL; (each = bruit_service_next_named(engine, name, each)) != NULL;)
+        count += each->health == BRUIT_HEALTH_PASSING;
+    return count;
 }
 
 ENGINE(owner)
@@ -391,46 +395,47 @@ static const struct operation {
     const char *name;
     int (*of_engine)(struct bruit_engine *engine, bruit_time now);
     int (*of_thread)(void);
+    bool is_read; /* bruit_thread_inspect() may make its call */
 } operations[] = {
-    {"draw", NULL, draw},
-    {"members", list_members, members},
-    {"join", NULL, join},
-    {"leave", NULL, leave},
-    {"restart", NULL, restart},
-    {"flush", NULL, flush},
-    {"tags", set_tags, NULL},
-    {"follow", NULL, follow},
-    {"force-leave", force_leave, NULL},
-    {"reach", reach, NULL},
-    {"rtt", round_trip, NULL},
-    {"stats", stats, NULL},
-    {"heartbeat", set_heartbeat, NULL},
-    {"install", NULL, install},
-    {"note", NULL, add_note},
-    {"event", NULL, send_event},
-    {"hear", NULL, hear},
-    {"ask", NULL, ask},
-    {"answer", NULL, answer},
-    {"publish", NULL, publish},
-    {"subscribe", NULL, subscribe},
-    {"validate", NULL, validate},
-    {"read", NULL, read_topic},
-    {"open-topic", NULL, open_topic},
-    {"topics", list_topics, NULL},
-    {"request", NULL, request},
-    {"serve", NULL, serve},
-    {"get", get, thread_get},
-    {"put", put, thread_put},
-    {"list", list_folder, NULL},
-    {"watch", NULL, watch},
-    {"changed", NULL, await_change},
-    {"register", register_instance, NULL},
-    {"find", find, NULL},
-    {"owner", owner, NULL},
-    {"among", owners_among, NULL},
-    {"zones", count_zones, NULL},
-    {"state", set_state, NULL},
-    {"broadcast", broadcast, NULL},
+    {"draw", NULL, draw, false},
+    {"members", list_members, members, false},
+    {"join", NULL, join, false},
+    {"leave", NULL, leave, false},
+    {"restart", NULL, restart, false},
+    {"flush", NULL, flush, false},
+    {"tags", set_tags, NULL, false},
+    {"follow", NULL, follow, false},
+    {"force-leave", force_leave, NULL, false},
+    {"reach", reach, NULL, true},
+    {"rtt", round_trip, NULL, true},
+    {"stats", stats, NULL, true},
+    {"heartbeat", set_heartbeat, NULL, false},
+    {"install", NULL, install, false},
+    {"note", NULL, add_note, false},
+    {"event", NULL, send_event, false},
+    {"hear", NULL, hear, false},
+    {"ask", NULL, ask, false},
+    {"answer", NULL, answer, false},
+    {"publish", NULL, publish, false},
+    {"subscribe", NULL, subscribe, false},
+    {"validate", NULL, validate, false},
+    {"read", NULL, read_topic, false},
+    {"open-topic", NULL, open_topic, false},
+    {"topics", list_topics, NULL, true},
+    {"request", NULL, request, false},
+    {"serve", NULL, serve, false},
+    {"get", get, thread_get, false},
+    {"put", put, thread_put, false},
+    {"list", list_folder, NULL, true},
+    {"watch", NULL, watch, false},
+    {"changed", NULL, await_change, false},
+    {"register", register_instance, NULL, false},
+    {"find", find, NULL, true},
+    {"owner", owner, NULL, true},
+    {"among", owners_among, NULL, true},
+    {"zones", count_zones, NULL, true},
+    {"state", set_state, NULL, false},
+    {"broadcast", broadcast, NULL, false},
 };
 
 struct order {
@@ -466,6 +471,8 @@ static long obey(const char *name, unsigned count)
     while (order.left > 0) {
         if (!is_batched && order.operation->of_thread != NULL)
             record(&order, order.operation->of_thread());
+        else if (order.operation->is_read)
+            require(bruit_thread_inspect(member, run_batch, &order) == 0, "the member has stopped");
         else
             require(bruit_thread_call(member, run_batch, &order) == 0, "the member has stopped");
     }

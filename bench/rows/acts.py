@@ -35,7 +35,8 @@ class Scene:
 class Work:
     step: Callable[[int], int | None]   # does so many operations, or returns how many it has done instead
     before: Callable[[], object] | None = None  # is not timed; each step then has one operation
-    most: int = 100_000                 # operations in a step
+    least: int = 1                      # operations in a step
+    most: int = 100_000
     is_once: bool = False               # only the first step is of interest
 
 
@@ -151,7 +152,8 @@ def requests_of(lab: Lab, encode: Callable[[Any], bytes], template: Any) -> Iter
 def over_tcp(kind: str, encode: Callable[[Any], bytes], template: Any, mark: bytes, count: Count, depth: int) -> Act:
     def begin(lab: Lab) -> Work:
         stream, requests = lab.subject.connect(), requests_of(lab, encode, template)
-        return Work(lambda times: stream.ask(itertools.islice(requests, times), mark, count_of(count, lab), depth))
+        return Work(lambda times: stream.ask(itertools.islice(requests, times), mark, count_of(count, lab), depth),
+                    least=depth)
     return Act(kind, begin)
 
 
@@ -280,17 +282,17 @@ def paced(act: Act) -> Act:
     return wrapping(wrap)(act)
 
 
-def beside(operation: str, together: int = 1000, text: str = "$self") -> Change:
+def beside(operation: str, together: int = 1000, least: int = 1) -> Change:
     """The other member, a node, does its half of each operation. It does at most so many before it waits for ours."""
     def wrap(lab: Lab, begin: Callable[[], Work]) -> Work:
         work, other = begin(), lab.others[0]
 
         def step(count: int) -> None:
             for done in range(0, count, together):
-                other.tell(operation, times := min(together, count - done), text=filled(lab, text))
+                other.tell(operation, times := min(together, count - done), text=lab.subject.name)
                 work.step(times)
                 require(other.hear() == times, f"the other member has failed to {operation}")
-        return replace(work, step=step)
+        return replace(work, step=step, least=least)
     return wrapping(wrap)
 
 

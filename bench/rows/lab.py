@@ -211,7 +211,8 @@ class Server:
             return self.hear() == 0
         require(self.process.poll() is None, f"{self.kind} has ended at its start")
         if self.kind in AGENTS:
-            return self.fetch("GET", "bruit/ready")[0].status == 200
+            is_held_back = any(word.startswith("-retry-join") for word in self.process.args)
+            return self.fetch("GET", "bruit/ready")[0].status == 200 or is_held_back
         if self.kind == "Consul":
             return self.name.encode() in self.fetch("GET", "catalog/nodes")[1]
         if self.kind == "dnsmasq":

@@ -17,6 +17,7 @@ from .acts import (FILLER, Act, Row, Scene, Work, after, beside, command, driven
 from .lab import ADDRESSES, GOSSIP_PORT, NODES, RPC_PORT, Lab, Server, Stream, name_of, require, wait
 
 SILENT_PORT = 7999
+VERSIONS = bytes([1, 5, 2, 2, 5, 4])    # of Serf's protocols
 ALONE = 0, 2    # the exit codes of `revoke`, which warns if no other member has confirmed
 OLD_KEY, NEW_KEY = (base64.b64encode(text.encode()).decode() for text in (FILLER[1:33], FILLER[:32]))
 
@@ -27,7 +28,7 @@ def made_up(lab: Lab) -> None:
     silent = lab.enter_context(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
     silent.bind(("", SILENT_PORT))    # or the kernel would refuse the probes, which fails a member at once
     members = [pack({"Addr": bytes([127, 90, i // 250, i % 250 + 1]), "Incarnation": 1, "Name": f"host-{i}", "State": 0,
-                     "Port": SILENT_PORT, "Vsn": bytes([1, 5, 2, 2, 5, 4]), "Meta": b"\xff" + pack(
+                     "Port": SILENT_PORT, "Vsn": VERSIONS, "Meta": b"\xff" + pack(
                          {"zone": f"z{i % 3}", "build": f"{lab.mix(i):08x}", "role": "web" if i % 99 else "worker"})})
                for i in random.Random(lab.seed).sample(range(lab.size), lab.size)]
     with lab.subject.dial(GOSSIP_PORT) as stream:
@@ -118,10 +119,21 @@ def start_seed(lab: Lab) -> None:
 
 
 def fail_another(lab: Lab) -> None:
-    lab.words["failed"] = name = f"host-{int(lab.words.get('failed', 'host-0')[5:]) + 1}"
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
-        sender.sendto(b"\x05" + pack({"Incarnation": 1, "Node": name, "From": "host-0"}),
-                      (lab.subject.address, GOSSIP_PORT))
+    """All hear of a made-up member and of its failure. A node cannot be asked, but it hears first."""
+    lab.words["failed"] = name = f"host-{next(lab.turns)}"
+    alive = {"Incarnation": 1, "Node": name, "Addr": bytes([127, 90, 0, 1]), "Port": SILENT_PORT, "Vsn": VERSIONS}
+    dead = {"Incarnation": 1, "Node": name, "From": lab.others[0].name}
+    witness = lab.others[-1] if lab.kind in NODES else lab.subject
+    for packet, status in (b"\x04" + pack(alive), "alive"), (b"\x05" + pack(dead), "failed"):
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
+            for server in lab.subject, *lab.others:
+                sender.sendto(packet, (server.address, GOSSIP_PORT))
+        wait(partial(witness.lists, name, status + "|failed"), f"the member is {status}")
+
+
+def unsealed_cluster(lab: Lab) -> None:
+    agents(lab, lab.size - 1)
+    newcomer(lab)
 
 
 def find_probed(lab: Lab) -> None:
@@ -179,6 +191,7 @@ def all_made_up(size: int) -> int:
 MEMBERS = Scene("members", made_up, 1000, is_shared=True)
 SOME_MEMBERS = replace(MEMBERS, size=300)
 CLUSTER = Scene("agents", cluster, 2, is_shared=True)
+UNSEALED = Scene("agents", unsealed_cluster, 2, is_shared=True)
 OTHERS = Scene("agents", lambda lab: agents(lab, lab.size - 1), 5)
 TAGGED = Scene("bytes", pair("-coalesce-period=0s"), 40)
 HANDLED = Scene("bytes", pair("-coalesce-period=0s", "-event-handler=member-update=cat >$folder/pipe"), 40)
@@ -227,11 +240,11 @@ ROWS = [
         "HTTP": leaving("bruit", leave_by_http), "command": leaving("bruit", leave_by_command)},
         [leaving("Serf", leave_by_rpc)], is_wall=True, goals={"ms": 30}),
     Row("announce a restart", "stop for a restart", OTHERS, each(after(newcomer), driven("restart")), size=2),
-    Row("remove a failed member", "remove a failed member", SOME_MEMBERS, each(after(fail_another), {
+    Row("remove a failed member", "remove a failed member", UNSEALED, each(after(fail_another), {
         **libraries("force-leave", text="$failed"), "command": command("force-leave $failed"),
         "HTTP": http("PUT agent/force-leave/$failed"), "RPC": rpc("force-leave", {"Node": "$failed"})}),
         [after(fail_another)(act) for act in (serf("force-leave", {"Node": "$failed"}),
-                                              command("force-leave $failed", kind="Serf"))], size=10, is_apart=True),
+                                              command("force-leave $failed", kind="Serf"))]),
 
     Row("set tags", "set a tag", SERF_PAIR, {
         **libraries("tags"), "command": command("tags -set t=$payload", "updated"),
@@ -257,7 +270,7 @@ ROWS = [
         **driven("install"), "command": command("keys -install=" + NEW_KEY),
         "HTTP": http("PUT operator/keyring", body={"Key": OLD_KEY}), "RPC": rpc("install-key", {"Key": NEW_KEY})},
         [serf("install-key", {"Key": NEW_KEY}), command("keys -install=" + NEW_KEY, kind="Serf")]),
-    Row("revoke a member", "revoke one more member", Scene("revocations", certificates, 3), {
+    Row("revoke a member", "revoke one more member", Scene("revocations", certificates, 1), {
         **each(after(revoke_another), driven("note", text="$note")),
         "command": after(certify_another)(command("revoke -signer=$folder/ca.pem -cert=$folder/$name.pem $name",
                                                   "Revoked the name $name", codes=ALONE))}),

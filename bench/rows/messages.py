@@ -140,6 +140,7 @@ TOPICS = Scene("topics", many_topics, 400, is_shared=True)
 EVENT = {"Name": "e", "Payload": "$payload"}
 MESSAGE = {"Topic": "t", "Payload": "$payload"}
 NATS_REQUEST = Act("NATS", nats_request)
+BESIDE_BURST = beside("publish", least=BURST)
 SUBSCRIBED = first(lambda lab: lab.others[0].order("subscribe"))
 
 ROWS = [
@@ -165,7 +166,7 @@ ROWS = [
         [command("publish t $payload", "0", kind="Redis")]),
     Row("publish on topics", "publish in a pipeline, without readers", BROKER,
         {"RPC": rpc("topic-publish", MESSAGE, depth=BURST)}, [redis("PUBLISH t $payload", b":0", depth=BURST)]),
-    Row("read topics", "read the burst of another member", PAIR, each(beside("publish"), {
+    Row("read topics", "read the burst of another member", PAIR, each(BESIDE_BURST, {
         **each(ordered("subscribe"), driven("read")), "command": command_stream("topic subscribe t", b"\n"),
         "HTTP": event_stream("bruit/topic/t", b"event: message"),
         "RPC": rpc_stream("topic-subscribe", {"Prefix": "t"}, b"\xa7Payload")})),
@@ -178,7 +179,7 @@ ROWS = [
     Row("read topics", "deliver a burst beside 2,000 idle subscriptions", BROKER,
         {"RPC": deliveries("bruit", idle=2000)}, [deliveries("Redis", idle=2000), deliveries("NATS", idle=2000)]),
     Row("validate messages of topics", "validate and read a burst", Scene("bytes", pair(mode="validating"), 200),
-        each(beside("publish"), each(ordered("validate"), driven("read")))),
+        each(BESIDE_BURST, each(ordered("validate"), driven("read")))),
     Row("list topics", "list all topics", TOPICS, {
         **libraries("topics", all_topics), "command": command("topic list", "app/", all_topics),
         "HTTP": http("GET bruit/topics?feeds", "app/", all_topics)}),

@@ -2,6 +2,7 @@
 import contextlib
 import json
 import os
+import signal
 import socket
 import ssl
 import subprocess
@@ -12,7 +13,7 @@ from pathlib import Path
 
 from .acts import (Act, Count, Row, Scene, Work, after, bindings, command, consul, dns, each, first, http, libraries,
                    ordered, paced)
-from .keys import block, only_once
+from .keys import block
 from .lab import A, AAAA, DNS_PORT, NODES, SRV, Lab, require, wait
 
 AUTHORITIES = Path("/etc/ssl/certs/ca-certificates.crt")
@@ -52,11 +53,20 @@ def catalogue(lab: Lab) -> None:
 
 
 def fetched(lab: Lab) -> None:
-    """An agent has the instances of another member, and nobody has read them yet."""
+    """A new agent joins a member that has the instances. That one is paused until first_read()."""
     lab.others = [source := lab.start("C")]
     source.order("draw")
     source.order("c:register", lab.size)
+    source.process.send_signal(signal.SIGSTOP)
     lab.subject = lab.start(lab.kind, "-retry-join=" + source.address)
+
+
+def first_read(lab: Lab) -> Work:
+    def step(_: int) -> None:
+        lab.others[0].process.send_signal(signal.SIGCONT)
+        wait(lambda: lab.subject.fetch("GET", "bruit/ready")[0].status == 200, "the agent is synced", 0.05)
+        http("GET health/service/app1", '"Service":"app1"', 3).begin(lab).step(1)
+    return Work(step, is_once=True)
 
 
 def one_service(lab: Lab) -> None:
@@ -112,7 +122,8 @@ def checking(scheme: str) -> Callable[[Lab], None]:
         target = f"127.0.0.1:{serve_checks(lab, context)}"
         check = {"tcp": target} if scheme == "tcp" else {"http": f"{scheme}://{target}/"}
         (config := lab.folder / "checks.json").write_text(json.dumps(
-            {"checks": [{"name": f"c{i}", "interval": "1s", "timeout": "60s", **check} for i in range(lab.size)]}))
+            {"services": [{"name": f"c{i}", "check": {"interval": "1s", "timeout": "60s", **check}}
+                          for i in range(lab.size)]}))
         lab.subject = lab.start(lab.kind, f"-config-file={config}", variables=variables)
     return build
 
@@ -148,7 +159,8 @@ def change_one(lab: Lab) -> None:
     """Or the agent would repeat its last answer."""
     turn = next(lab.turns) % 60000
     lab.subject.fetch("PUT", "catalog/register", {"Node": "extra", "Address": address_of(turn),
-                                                  "Service": {"Service": "web", "Port": 1 + turn}})
+                                                  "Service": {"Service": "web", "Port": 1 + turn},
+                                                  "Check": {"Name": "up", "Status": "passing", "Output": str(turn)}})
 
 
 def block_on_services(lab: Lab) -> None:
@@ -202,10 +214,12 @@ ROWS = [
         {"HTTP": http("GET bruit/doctor", "findings"),
          "command": command("doctor -format=json", "findings", codes=(0, 1, 2))}),
     Row("counters", "the counters beside services", CATALOGUE,
-        {"HTTP": http("GET /metrics", "# TYPE"), "command": command("info", "members")},
+        {"HTTP": http("GET agent/metrics", "Gauges"), "command": command("info", "members")},
         [consul("GET agent/metrics", "Gauges"), command("info", "members", kind="Consul")]),
-    Row("find services", "the first read of a catalogue", Scene("instances", fetched, 17_000),
-        {"HTTP": only_once(http("GET health/service/app1", "\"app1\"", 3))}, goals={"DNS wait, ms": 50}),
+    Row("counters", "a scrape with each service's series", CATALOGUE,
+        {"HTTP": http("GET /metrics", 'service="app', lambda size: size // 3 * 3)}),
+    Row("find services", "fetch a catalogue, and read it for the first time", Scene("instances", fetched, 17_000),
+        {"HTTP": Act("bruit", first_read)}, goals={"DNS wait, ms": 50}),
 
     Row("register services", "register a service", CATALOGUE, {
         **libraries("register"), "HTTP": CHANGES["HTTP"],
@@ -226,9 +240,9 @@ ROWS = [
         [dns("web.service.consul", AAAA, NONE, "dnsmasq")], goals={"dnsmasq": 1.5}),
     Row("find services", "a large service after a change", ONE_SERVICE,
         *with_consul("GET health/service/web", "host-", all_instances)),
-    Row("find services", "the static program lists a large service", ONE_SERVICE,
-        {"HTTP": CHANGED(http("GET health/service/web", "host-", all_instances, kind="static"))},
-        [replace(CHANGED(http("GET health/service/web", "host-", all_instances)), name=ORDINARY)],
+    Row("find services", "the static program lists all checks", ONE_SERVICE,
+        {"HTTP": CHANGED(http("GET health/state/any", "host-", all_instances, kind="static"))},
+        [replace(CHANGED(http("GET health/state/any", "host-", all_instances)), name=ORDINARY)],
         goals={ORDINARY: 1.3}),
     Row("counters", "the static program's metrics", ONE_SERVICE,
         {"HTTP": http("GET /metrics", "# TYPE", kind="static")},
