@@ -13,7 +13,7 @@ from pathlib import Path
 
 from .acts import (Act, Count, Row, Scene, Work, after, bindings, command, consul, dns, each, first, http, libraries,
                    ordered, paced)
-from .keys import block
+from .keys import block, only_once
 from .lab import A, AAAA, DNS_PORT, NODES, SRV, Lab, require, wait
 
 AUTHORITIES = Path("/etc/ssl/certs/ca-certificates.crt")
@@ -53,7 +53,7 @@ def catalogue(lab: Lab) -> None:
 
 
 def fetched(lab: Lab) -> None:
-    """A new agent joins a member that has the instances. That one is paused until first_read()."""
+    """A new agent joins a member that has the instances. That one is paused until finish_sync()."""
     lab.others = [source := lab.start("C")]
     source.order("draw")
     source.order("c:register", lab.size)
@@ -61,12 +61,9 @@ def fetched(lab: Lab) -> None:
     lab.subject = lab.start(lab.kind, "-retry-join=" + source.address)
 
 
-def first_read(lab: Lab) -> Work:
-    def step(_: int) -> None:
-        lab.others[0].process.send_signal(signal.SIGCONT)
-        wait(lambda: lab.subject.fetch("GET", "bruit/ready")[0].status == 200, "the agent is synced", 0.05)
-        http("GET health/service/app1", '"Service":"app1"', 3).begin(lab).step(1)
-    return Work(step, is_once=True)
+def finish_sync(lab: Lab) -> None:
+    lab.others[0].process.send_signal(signal.SIGCONT)
+    wait(lambda: lab.subject.fetch("GET", "bruit/ready")[0].status == 200, "the agent is synced", 0.02)
 
 
 def one_service(lab: Lab) -> None:
@@ -178,6 +175,7 @@ def with_consul(request: str, mark: str = "", count: Count = 1) -> tuple[dict[st
 
 CATALOGUE = Scene("instances", catalogue, 2000, is_shared=True)
 LARGE_CATALOGUE = replace(CATALOGUE, size=5000)
+FETCHED = Scene("instances", fetched, 17_000)
 WATCHED_CATALOGUE = Scene("instances", catalogue, 300)
 ONE_SERVICE = Scene("instances", one_service, 200, is_shared=True)
 FORWARDING = Scene("names", forwarding, 10, is_shared=True)
@@ -218,8 +216,11 @@ ROWS = [
         [consul("GET agent/metrics", "Gauges"), command("info", "members", kind="Consul")]),
     Row("counters", "a scrape with each service's series", CATALOGUE,
         {"HTTP": http("GET /metrics", 'service="app', lambda size: size // 3 * 3)}),
-    Row("find services", "fetch a catalogue, and read it for the first time", Scene("instances", fetched, 17_000),
-        {"HTTP": Act("bruit", first_read)}, goals={"DNS wait, ms": 50}),
+    Row("find services", "the first read of a catalogue", FETCHED,
+        {"HTTP": only_once(after(finish_sync)(http("GET health/service/app1", '"Service":"app1"', 3)))},
+        goals={"DNS wait, ms": 50}),
+    Row("join", "fetch a catalogue while DNS asks", FETCHED,
+        {"command": only_once(Act("bruit", lambda lab: Work(lambda _: finish_sync(lab))))}, goals={"DNS wait, ms": 50}),
 
     Row("register services", "register a service", CATALOGUE, {
         **libraries("register"), "HTTP": CHANGES["HTTP"],
