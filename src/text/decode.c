@@ -39,7 +39,7 @@ static const char *convert_utf16(const char *encoding, struct br_blob *raw, stru
     return is_damaged ? DAMAGED_UTF16 : NULL;
 }
 
-static void unify_lines(struct br_blob *text)
+void br_text_unify_lines(struct br_blob *text)
 {
     size_t size = 0;
     for (size_t at = 0; at < text->size;) {
@@ -48,6 +48,7 @@ static void unify_lines(struct br_blob *text)
             continue;
         }
         uint8_t byte = text->data[at++];
+        at += byte == '\r' && has_mark_at(text, at, "\r\n"); /* CR LF that was converted once more */
         at += byte == '\r' && has_mark_at(text, at, "\n");
         text->data[size++] = byte == '\r' ? '\n' : byte;
     }
@@ -67,7 +68,7 @@ const char *br_text_decode(struct br_blob *text)
         br_blob_release(&raw);
     }
     if (text->size > 0 && memchr(text->data, 0, text->size) == NULL)
-        unify_lines(text);
+        br_text_unify_lines(text);
     (void)br_blob_string(text); /* its final zero may need memory too */
     return text->failed ? "out of memory" : problem;
 }

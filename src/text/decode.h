@@ -14,6 +14,9 @@
  */
 const char *br_text_decode(struct br_blob *text);
 
+/* Only its step for line ends and marks. */
+void br_text_unify_lines(struct br_blob *text);
+
 /* For a text that may be larger than the memory. Its line ends stay. Set only `file`, and release the two blobs. */
 struct br_text_stream {
     FILE *file;

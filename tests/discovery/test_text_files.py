@@ -16,6 +16,7 @@ SPELLINGS: dict[str, Callable[[str], bytes]] = {
     "powershell": lambda text: ("\ufeff" + text.replace("\n", "\r\n")).encode("utf-16-le"),
     "big-endian": lambda text: ("\ufeff" + text).encode("utf-16-be"),
     "old-mac": lambda text: text.replace("\n", "\r").encode(),
+    "converted-twice": lambda text: text.replace("\n", "\r\r\n").encode(),
 }
 each_spelling = discovery({name: {"spelling": name} for name in SPELLINGS})
 
@@ -88,3 +89,22 @@ def test_the_commands_of_an_authority_read_its_files(lab: Any, spelling: str) ->
     line = succeed(lab, "invite", *authority, f"-rpc-addr={host}:7373", "-seed=" + host, "beta")
     invitation = save(lab, spelling, "invitation", line)
     succeed(lab, "accept", "-config-dir=" + folder(lab), "-node=beta", invitation)
+
+
+@discovery()
+def test_a_secret_in_text_that_cannot_be_decoded_stops_the_start(lab: Any) -> None:
+    hcl, settings = f'encrypt_key = "{random_key(32)}"\n', '{"log_level": "info"}\n'
+    secret = json.dumps({"encrypt_key": random_key(32)}) + "\n"
+    for name, content in (("key.conf", secret.encode("utf-16-le")), ("key.conf", secret.encode("utf-32")),
+                          ("key.conf", secret.encode("utf-16") + b"\n"), ("key.conf", b"# ours\r" + hcl.encode()),
+                          ("a.hcl", hcl.encode("utf-16-le")),
+                          ("a.hcl", b'log_level = "info"\r\n' + hcl.encode("utf-16-le")),
+                          ("a.hcl", "# ours\n".encode("utf-16") + hcl.encode()),
+                          ("a.hcl", "# ours\n".encode("utf-16") + hcl.encode() + b"\n"),
+                          ("a.json", settings.encode() + secret.encode("utf-16-le")),
+                          ("a.json", settings.encode("utf-16") + secret.encode().ljust(100))):
+        path = Path(folder(lab), name)
+        path.write_bytes(content)
+        code, out, error = lab.command("ours", "validate", str(path.parent))
+        is_explained = any(words in out + error for words in ("would run unprotected", "damaged UTF-16"))
+        same((content, code, is_explained), (content, 1, True))

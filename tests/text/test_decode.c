@@ -25,6 +25,7 @@ static void test_every_spelling_gives_the_same(void **state)
     (void)state;
     expect_decoded(BYTES(""), BYTES(""));
     expect_decoded(BYTES("\xff\xfe"), BYTES(""));
+    expect_decoded(BYTES("a\r\r\nb\r\rc"), BYTES("a\nb\n\nc"));
     expect_decoded(BYTES(MARK "a\r\n\r\n" MARK "b\rc" MARK "\r"), BYTES("a\n\nb\nc" MARK "\n"));
     expect_decoded(BYTES("\xff\xfex\0\r\0\n\0\x3d\xd8\x00\xde\xac\x20"), BYTES("x\n" SMILEY "\xe2\x82\xac"));
     expect_decoded(BYTES("\xfe\xff\0x\0\r\0\n\xd8\x3d\xde\x00"), BYTES("x\n" SMILEY));

@@ -3,6 +3,7 @@
 
 #include "agent/syntax/skim.h"
 #include "base/check.h"
+#include "text/decode.h"
 #include "text/spelling.h"
 
 #include <ctype.h>
@@ -93,13 +94,24 @@ static void note_setting(void *context, const struct br_skimmed *setting)
     keep_secret(skimming->files, option != NULL ? option->flag.name : key, json_string_nocheck(sentence));
 }
 
+static bool is_ascii_text(struct bruit_bytes text)
+{
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] == 0 || text.data[i] > 0x7f)
+            return false;
+    return true;
+}
+
 void br_ignored_note_rest(struct br_config_files *files, const char *path, struct br_json_file *file)
 {
     struct bruit_bytes text = br_blob_bytes(&file->text);
     BR_ASSERT(file->trailing_size <= text.size);
+    struct bruit_bytes rest = br_bytes(text.data + text.size - file->trailing_size, file->trailing_size);
     if (file->trailing_line != 0)
-        br_skim(br_bytes(text.data + text.size - file->trailing_size, file->trailing_size), file->trailing_line,
-                note_setting, &(struct skimming){files, path, "it follows the closing bracket: move it before that"});
+        br_skim(rest, file->trailing_line, note_setting,
+                &(struct skimming){files, path, "it follows the closing bracket: move it before that"});
+    if (file->trailing_line != 0 && !is_ascii_text(rest)) /* a shell may have appended it in another encoding */
+        br_ignored_note_file(files, path, "it follows the closing bracket: move it before that, and save as UTF-8");
     if (file->repeated_line != 0)
         br_skim(text, 1, note_setting,
                 &(struct skimming){files, path, "the file repeats a key, and the last counts: write each key once"});
@@ -118,9 +130,15 @@ void br_ignored_note_file(struct br_config_files *files, const char *path, const
 {
     struct br_blob text = BR_BLOB_EMPTY;
     char why[BR_WHY_MAX];
-    /* A handler's variables are not our settings. */
-    if (may_have_settings(path) && br_read_text_file(&text, path, why) == 0 && text.size > 2 &&
-        memcmp(text.data, "#!", 2) != 0)
+    size_t size = 0;
+    /* A file is often ignored because it cannot be decoded. Without zero bytes, any mixture of encodings is ASCII. */
+    if (may_have_settings(path) && br_read_raw_file(&text, path, why) == 0)
+        for (size_t i = 0; i < text.size; i++)
+            if (text.data[i] != 0)
+                text.data[size++] = text.data[i];
+    text.size = size;
+    br_text_unify_lines(&text);
+    if (text.size > 2 && memcmp(text.data, "#!", 2) != 0) /* a handler's variables are not our settings */
         br_skim(br_blob_bytes(&text), 1, note_setting, &(struct skimming){files, path, cause});
     br_secret_release(&text);
 }
