@@ -8,7 +8,7 @@
 #ifndef BR_BASE_PHRASES_H
 #define BR_BASE_PHRASES_H
 
-/* The doctor also gets these from members of earlier releases, so they must stay as they are. */
+/* The doctor also gets these from members of 0.7, so they must stay as they are. */
 #define BR_PHRASE_REVOKED "this member has been revoked"
 #define BR_PHRASE_TLS_MODE "its tls_mode"
 #define BR_PHRASE_REQUIRES_TLS "requires TLS with a certificate"

@@ -25,7 +25,7 @@
 
 /* In a smaller cluster a full sync takes a packet or two. */
 #define BR_PARTIAL_MEMBERS_MIN 32
-/* Serf agents get full syncs from their predecessor on the ring, which must know a member of bruit behind them. */
+/* We send full syncs to at most so many Serf agents in a row on the ring. One place stays for a bruit member. */
 #define BR_PARTIAL_SERF_MAX (BR_SUCCESSORS_MAX - 1)
 /* In units of early_sync_delay: 10 s in a LAN. While joins go on, views differ by those that are under way. */
 #define BR_PARTIAL_PATIENCE 40

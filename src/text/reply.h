@@ -48,7 +48,7 @@ bool br_reply_is(struct br_reply reply, const char *key, const char *text);
 
 /* The items of an array. Here a missing field is invalid. */
 struct br_replies br_reply_list(struct br_reply reply, const char *key);
-/* The same for a field that older agents lack. */
+/* The same for a field that a reply may lack, such as one from Serf's agent. */
 struct br_replies br_reply_optional_list(struct br_reply reply, const char *key);
 
 /* The values of a map, each with its `key`. */

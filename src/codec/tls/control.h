@@ -64,7 +64,7 @@ struct br_tls_hello {
     struct bruit_bytes pattern;
     uint8_t mode;                  /* enum bruit_tls_mode */
     struct bruit_bytes sample;     /* at `accept`: a frame as the sender writes it without TLS */
-    struct bruit_bytes token_sums; /* empty: the sender knows no signed tokens. Missing sums are zero */
+    struct bruit_bytes token_sums; /* missing sums are zero */
 };
 
 struct br_tls_key {

@@ -22,7 +22,7 @@
 
 /* After so many records "d" the whole context is written instead. */
 #define BR_KV_DELTAS_MAX 256
-/* The number of the record "d" in which an old disk lists earlier lives. The next "c" deletes it like any other. */
+/* The number of the record "d" in which an old disk lists earlier lives. Writing the whole context deletes it. */
 #define BR_KV_LIVES_RECORD 511
 /* The counter that marks a disk as that of the cluster's last member. It is no enum bruit_kv_limit. */
 #define BR_KV_MARK_LAST 255

@@ -242,7 +242,7 @@ struct br_scenario {
     uint32_t tied_line, tagged_line, across_line, settle_line; /* the last of each; 0: none */
     uint32_t status_timeout_line, grace_line;     /* the same */
     bool is_like_agent;
-    struct br_partial_setting partial_settings[BR_SCENARIO_PARTIAL_MAX]; /* the first ones */
+    struct br_partial_setting partial_settings[BR_SCENARIO_PARTIAL_MAX]; /* the first of those lines */
     uint32_t partial_count;                                        /* of all */
     bool is_unwatched; /* overrides the setting `watch` of each node, for a comparison with probes alone */
     struct br_node_setting *node_settings;

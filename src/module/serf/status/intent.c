@@ -56,7 +56,7 @@ static void restore_pruned(struct br_status *s, struct bruit_bytes name)
         br_status_add_member(s, node);
 }
 
-/* Serf adds one to the time of a leave at each sync, which can then look like that of a join. */
+/* May any member run Serf? It adds one to the time of a leave at each sync, so a leave can look like a join. */
 static bool may_times_be_raised(const struct br_status *s)
 {
     for (bruit_node node = 0; (node = bruit_member_next(s->roll.engine, node)) != 0;)
