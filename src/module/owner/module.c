@@ -6,7 +6,8 @@
  * many changes at once cost one table. Suspects stay in it, so that a suspicion moves no keys. Members that are
  * leaving stay in it too, because no hook tells of that status: each lookup passes over them.
  *
- * A lookup with tags gets a table of the members that have them, so that it need not read any member's tags again.
+ * A lookup with tags reads the tags of its candidates. Once lookups with the same tags have read as many as there are
+ * members, they get a table of those that match. So a table never costs much more than has been spent without it.
  */
 #include "base/buf.h"
 #include "base/check.h"
@@ -25,8 +26,9 @@
 #define TAGGED_MAPS_MAX 16
 
 struct tagged_map {
-    struct br_buf *tags; /* owned; each key and value behind its size */
-    struct br_owner_map map;
+    struct br_buf *tags;     /* owned; each key and value behind its size */
+    uint64_t read_count;     /* members whose tags the lookups have read */
+    struct br_owner_map map; /* `entries` is NULL until it is built, and then has one spare */
     struct tagged_map *next; /* owned; the one that was used before */
 };
 
@@ -49,33 +51,31 @@ static void drop_tagged_maps(struct owner *o, struct tagged_map **link)
     for (struct tagged_map *tagged; (tagged = *link) != NULL;) {
         *link = tagged->next;
         br_buf_drop(alloc, tagged->tags);
-        br_alloc_free(alloc, tagged->map.entries, tagged->map.count * sizeof tagged->map.entries[0]);
+        br_alloc_free(alloc, tagged->map.entries, (tagged->map.count + 1) * sizeof tagged->map.entries[0]);
         br_alloc_free(alloc, tagged, sizeof *tagged);
     }
 }
 
-static struct tagged_map *new_tagged_map(struct owner *o, const struct br_owner_filter *filter, struct bruit_bytes tags)
+/* Without memory the table stays unbuilt. */
+static void build_tagged_map(struct owner *o, struct br_owner_map *map, const struct br_owner_filter *filter)
 {
-    struct br_alloc *alloc = br_host_alloc(o->host);
-    struct tagged_map *tagged = br_alloc_new(alloc, sizeof *tagged);
+    size_t size = (o->map.count + 1) * sizeof map->entries[0];
+    struct br_owner_entry *entries = bruit_host_resize(o->host, NULL, 0, size);
     uint32_t count = 0;
-    if (tagged == NULL)
-        return NULL;
+    if (entries == NULL)
+        return;
     for (uint32_t i = 0; i < o->map.count; i++)
-        count += br_owner_filter_admits(filter, o->map.entries[i].node);
-    tagged->tags = br_buf_new(alloc, tags);
-    tagged->map.entries = count > 0 ? br_alloc_array(alloc, count, sizeof tagged->map.entries[0]) : NULL;
-    for (uint32_t i = 0; tagged->map.entries != NULL && tagged->map.count < count; i++)
         if (br_owner_filter_admits(filter, o->map.entries[i].node))
-            tagged->map.entries[tagged->map.count++] = o->map.entries[i];
-    br_owner_map_finish(&tagged->map);
-    if (tagged->tags == NULL || tagged->map.count < count)
-        drop_tagged_maps(o, &tagged);
-    return tagged;
+            entries[count++] = o->map.entries[i];
+    map->entries = bruit_host_resize(o->host, entries, size, (count + 1) * sizeof entries[0]);
+    map->count = map->entries == NULL ? 0 : count;
+    if (map->entries == NULL)
+        (void)bruit_host_resize(o->host, entries, size, 0); /* frees */
+    br_owner_map_finish(map);
 }
 
 /* NULL without memory, or for tags that are too long to keep. The whole table must be fresh. */
-static const struct br_owner_map *find_tagged_map(struct owner *o, const struct br_owner_filter *filter)
+static struct tagged_map *find_tagged_map(struct owner *o, const struct br_owner_filter *filter)
 {
     uint8_t bytes[BRUIT_META_MAX];
     struct br_writer w;
@@ -96,13 +96,18 @@ static const struct br_owner_map *find_tagged_map(struct owner *o, const struct 
         else
             link = &(*link)->next;
     }
-    struct tagged_map *tagged = *link != NULL ? *link : new_tagged_map(o, filter, tags);
+    if (*link == NULL && (*link = br_alloc_new(br_host_alloc(o->host), sizeof **link)) != NULL &&
+        ((*link)->tags = br_buf_new(br_host_alloc(o->host), tags)) == NULL)
+        drop_tagged_maps(o, link);
+    struct tagged_map *tagged = *link;
     if (tagged == NULL)
         return NULL;
+    if (tagged->map.entries == NULL && tagged->read_count >= o->map.count)
+        build_tagged_map(o, &tagged->map, filter);
     *link = tagged->next;
     tagged->next = o->tagged;
     o->tagged = tagged;
-    return &tagged->map;
+    return tagged;
 }
 
 /* ---- the table ---- */
@@ -216,22 +221,29 @@ int bruit_owner_find(struct bruit_engine *engine, struct bruit_bytes key, bruit_
     return bruit_owner_find_among(engine, key, NULL, 0, owners, count);
 }
 
-static bool has_owner_tags(const void *filter, bruit_node node)
+struct candidates {
+    struct br_owner_filter filter;
+    uint64_t *read_count;
+};
+
+static bool has_owner_tags(const void *context, bruit_node node)
 {
-    return br_owner_filter_admits(filter, node);
+    const struct candidates *candidates = context;
+    ++*candidates->read_count;
+    return br_owner_filter_admits(&candidates->filter, node);
 }
 
 static bool has_owner_tags_and_stays(const void *context, bruit_node node)
 {
-    const struct br_owner_filter *filter = context;
-    return !br_owner_is_leaving(filter->engine, node) && br_owner_filter_admits(filter, node);
+    const struct candidates *candidates = context;
+    return !br_owner_is_leaving(candidates->filter.engine, node) && has_owner_tags(context, node);
 }
 
 int bruit_owner_find_among(struct bruit_engine *engine, struct bruit_bytes key, const struct bruit_owner_tag *tags,
                            size_t tag_count, bruit_node *owners, size_t count)
 {
-    struct br_owner_filter filter = {engine, tags, tag_count};
-    struct br_owner_subset tagged = {has_owner_tags, &filter}, staying = {has_owner_tags_and_stays, &filter};
+    struct candidates candidates = {{engine, tags, tag_count}, &(uint64_t){0}};
+    struct br_owner_subset matching = {has_owner_tags, &candidates}, staying = {has_owner_tags_and_stays, &candidates};
     struct owner *o = bruit_engine_module(engine, &bruit_owner_module);
     if (o == NULL)
         return br_module_missing(engine, &bruit_owner_module);
@@ -240,14 +252,17 @@ int bruit_owner_find_among(struct bruit_engine *engine, struct bruit_bytes key, 
     int error = bruit_gate(engine, BRUIT_READ_MEMBERS, key, 0); /* or a newcomer would own every key */
     if (error != 0 || (error = refresh(o)) != 0)
         return error;
-    const struct br_owner_map *map = tag_count > 0 ? find_tagged_map(o, &filter) : NULL;
-    if (map != NULL)
-        filter.count = 0;
-    else
-        map = &o->map;
+    struct tagged_map *tagged = tag_count > 0 ? find_tagged_map(o, &candidates.filter) : NULL;
+    const struct br_owner_map *map = tagged != NULL && tagged->map.entries != NULL ? &tagged->map : &o->map;
+    if (map != &o->map)
+        candidates.filter.count = 0;
+    else if (tagged != NULL)
+        candidates.read_count = &tagged->read_count;
     bool has_leaving = br_status_next_leaving(engine, &(uint32_t){0}) != 0;
     size_t found = has_leaving ? br_owner_map_find(map, key, &staying, owners, count) : 0;
-    return (int)(found > 0 ? found : br_owner_map_find(map, key, filter.count > 0 ? &tagged : NULL, owners, count));
+    if (found == 0)
+        found = br_owner_map_find(map, key, candidates.filter.count > 0 ? &matching : NULL, owners, count);
+    return (int)found;
 }
 
 uint64_t br_owner_view_checksum(const struct bruit_engine *engine)
