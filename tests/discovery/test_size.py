@@ -126,7 +126,6 @@ def test_size_blocking_queries_outlive_other_clients_of_a_large_answer(lab: Any)
 @discovery()
 def test_size_the_first_readers_wait_for_the_whole_catalogue_and_others_do_not(lab: Any) -> None:
     def cold_node(dns: bool = False) -> Node:
-        """An agent with DNS begins the build once it is synced."""
         node = large_node(lab, 40, dns)
         node.register("last", ID="i1999")
         node.get("kv/synced").expect(404)

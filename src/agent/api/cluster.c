@@ -1,7 +1,6 @@
 /* Members, distances and the diagnosis as JSON; see cluster.h. */
 #include "agent/api/cluster.h"
 
-#include "agent/catalog/external.h"
 #include "agent/catalog/feature.h"
 #include "agent/core/release.h"
 #include "agent/doctor/diagnosis.h"
@@ -198,7 +197,7 @@ void br_api_serve_doctor(struct br_http_request *request)
 {
     struct br_diagnosis diagnosis = {.peers = NULL};
     struct br_agent *agent = request->agent;
-    if (br_external_exists(agent->engine) && !br_agent_prepare_catalog(agent) && br_http_retry_soon(request))
+    if (!br_agent_prepare_catalog(agent) && br_http_retry_soon(request))
         return; /* `stats` cannot wait for the catalogue over HTTP */
     if (list_peers(&diagnosis, agent) && diagnose_answer(&diagnosis, agent, "stats", diagnose_stats) &&
         diagnose_answer(&diagnosis, agent, "why", br_diagnose_history) &&

@@ -6,6 +6,7 @@
 #include "agent/dns/server.h"
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
+#include "module/kv_hidden.h"
 
 #include <bruit/kv.h>
 
@@ -14,6 +15,8 @@
 #include <unistd.h>
 
 #define DEFAULT_PORT 8600
+/* Instances that take some 50 ms to read. */
+#define LARGE_CATALOG_MIN 20000
 /* One setting mends all such services, so a few examples will do. */
 #define UNRESOLVED_SHOWN_MAX 10
 
@@ -125,12 +128,13 @@ static int open_dns(struct br_agent *agent)
 }
 
 /*
- * All queries wait while the catalogue is built, for up to a second with 170,000 instances, so we do not leave that to
- * the first one. Before the sync it would cost several times as much, because records come in no useful order.
+ * All queries wait while the catalogue is built. So we build a large one before the first query, and spare the memory
+ * of a small one until somebody asks. Before the sync it would cost several times as much.
  */
 static void build_catalog_if_synced(struct br_agent *agent)
 {
-    if (br_agent_dns_stats(agent) != NULL && bruit_kv_is_synced(agent->engine))
+    if (br_agent_dns_stats(agent) != NULL && bruit_kv_is_synced(agent->engine) &&
+        br_kv_count_reserved(agent->engine) >= LARGE_CATALOG_MIN)
         (void)br_agent_prepare_catalog(agent);
 }
 

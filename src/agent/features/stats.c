@@ -205,8 +205,8 @@ static const char *execute_stats(struct br_request *request)
     struct br_blob *out = request->out;
     struct bruit_stats stats;
     BR_ASSERT(out->size == 0);
-    /* The catalogue has the external checks that nobody runs. */
-    if (br_external_exists(agent->engine) && !br_catalog_gate_command(request))
+    /* The catalogue has the external checks that nobody runs, and the host names that DNS cannot resolve. */
+    if ((br_external_exists(agent->engine) || br_agent_dns_stats(agent) != NULL) && !br_catalog_gate_command(request))
         return BR_GATE_UNSYNCED;
     bruit_stats_get(agent->engine, &stats);
     write_address_fault(out, agent->uv);
