@@ -148,6 +148,8 @@ static void release_member_list(struct br_slices *slices)
 static const char *execute_members(struct br_request *request)
 {
     struct filter_args *args = request->args;
+    if (!br_slices_admit(request))
+        return BR_SLICES_BUSY;
     struct member_list *list = malloc(sizeof *list);
     if (list == NULL)
         return br_agent_strerror(BRUIT_ENOMEM);

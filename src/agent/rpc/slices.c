@@ -10,6 +10,10 @@
 /* The least work of a slice. So a short answer comes at once, even if the machine stalls. */
 #define SLICE_STEPS_MIN 16
 
+/* So many answers may wait, each with a copy of its request. Further requests stay in their clients' input, which
+ * counts towards BR_RPC_HELD_MAX. */
+#define SLICED_CALLS_MAX 8
+
 static struct br_slices *slices_of(const struct br_call *call)
 {
     return (struct br_slices *)(uintptr_t)call->value; /* NOLINT(performance-no-int-to-ptr) */
@@ -46,10 +50,13 @@ static void on_rpc_slice_due(uv_timer_t *timer)
     struct br_rpc *rpc = timer->data;
     struct br_call *call = rpc->sliced.first;
     struct br_slices *slices = call == NULL ? NULL : slices_of(call);
-    if (slices != NULL && write_rpc_slice(slices)) {
+    bool is_complete = slices == NULL || write_rpc_slice(slices);
+    if (is_complete && slices != NULL) {
         br_call_finish(call, NULL, &slices->out);
         free_slices(slices);
     }
+    if (is_complete)
+        br_rpc_resume_postponed(rpc);
     plan_rpc_slice(rpc);
 }
 
@@ -59,6 +66,14 @@ static void plan_rpc_slice(struct br_rpc *rpc)
         return;
     uv_update_time(rpc->slice_timer.loop); /* the loop's clock has stood still during the slice */
     (void)uv_timer_start(&rpc->slice_timer, on_rpc_slice_due, SLICE_MS, 0);
+}
+
+bool br_slices_admit(struct br_request *request)
+{
+    BR_ASSERT(request->client->ops == &br_client_ops);
+    if (BR_CLIENT_OF(request->client)->rpc->sliced.count >= SLICED_CALLS_MAX)
+        br_request_postpone(request, BRUIT_NEVER);
+    return !request->is_postponed;
 }
 
 void br_request_write_in_slices(struct br_request *request, struct br_slices *slices)

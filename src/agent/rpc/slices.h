@@ -13,6 +13,10 @@ struct br_slices {
     struct br_caller *client;
 };
 
+/* At the start of a command that has slices. If too many wait, it postpones the command, which must return this. */
+#define BR_SLICES_BUSY "too many long answers are under way"
+bool br_slices_admit(struct br_request *request);
+
 /*
  * At the end of a command that only RPC clients call, and that returns NULL: takes over `slices`, and has its steps
  * continue request->out. The request's arguments end with this call. The client's next commands wait for the answer.

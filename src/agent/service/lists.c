@@ -122,6 +122,8 @@ static const char *show_instances(struct br_request *request, const struct br_ca
                                   const struct br_catalog_service *service, bool is_last_known)
 {
     size_t size = service->instance_count * sizeof(void *);
+    if (!br_slices_admit(request))
+        return BR_SLICES_BUSY;
     struct shown_service *shown = malloc(sizeof *shown + size);
     if (shown == NULL)
         return br_agent_strerror(BRUIT_ENOMEM);

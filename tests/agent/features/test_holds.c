@@ -302,6 +302,37 @@ static void test_members_are_sliced(void **state)
     close_client(&client);
 }
 
+static void test_only_a_few_long_answers_wait_with_a_copy_of_their_request(void **state)
+{
+    struct client clients[12];
+    size_t count_max = 0;
+    (void)state;
+    start_serving(false);
+    f.member_count = COUNT;
+    for (size_t i = 0; i < 12; i++) {
+        clients[i] = open_client(0);
+        handshake(&clients[i]);
+    }
+    struct br_blob out = BR_BLOB_EMPTY;
+    write_header(&out, "members", 1);
+    for (size_t i = 0; i < 12; i++)
+        assert_int_equal(send(clients[i].fd, out.data, out.size, 0), out.size);
+    br_blob_release(&out);
+    is_clock_slow = true;
+    for (uint64_t began = __real_uv_hrtime(); count_max < 8 || f.rpc->sliced.count >= 8;) {
+        turn_once(began);
+        count_max = f.rpc->sliced.count > count_max ? f.rpc->sliced.count : count_max;
+        is_clock_slow = count_max < 8;
+    }
+    assert_int_equal(count_max, 8);
+    for (size_t i = 0; i < 12; i++) {
+        struct br_decoder decoder = {.lists = NULL};
+        assert_int_equal(br_reply_list(await_answer(&clients[i], &decoder), "Members").count, COUNT);
+        br_decoder_release(&decoder);
+        close_client(&clients[i]);
+    }
+}
+
 static void test_a_large_service_is_sliced_and_shows_one_state(void **state)
 {
     struct br_decoder decoder = {.lists = NULL};
@@ -346,18 +377,28 @@ static void test_external_records_are_read_in_slices(void **state)
     assert_int_equal(catalog->services[0]->health_counts[BRUIT_HEALTH_WARNING], 1);
 }
 
-static void test_an_agent_with_dns_has_its_catalogue_before_the_first_query(void **state)
+static uint64_t claimed_instances;
+uint64_t __wrap_br_kv_count_reserved(const struct bruit_engine *engine);
+uint64_t __wrap_br_kv_count_reserved(const struct bruit_engine *engine)
+{
+    (void)engine;
+    return claimed_instances;
+}
+
+static void test_a_small_catalogue_takes_no_memory_until_the_first_query(void **state)
 {
     (void)state;
     start_serving(true);
-    put_catalogue();
     key_reads = 0;
-    assert_int_equal(resolve("host0999.node.consul", BR_DNS_A), 1);
+    put_node("host", "10.1.0.1");
+    take_events();
     assert_int_equal(key_reads, 0);
+    assert_int_equal(resolve("host.node.consul", BR_DNS_A), 1);
 }
 
-static void test_the_catalogue_of_a_newcomer_is_built_after_its_sync(void **state)
+static void test_a_large_catalogue_is_built_after_the_sync(void **state)
 {
+    claimed_instances = 20000;
     (void)state;
     f.flags[2] = "-retry-join=127.0.0.9";
     start_serving(true);
@@ -371,6 +412,7 @@ static void test_the_catalogue_of_a_newcomer_is_built_after_its_sync(void **stat
         bruit_tick(f.engine, f.now += BRUIT_SECOND);
         take_events();
     }
+    claimed_instances = 0;
 }
 
 /* ------------------------------------------------------------------ counts */
@@ -380,6 +422,7 @@ static void test_stats_and_the_doctor_read_no_instance(void **state)
     bool was_sliced;
     (void)state;
     start_serving(true);
+    (void)br_agent_catalog(&f.agent);
     put_catalogue();
     put_check(node_name(0), BRUIT_HEALTH_PASSING, "{\"HTTP\":\"\"}");
     put_check(node_name(1), BRUIT_HEALTH_PASSING, "{\"TCP\":\"db:1\"}");
@@ -402,6 +445,7 @@ static void test_an_empty_answer_reads_no_address(void **state)
 {
     (void)state;
     start_serving(true);
+    (void)br_agent_catalog(&f.agent);
     put_catalogue();
     expect_cheap_empty_answer();
     assert_int_equal(resolve("tag.web.service.consul", BR_DNS_AAAA), -BR_DNS_NXDOMAIN);
@@ -469,10 +513,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_long_answers_of_http_are_sliced),
         TEST(test_members_are_sliced),
+        TEST(test_only_a_few_long_answers_wait_with_a_copy_of_their_request),
         TEST(test_a_large_service_is_sliced_and_shows_one_state),
         TEST(test_external_records_are_read_in_slices),
-        TEST(test_an_agent_with_dns_has_its_catalogue_before_the_first_query),
-        TEST(test_the_catalogue_of_a_newcomer_is_built_after_its_sync),
+        TEST(test_a_small_catalogue_takes_no_memory_until_the_first_query),
+        TEST(test_a_large_catalogue_is_built_after_the_sync),
         TEST(test_stats_and_the_doctor_read_no_instance),
         TEST(test_an_empty_answer_reads_no_address),
         TEST(test_a_reload_measures_only_the_definitions_that_have_changed),
