@@ -219,6 +219,10 @@ int br_py_call(struct br_py_member *member, struct br_blob *out, const char *ope
         return BRUIT_ECLOSED;
     bruit_time now = bruit_uv_now(uv);
     bool is_input = call.operation->access == BR_PY_QUICK;
+    if (is_input && br_thread_loop_is_late(&member->thread->lender, now)) { /* a burst must not overrun the watches */
+        give_back(member);
+        return call_unless_stopped(member, br_py_execute, &call);
+    }
     int error = is_input && member->thread->has_left ? BRUIT_ECLOSED : br_py_execute(&call, bruit_uv_engine(uv), now);
     if (is_input)
         br_thread_loop_note_input(&member->thread->lender, now);
