@@ -53,7 +53,7 @@ class Row:
     features: str                       # of features.md, with ";" between them
     what: str
     scene: Scene
-    ours: dict[str, Act]                # by interface; "C, thread" if the thread's function is all that C needs
+    ours: dict[str, Act]                # by interface; "C, thread" is one act that stands for both
     peers: Sequence[Act] = ()
     size: int = 0                       # in place of the scene's
     is_apart: bool = False              # it changes a shared scene, so it gets its own
@@ -67,7 +67,7 @@ def count_of(count: Count, lab: Lab) -> int:
 
 
 def filled(lab: Lab, template: Any, turn: int | None = None) -> Any:
-    """Also inside of lists and dicts."""
+    """Replaces the $ variables in a text, or in all texts of a list or dict."""
     turn = next(lab.turns) if turn is None else turn
     if isinstance(template, dict):
         return {key: filled(lab, value, turn) for key, value in template.items()}
@@ -230,7 +230,7 @@ def event_stream(path: str, mark: bytes) -> Act:
 
 
 def command_stream(line: str, mark: bytes) -> Act:
-    """The command does not say when it listens, but then it rests."""
+    """The command does not say when it listens, so we give it half a second."""
     def opened(lab: Lab) -> Stream:
         argv, variables = argv_of(lab, line)
         process = lab.spawn(["env", *(f"{key}={value}" for key, value in variables.items()), *argv])

@@ -417,7 +417,7 @@ static bool is_anybody_else_alive(const struct br_status *s)
 
 /*
  * Serf reports a member as failed if memberlist's leave message comes before the intent, while bruit reports it as
- * left (member_gone()). A member of unknown traits may be Serf. So may one that has failed, and hears of us later.
+ * left (member_gone()). A member of unknown traits may be Serf. So may a failed one that still gets our gossip.
  */
 static bool may_anybody_need_intent(const struct br_status *s)
 {
