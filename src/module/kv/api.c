@@ -152,13 +152,13 @@ int bruit_kv_get(const struct bruit_engine *engine, struct bruit_bytes key, uint
 typedef uint32_t walk_fn(const struct br_kv_store *s, struct bruit_bytes after, bool or_equal);
 
 /* The first key of programs that begins with `prefix` and is greater than `after`, or BR_KV_NONE. */
-static uint32_t next_key_below(const struct br_kv_store *s, walk_fn *walk, struct bruit_bytes prefix,
+static uint32_t next_key_below(const struct br_kv_store *s, walk_fn *step, struct bruit_bytes prefix,
                                struct bruit_bytes after)
 {
     bool from_start = br_bytes_compare(after, prefix) < 0;
-    uint32_t key = walk(s, from_start ? prefix : after, from_start);
+    uint32_t key = step(s, from_start ? prefix : after, from_start);
     if (key != BR_KV_NONE && br_kv_is_reserved(br_kv_store_name(s, key)))
-        key = walk(s, br_bytes_text(BR_KV_RESERVED_END), true);
+        key = step(s, br_bytes_text(BR_KV_RESERVED_END), true);
     return key != BR_KV_NONE && br_bytes_has_prefix(br_kv_store_name(s, key), prefix) ? key : BR_KV_NONE;
 }
 
