@@ -20,6 +20,7 @@ SPELLINGS: dict[str, Callable[[str], bytes]] = {
 }
 each_spelling = discovery({name: {"spelling": name} for name in SPELLINGS})
 
+FOREIGN = "# \u4e0a\u6d77 \u017b\n"  # in UTF-16, its bytes are also a line end and a bracket
 WORD = "z\u00fcrich \U0001f600"
 
 
@@ -97,7 +98,9 @@ def test_a_secret_in_text_that_cannot_be_decoded_stops_the_start(lab: Any) -> No
     secret = json.dumps({"encrypt_key": random_key(32)}) + "\n"
     for name, content in (("key.conf", secret.encode("utf-16-le")), ("key.conf", secret.encode("utf-32")),
                           ("key.conf", secret.encode("utf-16") + b"\n"), ("key.conf", b"# ours\r" + hcl.encode()),
-                          ("a.hcl", hcl.encode("utf-16-le")),
+                          ("a.hcl", hcl.encode("utf-16-le")), ("key.conf", (FOREIGN + hcl).encode("utf-16")),
+                          ("key.conf", ("\ufeff" + FOREIGN + hcl).encode("utf-16-be")),
+                          ("a.hcl", b'log_level = "info"\n' + (FOREIGN + hcl).encode("utf-16-le")),
                           ("a.hcl", b'log_level = "info"\r\n' + hcl.encode("utf-16-le")),
                           ("a.hcl", "# ours\n".encode("utf-16") + hcl.encode()),
                           ("a.hcl", "# ours\n".encode("utf-16") + hcl.encode() + b"\n"),
@@ -108,3 +111,15 @@ def test_a_secret_in_text_that_cannot_be_decoded_stops_the_start(lab: Any) -> No
         code, out, error = lab.command("ours", "validate", str(path.parent))
         is_explained = any(words in out + error for words in ("would run unprotected", "damaged UTF-16"))
         same((content, code, is_explained), (content, 1, True))
+
+
+@discovery()
+def test_what_only_looks_like_an_ignored_secret_is_valid(lab: Any) -> None:
+    service = {"services": [{"name": "web", "meta": {"encrypt_key": "x"}}]}
+    for name, content in (("old.conf", (FOREIGN[:3] + ' encrypt_key = "x"\n').encode("utf-16")),
+                          ("handler.ps1", '#!/usr/bin/env pwsh\nrpc_auth="x"\n'.encode("utf-16")),
+                          ("a.json", (json.dumps(service) + "\n// caf\u00e9\n").encode())):
+        path = Path(folder(lab), name)
+        path.write_bytes(content)
+        Path(path.parent, "b.json").write_text('{"log_level": "info"}', "utf-8")
+        succeed(lab, "validate", str(path.parent))

@@ -76,6 +76,7 @@ static void keep_secret(struct br_config_files *files, const char *name, json_t 
 struct skimming {
     struct br_config_files *files;
     const char *path, *cause;
+    int first_line; /* earlier settings have been read */
 };
 
 static void note_setting(void *context, const struct br_skimmed *setting)
@@ -86,35 +87,12 @@ static void note_setting(void *context, const struct br_skimmed *setting)
     (void)snprintf(value, sizeof value, "%.*s", BR_PRINT_BYTES(setting->value));
     /* Within a block, the same name is a tag, or a setting of another program. */
     const struct br_option *option = setting->is_nested ? NULL : find_secret(key, strlen(key));
-    if (br_word_is_one_of(value, "null|false|off|allow|~") ||
+    if (setting->line < skimming->first_line || br_word_is_one_of(value, "null|false|off|allow|~") ||
         (option == NULL && !br_word_is_one_of(key, CONSUL_SECRETS)))
         return;
     (void)snprintf(sentence, sizeof sentence, "'%s' in line %d of '%.300s' is ignored, because %s", key, setting->line,
                    skimming->path, skimming->cause);
     keep_secret(skimming->files, option != NULL ? option->flag.name : key, json_string_nocheck(sentence));
-}
-
-static bool is_ascii_text(struct bruit_bytes text)
-{
-    for (size_t i = 0; i < text.size; i++)
-        if (text.data[i] == 0 || text.data[i] > 0x7f)
-            return false;
-    return true;
-}
-
-void br_ignored_note_rest(struct br_config_files *files, const char *path, struct br_json_file *file)
-{
-    struct bruit_bytes text = br_blob_bytes(&file->text);
-    BR_ASSERT(file->trailing_size <= text.size);
-    struct bruit_bytes rest = br_bytes(text.data + text.size - file->trailing_size, file->trailing_size);
-    if (file->trailing_line != 0)
-        br_skim(rest, file->trailing_line, note_setting,
-                &(struct skimming){files, path, "it follows the closing bracket: move it before that"});
-    if (file->trailing_line != 0 && !is_ascii_text(rest)) /* a shell may have appended it in another encoding */
-        br_ignored_note_file(files, path, "it follows the closing bracket: move it before that, and save as UTF-8");
-    if (file->repeated_line != 0)
-        br_skim(text, 1, note_setting,
-                &(struct skimming){files, path, "the file repeats a key, and the last counts: write each key once"});
 }
 
 /* Closing the store's files would drop the locks that SQLite holds on them in this process. Manuals have examples. */
@@ -126,21 +104,65 @@ static bool may_have_settings(const char *path)
            (dot == NULL || !br_word_is_one_of(dot, ".db|.db-wal|.db-shm|.md"));
 }
 
-void br_ignored_note_file(struct br_config_files *files, const char *path, const char *cause)
+/*
+ * A file is often ignored because a shell has appended to it in another encoding, which no decoder takes. So we read
+ * what lies between its first and last zero byte as UTF-16, and keep the ASCII of all parts.
+ */
+static void reduce_to_ascii(struct br_blob *text)
+{
+    size_t first = 0, end = text->size, size = 0;
+    while (first < end && text->data[first] != 0)
+        first++;
+    while (end > first && text->data[end - 1] != 0)
+        end--;
+    if (first < end && text->data[0] == 0xff) /* a byte order mark tells where the characters begin */
+        first = 1;
+    size_t high = first == 0 || text->data[0] == 0xfe ? 0 : 1; /* the place of a character's high byte */
+    for (size_t at = 0; at < text->size; at++) {
+        uint8_t byte = text->data[at];
+        if (at + high >= first && at + high < end && at + 1 < text->size) {
+            byte = text->data[at + high] == 0 ? text->data[at + 1 - high] : 0x80;
+            at++;
+        }
+        if (byte != 0 && (size > 0 || byte < 0x80)) /* a byte order mark would hide "#!" */
+            text->data[size++] = byte;
+    }
+    text->size = size;
+    br_text_unify_lines(text);
+}
+
+static void skim_file(struct skimming skimming)
 {
     struct br_blob text = BR_BLOB_EMPTY;
     char why[BR_WHY_MAX];
-    size_t size = 0;
-    /* A file is often ignored because it cannot be decoded. Without zero bytes, any mixture of encodings is ASCII. */
-    if (may_have_settings(path) && br_read_raw_file(&text, path, why) == 0)
-        for (size_t i = 0; i < text.size; i++)
-            if (text.data[i] != 0)
-                text.data[size++] = text.data[i];
-    text.size = size;
-    br_text_unify_lines(&text);
-    if (text.size > 2 && memcmp(text.data, "#!", 2) != 0) /* a handler's variables are not our settings */
-        br_skim(br_blob_bytes(&text), 1, note_setting, &(struct skimming){files, path, cause});
+    if (may_have_settings(skimming.path) && br_read_raw_file(&text, skimming.path, why) == 0) {
+        reduce_to_ascii(&text);
+        if (text.size > 2 && memcmp(text.data, "#!", 2) != 0) /* a handler's variables are not our settings */
+            br_skim(br_blob_bytes(&text), 1, note_setting, &skimming);
+    }
     br_secret_release(&text);
+}
+
+void br_ignored_note_file(struct br_config_files *files, const char *path, const char *cause)
+{
+    skim_file((struct skimming){files, path, cause, 1});
+}
+
+void br_ignored_note_rest(struct br_config_files *files, const char *path, struct br_json_file *file)
+{
+    struct bruit_bytes text = br_blob_bytes(&file->text);
+    struct skimming rest = {files, path, "it follows the closing bracket: move it before that", file->trailing_line};
+    BR_ASSERT(file->trailing_size <= text.size);
+    size_t start = text.size - file->trailing_size, ascii_end = start;
+    while (ascii_end < text.size && text.data[ascii_end] != 0 && text.data[ascii_end] < 0x80)
+        ascii_end++;
+    if (file->trailing_line != 0)
+        br_skim(br_bytes(text.data + start, file->trailing_size), file->trailing_line, note_setting, &rest);
+    if (ascii_end < text.size) /* the rest may have another encoding */
+        skim_file(rest);
+    if (file->repeated_line != 0)
+        br_skim(text, 1, note_setting,
+                &(struct skimming){files, path, "the file repeats a key, and the last counts: write each key once", 1});
 }
 
 /* Looks at a file, or at the files of a directory. */
@@ -180,7 +202,7 @@ static void note_word(struct br_config_files *files, const char *word, const cha
         (void)snprintf(text, sizeof text, name[0] == 'd' ? "%s/" BR_MEMBER_FOLDER "/" BR_MEMBER_SETTINGS : "%s", value);
         note_path(files, text, own_cause);
     } else if (strcmp(name, "hcl") == 0) {
-        br_skim(br_bytes_string(value), 1, note_setting, &(struct skimming){files, "-hcl", cause});
+        br_skim(br_bytes_string(value), 1, note_setting, &(struct skimming){files, "-hcl", cause, 1});
     }
 }
 
