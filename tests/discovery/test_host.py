@@ -114,6 +114,6 @@ def test_a_file_in_a_closed_folder_is_not_left_out_of_the_authorities(lab: Any) 
             assert code != 0 and "crl.pem" in out, out
         code, out = run_without_privileges(lab, "tls", "cert", f"-ca-file={files}/ca.pem", f"-out={files}",
                                            f"-ca-key-file={files}/closed/key.pem", "b")
-        assert "Permission denied" in out and "bruit tls ca" not in out, out
+        assert "permission denied" in out and "bruit tls ca" not in out, out
     finally:
         os.rmdir(files + "/closed")
