@@ -128,7 +128,7 @@ class Services(LocalServices):
     def watch(self, name: str, *, tag: str | None = None, health: Health = "passing") -> AsyncIterator[list[Instance]]:
         """Yields the result of find() now and after each change. In doubt it yields nothing, so the last list stands.
 
-        It raises Incomplete once when the state stops fitting, and can then go on. It ends when the member stops.
+        It raises Incomplete once when find() begins to, and can then go on. It ends when the member stops.
         """
         return ServiceWatch(self, name, tag, health)
 
