@@ -100,6 +100,7 @@ def test_a_secret_in_text_that_cannot_be_decoded_stops_the_start(lab: Any) -> No
                           ("key.conf", secret.encode("utf-16") + b"\n"), ("key.conf", b"# ours\r" + hcl.encode()),
                           ("a.hcl", hcl.encode("utf-16-le")), ("key.conf", (FOREIGN + hcl).encode("utf-16")),
                           ("key.conf", ("\ufeff" + FOREIGN + hcl).encode("utf-16-be")),
+                          ("key.conf", "# ours\n".encode("utf-16-le") + hcl.encode("utf-16-be")),
                           ("a.hcl", b'log_level = "info"\n' + (FOREIGN + hcl).encode("utf-16-le")),
                           ("a.hcl", b'log_level = "info"\r\n' + hcl.encode("utf-16-le")),
                           ("a.hcl", "# ours\n".encode("utf-16") + hcl.encode()),

@@ -115,14 +115,12 @@ static void reduce_to_ascii(struct br_blob *text)
         first++;
     while (end > first && text->data[end - 1] != 0)
         end--;
-    if (first < end && text->data[0] == 0xff) /* a byte order mark tells where the characters begin */
-        first = 1;
-    size_t high = first == 0 || text->data[0] == 0xfe ? 0 : 1; /* the place of a character's high byte */
+    size_t start = first == 0 || text->data[0] >= 0xfe ? 0 : first - 1; /* at a byte order mark, or a character */
     for (size_t at = 0; at < text->size; at++) {
         uint8_t byte = text->data[at];
-        if (at + high >= first && at + high < end && at + 1 < text->size) {
-            byte = text->data[at + high] == 0 ? text->data[at + 1 - high] : 0x80;
-            at++;
+        if (first < end && at >= start && at < end && at + 1 < text->size) {
+            uint8_t other = text->data[++at];
+            byte = byte == 0 || other == 0 ? byte | other : 0x80;
         }
         if (byte != 0 && (size > 0 || byte < 0x80)) /* a byte order mark would hide "#!" */
             text->data[size++] = byte;
