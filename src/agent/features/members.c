@@ -116,6 +116,7 @@ static bool list_next_member(struct br_slices *slices)
     struct bruit_status_member member;
     if (list->filter.cost > COST_MAX) {
         br_caller_reject(slices->client, BR_REJECT_TOO_BIG, "a filter whose patterns take too long");
+        br_blob_release(&slices->out); /* half a list is no answer */
         return true;
     }
     if (!bruit_status_next(engine, &list->position, &member)) {
