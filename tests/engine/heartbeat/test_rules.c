@@ -171,7 +171,7 @@ static void test_another_tag_at_the_same_version_is_looked_into(void **state)
     assert_true(member("m").meta.size == 3 && world_events(w, 0, BRUIT_EVENT_MEMBER, "m", BRUIT_CHANGE_UPDATED) == 1);
 }
 
-static void test_the_highest_version_stands_for_the_traits_of_a_release(void **state)
+static void test_the_highest_version_stands_for_the_traits_of_bruit(void **state)
 {
     (void)state;
     peer_free(peer);
@@ -180,11 +180,11 @@ static void test_the_highest_version_stands_for_the_traits_of_a_release(void **s
     assert_int_equal(world_start(w, 0), 0);
     engine = w->nodes[0].engine;
     peer = peer_new(w, 0, "p", 1);
-    static const uint8_t versions[] = {7, 6, 7, 5, 6, 5, 7};
+    static const uint8_t versions[] = {7, 5, 7, 6, 7};
     for (uint32_t i = 0; i < sizeof versions; i++) {
         peer->vsn[BR_VSN_PMAX] = versions[i];
         tell(whole("m", 1 + i, 1, 1, 2));
-        assert_int_equal(bruit_member_has_trait(engine, node_of("m"), BRUIT_TRAIT_LINKS), versions[i] >= 6);
+        assert_int_equal(bruit_member_has_trait(engine, node_of("m"), BRUIT_TRAIT_LINKS), versions[i] >= 7);
         assert_int_equal(bruit_member_has_trait(engine, node_of("m"), BRUIT_TRAIT_MORE_TRAITS), versions[i] >= 7);
     }
 }
@@ -439,7 +439,7 @@ int main(void)
         TEST(test_the_dead_return_with_a_quarter_of_the_heartbeats_that_are_due),
         TEST(test_who_lacks_dropped_deletions_gets_all_items_anew),
         TEST(test_another_tag_at_the_same_version_is_looked_into),
-        TEST(test_the_highest_version_stands_for_the_traits_of_a_release),
+        TEST(test_the_highest_version_stands_for_the_traits_of_bruit),
         TEST(test_a_new_member_needs_its_own_identity_and_room),
         TEST(test_a_grave_keeps_old_news_out_for_a_day),
         TEST(test_the_oldest_graves_make_room),
