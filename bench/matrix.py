@@ -122,7 +122,12 @@ def measure(lab: Lab, figure: Figure) -> None:
     prepare()
     has_dns = lab.kind in AGENTS and not figure.row.is_wall and lab.subject.process.returncode is None
     waits: list[float] | None = [] if has_dns else None
+    if has_dns and not work.is_once:   # the first query builds the catalogue, which has its own row
+        with asking_dns(lab.subject, []):
+            pass
     cost, passed = time_round(lab, figure, work, count, waits)
+    if not work.before and not work.is_once:   # that round may have built an index, and would make all others too short
+        cost, passed = time_round(lab, figure, work, count, waits)
     while not work.before and not work.is_once and passed < ROUND_S / 4 and count < work.most:
         count = min(work.most, count * 8)
         cost, passed = time_round(lab, figure, work, count, waits)
@@ -149,7 +154,7 @@ def measure_together(figures: list[Figure], programs: Programs, seed: int) -> No
         except Skip as reason:
             programs.absent[figure.act.kind] = str(reason)
             return
-        except (Failure, OSError, subprocess.CalledProcessError, HTTPException) as error:
+        except (Failure, OSError, subprocess.CalledProcessError, HTTPException, ValueError, TypeError) as error:
             figure.failure = str(error) or repr(error)
             print(f"FAILED: {figure.row.what}, {figure.act.kind}, {figure.size}: {figure.failure}", flush=True)
             figures[:] = [other for other in figures if other is not figure]

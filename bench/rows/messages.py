@@ -1,6 +1,7 @@
 """Rows about user events, queries, topics and direct messages."""
 import contextlib
 import json
+import time
 from collections.abc import Callable
 
 from rig.rpc import Rpc
@@ -110,10 +111,13 @@ def serf_query(is_asking: bool) -> Act:
 
 def served_by_http(lab: Lab) -> Work:
     client = lab.enter_context(contextlib.closing(lab.subject.client()))
+    client.request("PUT", "/v1/bruit/direct/receive")   # the agent refuses requests until somebody receives
+    time.sleep(0.1)
 
     def once() -> None:
-        request = json.loads(lab.subject.fetch("PUT", "bruit/direct/receive", None, client)[1])
+        request = json.loads(client.getresponse().read())
         lab.subject.fetch("PUT", f"bruit/direct/respond/{request['Handle']}", request["Payload"], client)
+        client.request("PUT", "/v1/bruit/direct/receive")
     return Work(repeated(once), most=500)
 
 

@@ -193,6 +193,8 @@ ROWS = [
     Row("find services", "find 3 instances", LARGE_CATALOGUE,
         {**libraries("find", 3), "HTTP": http("GET health/service/$service", "host-", 3)},
         [consul("GET health/service/$service", "host-", 3)], goals={"Consul": 0.25, "growth": 1.5}),
+    Row("find services", "the first lookup by name, which builds the index", LARGE_CATALOGUE,
+        {"thread": only_once(libraries("find", 3)["thread"])}, is_apart=True),
     Row("find services", "look up 3 instances", CATALOGUE, {"DNS": dns("$service.service.consul", A, THREE)},
         [dns("$service.service.consul", A, THREE, "Consul")]),
     Row("find services", "list all services", CATALOGUE, {
