@@ -146,8 +146,9 @@ func TestAWaitingSubscriptionGetsExactlyItsTopics(t *testing.T) {
 func TestMessagesOnANewTopicLeaveBeforeAClose(t *testing.T) {
 	ctx := begin(t)
 	for _, topics := range [][]string{{"prices"}, {"status", "prices"}} {
-		job, reader := pair(ctx, t)
-		prices := reader.Subscribe("prices")
+		// With link monitoring, the reader could declare the crash and close its link before it has read the bytes.
+		members := cluster(ctx, t, bruit.Config{Keys: [][]byte{key}, Watching: bruit.WatchOff}, "a", "b")
+		job, prices := members[0], members[1].Subscribe("prices")
 		for _, topic := range topics {
 			for i := 0; i < 20; i++ {
 				expect(t, job.Publish(ctx, topic, []byte("result")), nil)
