@@ -41,14 +41,29 @@ static inline bool br_kv_is_reserved(struct bruit_bytes key)
     return key.size >= BR_KV_RESERVED_SIZE && memcmp(key.data, BR_KV_RESERVED, BR_KV_RESERVED_SIZE) == 0;
 }
 
-/* Agents keep the services of nodes without an agent in ordinary keys with this prefix (agent/catalog/external.h). */
+/* Agents keep the services of nodes without an agent in ordinary keys with this prefix (codec/catalog/external.h). */
 #define BR_KV_EXTERNAL ".consul-flags/.consul-flags/catalog/"
-#define BR_KV_EXTERNAL_SIZE (sizeof BR_KV_EXTERNAL - 1)
+
+/*
+ * Ordinary keys that describe the present: marks of maintenance, and who runs external checks with which results.
+ * Backups, exports, restores and the history of keys leave them alone, and no client writes them as keys.
+ */
+#define BR_KV_LIVE ".consul-flags/.consul-flags/live/"
+
+static inline bool br_kv_is_live(struct bruit_bytes key)
+{
+    return br_bytes_has_prefix(key, br_bytes_text(BR_KV_LIVE));
+}
+
+/* Is it an ordinary key that belongs to the catalogue of services? */
+static inline bool br_kv_is_of_catalog(struct bruit_bytes key)
+{
+    return br_bytes_has_prefix(key, br_bytes_text(BR_KV_EXTERNAL)) || br_kv_is_live(key);
+}
 
 static inline bool br_kv_is_service(struct bruit_bytes key)
 {
-    return br_kv_is_reserved(key) ||
-           (key.size >= BR_KV_EXTERNAL_SIZE && memcmp(key.data, BR_KV_EXTERNAL, BR_KV_EXTERNAL_SIZE) == 0);
+    return br_kv_is_reserved(key) || br_kv_is_of_catalog(key);
 }
 
 /* A reserved key goes on with the name of its member, behind one byte for the size. */

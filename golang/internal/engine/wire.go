@@ -29,6 +29,8 @@ package engine
 // #include "base/unicode.c"
 // #include "codec/addr.c"
 // #include "codec/aggregate.c"
+// #include "codec/catalog/external.c"
+// #include "codec/catalog/mark.c"
 // #include "codec/compound.c"
 // #include "codec/crc32.c"
 // #include "codec/dissect.c"

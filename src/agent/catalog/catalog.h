@@ -13,22 +13,17 @@
 #include "agent/catalog/instance.h"
 #include "agent/catalog/vanished.h"
 #include "base/list.h"
-#include "codec/kv.h"
+#include "codec/catalog/mark.h"
 
 #include <bruit/gate.h>
 #include <bruit/service.h>
 
 #define BR_CHECK_SERF "serfHealth"
-#define BR_CHECK_NODE_MAINTENANCE "_node_maintenance"
-#define BR_CHECK_SERVICE_MAINTENANCE "_service_maintenance:" /* followed by the ID of the service */
 
-/* Fields that the record of a service has no place for travel as tagged addresses, which every release passes on. */
-#define BR_TAG_RESERVED "bruit:"
+/* Further tagged addresses. */
 #define BR_TAG_SOCKET_PATH BR_TAG_RESERVED "socket_path"
 #define BR_TAG_REGION BR_TAG_RESERVED "region"
 #define BR_TAG_ZONE BR_TAG_RESERVED "zone"
-
-#define BR_NODE_ADDRESS_MAX 255
 
 /* A member that is alive or has failed, or an external node (external.h). Serf agents are nodes too. */
 struct br_catalog_node {

@@ -1,61 +1,13 @@
-/* The keys and values of external nodes; see external.h. */
+/* Reads and writes the records of external nodes; see external.h. */
 #include "agent/catalog/external.h"
 
 #include "agent/catalog/sorted.h"
 #include "base/check.h"
 #include "text/value.h"
 
-#include <ctype.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <strings.h>
-
-#define RECORD_VERSION 1
-
-static void append_to_key(char *key, size_t *size, const char *text)
-{
-    for (; *text != 0 && *size <= BRUIT_KV_KEY_MAX; text++)
-        key[(*size)++] = *text;
-    key[*size] = 0;
-}
-
-const char *br_external_key(const char *node, const char *service, const char *check, char out[BRUIT_KV_KEY_MAX + 2])
-{
-    const char *const parts[] = {node, service, check};
-    size_t size = 0;
-    BR_ASSERT(node != NULL);
-    append_to_key(out, &size, BR_EXTERNAL_PREFIX);
-    for (size_t i = 0; i < 3 && parts[i] != NULL; i++) {
-        for (const char *at = parts[i]; *at != 0; at++) {
-            char plain[] = {(char)(i == 0 ? tolower((unsigned char)*at) : *at), 0};
-            append_to_key(out, &size, *at == '/' ? "%2F" : *at == '%' ? "%25" : plain);
-        }
-        append_to_key(out, &size, i < 2 ? "/" : "");
-    }
-    return out;
-}
-
-static void read_key_part(struct br_reader *r, char *out, size_t capacity)
-{
-    size_t size = 0;
-    for (uint8_t byte; (byte = br_read_u8(r)) != 0 && byte != '/' && size < capacity - 1;) {
-        bool is_slash = byte == '%' && br_bytes_equal(br_read_bytes(r, 2), br_bytes_text("2F"));
-        out[size++] = (char)(is_slash ? '/' : byte);
-    }
-    out[size] = 0;
-}
-
-bool br_external_parse_key(struct bruit_bytes key, struct br_external_path *out)
-{
-    struct br_reader r;
-    br_reader_init(&r, key);
-    (void)br_read_bytes(&r, strlen(BR_EXTERNAL_PREFIX)); /* the comparison below finds every mistake */
-    read_key_part(&r, out->node, sizeof out->node);
-    read_key_part(&r, out->service, sizeof out->service);
-    read_key_part(&r, out->check, sizeof out->check);
-    return out->node[0] != 0 &&
-           br_bytes_equal(key, br_bytes_string(BR_EXTERNAL_KEY(out->node, out->service, out->check)));
-}
 
 bool br_external_next(const struct bruit_engine *engine, const char *prefix, struct bruit_kv_entry *entry,
                       struct br_external_path *path)
@@ -138,43 +90,19 @@ void br_external_encode(struct br_blob *out, const struct bruit_service *record)
     uint8_t *place = br_blob_reserve(out, 1 + br_service_encode(record, NULL));
     if (place == NULL)
         return;
-    place[0] = RECORD_VERSION;
+    place[0] = BR_EXTERNAL_VERSION;
     out->size += 1 + br_service_encode(record, place + 1);
-}
-
-static bool decode_external(struct bruit_bytes value, const char *id, size_t check_count,
-                            struct br_decoded_service *out)
-{
-    struct br_reader r;
-    br_reader_init(&r, value);
-    return value.size <= BR_EXTERNAL_RECORD_MAX && br_read_u8(&r) == RECORD_VERSION &&
-           br_service_decode(br_reader_rest(&r), &out->service, out->lists) && strcmp(out->service.id, id) == 0 &&
-           out->service.check_count == check_count;
-}
-
-const char *br_external_definition(struct bruit_bytes value)
-{
-    struct br_decoded_service check;
-    bool has_one = decode_external(value, "", 1, &check) && check.service.address_count > 0;
-    return has_one ? check.service.addresses[0].address : "";
 }
 
 void br_external_redefine(struct br_blob *out, struct bruit_bytes value, const char *definition)
 {
-    struct br_decoded_service check;
-    bool has_one = decode_external(value, "", 1, &check) && check.service.address_count > 0;
+    struct br_external_check record;
+    bool has_one = br_external_decode_check(value, &record);
     BR_ASSERT(has_one);
-    check.service.addresses = &(struct bruit_service_address){check.service.addresses[0].tag, definition, 0};
-    check.service.address_count = 1;
-    br_external_encode(out, &check.service);
-}
-
-const char *br_tagged_address(const struct bruit_service_address *addresses, size_t count, const char *tag)
-{
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(addresses[i].tag, tag) == 0)
-            return addresses[i].address;
-    return "";
+    record.definition.address = definition;
+    struct bruit_service fresh = {
+        .checks = &record.check, .check_count = 1, .addresses = &record.definition, .address_count = 1};
+    br_external_encode(out, &fresh);
 }
 
 const struct bruit_service *br_external_read(const struct bruit_engine *engine, const char *node, const char *id,
@@ -182,11 +110,11 @@ const struct bruit_service *br_external_read(const struct bruit_engine *engine, 
 {
     const char *key = BR_EXTERNAL_KEY(node, id, "");
     struct bruit_service *out = &space->decoded.service;
-    struct br_decoded_service check;
+    struct br_external_check check;
     struct br_external_path path;
     struct bruit_kv_entry entry;
     if (bruit_kv_get(engine, br_bytes_string(key), 0, &entry) != 0 ||
-        !decode_external(entry.value, id, 0, &space->decoded))
+        !br_external_decode(entry.value, id, out, space->decoded.lists))
         return NULL;
     if (id[0] == 0 && (strlen(out->address) > BR_NODE_ADDRESS_MAX ||
                        strcasecmp(br_tagged_address(out->addresses, out->address_count, BR_TAG_NODE_NAME), node) != 0))
@@ -194,11 +122,11 @@ const struct bruit_service *br_external_read(const struct bruit_engine *engine, 
     out->addresses = memcpy(space->addresses, out->addresses, out->address_count * sizeof *out->addresses);
     out->checks = space->checks;
     while (out->check_count < BRUIT_SERVICE_ITEMS_MAX && br_external_next(engine, key, &entry, &path)) {
-        if (!decode_external(entry.value, "", 1, &check) || strcmp(check.service.checks[0].id, path.check) != 0)
+        if (!br_external_decode_check(entry.value, &check) || strcmp(check.check.id, path.check) != 0)
             continue;
-        space->checks[out->check_count++] = check.service.checks[0];
-        if (check.service.address_count > 0 && out->address_count < BRUIT_SERVICE_ITEMS_MAX)
-            space->addresses[out->address_count++] = check.service.addresses[0];
+        space->checks[out->check_count++] = check.check;
+        if (check.definition.tag[0] != 0 && out->address_count < BRUIT_SERVICE_ITEMS_MAX)
+            space->addresses[out->address_count++] = check.definition;
     }
     return out;
 }
