@@ -9,6 +9,7 @@
 #include "codec/kv.h"
 
 #include "base/check.h"
+#include "base/siphash.h"
 
 #define ITEM_DELETE 1u
 #define ITEM_LIFE_SHIFT 1
@@ -88,6 +89,36 @@ struct br_kv_owner_life br_kv_read_owner_life(const struct br_kv_past *past, uin
         matches++;
     }
     return matches == 1 ? found : (struct br_kv_owner_life){0};
+}
+
+#define WRITER_DELETES (UINT64_C(1) << 56)
+
+uint32_t br_kv_hash_writer(struct bruit_bytes name)
+{
+    static const uint8_t secret[] = "bruit kv writers";
+    uint32_t hash = (uint32_t)br_siphash13(secret, name);
+    return hash == 0 ? 1 : hash;
+}
+
+/*
+ * It shares the range of the owner's life, and the inverted check tells them apart. The check includes whether the
+ * write deletes: a store may turn a replaced value into a tombstone, whose writer has then deleted nothing.
+ */
+struct br_kv_past br_kv_writer_attribute(uint32_t writer, const struct br_kv_write *write)
+{
+    uint64_t check = ~write->dot.actor & 0xffffff;
+    uint64_t counter = OWNER_LIFE | (write->is_delete ? WRITER_DELETES : 0) | check << 32 | writer;
+    return (struct br_kv_past){.dot = {BR_KV_ATTRIBUTE_ACTOR, counter}};
+}
+
+uint32_t br_kv_read_writer(const struct br_kv_write *write)
+{
+    for (uint32_t i = 0; i < write->past_count; i++) {
+        uint32_t writer = (uint32_t)write->past[i].dot.counter;
+        if (br_kv_dot_equal(write->past[i].dot, br_kv_writer_attribute(writer, write).dot))
+            return writer;
+    }
+    return 0;
 }
 
 #define OF_COPY (UINT64_C(1) << 56) /* between the indexes and the lives */

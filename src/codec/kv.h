@@ -143,7 +143,7 @@ static inline uint64_t br_index_of_time(bruit_time wall)
  */
 #define BR_KV_ATTRIBUTE_ACTOR UINT64_C(0x6272756974617474) /* "bruitatt" */
 #define BR_KV_ATTRIBUTE_COUNTER_MAX (UINT64_C(1) << 58)
-#define BR_KV_ATTRIBUTES_MAX 2 /* of one write */
+#define BR_KV_ATTRIBUTES_MAX 3 /* of one write */
 
 static inline bool br_kv_is_attribute(const struct br_kv_past *past)
 {
@@ -163,6 +163,11 @@ struct br_kv_past br_kv_owner_life_attribute(struct br_kv_owner_life named, stru
 struct br_kv_owner_life br_kv_read_owner_life(const struct br_kv_past *past, uint32_t count,
                                               struct br_kv_dot dot);
 
+/* A *writer* is the hash of the name of the member that has made a write, and is never 0. */
+uint32_t br_kv_hash_writer(struct bruit_bytes name);
+struct br_kv_past br_kv_writer_attribute(uint32_t writer, const struct br_kv_write *write);
+uint32_t br_kv_read_writer(const struct br_kv_write *write); /* 0: the write does not say */
+
 /* An *absence* says what the holder of one copy of an owned value knows of the owner's end. 0: nothing. */
 #define BR_KV_HIDDEN (1u << 23) /* the holder does not show the value */
 #define BR_KV_LEFT (1u << 22)   /* the life that the value names has said goodbye */
@@ -177,6 +182,34 @@ uint32_t br_kv_read_reprieve(const struct br_kv_write *write); /* 0: it has none
 
 /* Is it one of these two, which describe a copy and not the write? */
 bool br_kv_is_attribute_of_copy(const struct br_kv_past *past);
+
+/* ---- a change of a key, as the observer of a store sees it (module/kv_observer.h) ---------------------- */
+
+/* The winning value of a key. A value whose ttl is over does not count, but a hidden ephemeral one does. */
+struct br_kv_winner {
+    bool exists;
+    enum br_kv_life life;
+    struct bruit_bytes value;
+    uint64_t stamp; /* of its write, in ns since 1970 by the writer's clock */
+};
+
+enum br_kv_cause {
+    BR_KV_BY_OWN_WRITE,
+    BR_KV_BY_WRITE,      /* of another member, by gossip or a flood */
+    BR_KV_BY_COMPARISON, /* the key came whole: by anti-entropy, or because its value fits no datagram */
+    BR_KV_BY_EXPIRY,
+};
+
+struct br_kv_observed {
+    struct bruit_bytes key;
+    struct br_kv_winner before, after; /* the same, if the change concerns only a weaker concurrent value */
+    enum br_kv_cause cause;
+    bool is_delete;  /* values go, and none comes */
+    uint32_t writer; /* of the put or delete; 0: unknown */
+    uint64_t stamp;  /* of the put or delete; 0: the value is gone, and no delete has come */
+};
+
+typedef void (*br_kv_observer_fn)(void *context, const struct br_kv_observed *change);
 
 /* ---- primitives ---------------------------------------------------------------------------------------- */
 

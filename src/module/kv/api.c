@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "module/kv/core.h"
 #include "module/kv_hidden.h"
+#include "module/kv_observer.h"
 #include "module/kv_version.h"
 
 #include <bruit/tls.h>
@@ -133,6 +134,20 @@ uint64_t br_kv_shown_version(const struct bruit_engine *engine, struct bruit_byt
     const struct br_kv *kv = br_kv_of(engine);
     uint32_t slot = find_shown_key(kv, key), count;
     return slot == BR_KV_NONE ? 0 : shown_version(kv, slot, &count);
+}
+
+uint32_t br_kv_writer_of(const struct bruit_engine *engine, const struct bruit_kv_entry *entry)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    uint32_t key = find_shown_key(kv, entry->key);
+    struct br_kv_dot dot = {entry->actor, entry->counter};
+    uint32_t at = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_find_dot(&kv->store, key, dot);
+    if (at == BR_KV_NONE)
+        return 0;
+    const struct br_kv_pending *pending = br_kv_sibling_pending(br_kv_store_sibling(&kv->store, at));
+    if (entry->owner.size > 0 && pending != NULL && br_kv_read_owner_life(pending->past, pending->count, dot).is_writer)
+        return br_kv_hash_writer(entry->owner);
+    return br_kv_store_writer(&kv->store, at);
 }
 
 int bruit_kv_get(const struct bruit_engine *engine, struct bruit_bytes key, uint32_t sibling,
@@ -474,6 +489,13 @@ void br_kv_notify_watchers(struct br_kv *kv)
         kv->is_change_notified = true;
     else
         kv->notify_at = br_time_add(br_kv_now(kv), NOTIFY_AGAIN);
+}
+
+void br_kv_observe(struct bruit_engine *engine, br_kv_observer_fn on_change, void *context)
+{
+    struct br_kv *kv = br_kv_of(engine);
+    BR_ASSERT(on_change == NULL || kv->store.observer.on_change == NULL);
+    kv->store.observer = (struct br_kv_observer){on_change, context};
 }
 
 bool bruit_kv_next_change(struct bruit_engine *engine, uint64_t cursor, struct bruit_bytes prefix,

@@ -301,9 +301,11 @@ int bruit_kv_configure(struct bruit_engine *engine, const struct bruit_kv_option
         return status;
     kv->options = *options;
     struct br_kv_reserved reserved = kv->store.reserved;
+    struct br_kv_observer observer = kv->store.observer;
     br_kv_store_fini(&kv->store);
     open_store(kv);
     kv->store.reserved = reserved;
+    kv->store.observer = observer;
     return 0;
 }
 

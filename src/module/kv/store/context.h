@@ -30,6 +30,7 @@ struct br_kv_actor {
     struct br_kv_runs runs; /* ascending, apart from each other and from base */
     uint32_t sibling_count; /* the store's: siblings of that actor, tombstones included */
     uint32_t next_changed;  /* 0: the sums include this actor. Otherwise the next entry of the list `changed` */
+    uint32_t writer;        /* the store's: what its siblings with `has_writer` name */
     bool is_used;           /* else the slot is free */
     bool is_in_archive;     /* the archive has some of its dots, */
     bool is_archived;       /* or all of them; it then does not count for the digest */

@@ -213,13 +213,24 @@ static void link_sibling(struct br_kv_store *s, uint32_t at)
     *link = at;
 }
 
+/* All writes of an actor come from one member, so a sibling needs only a bit for its writer. */
+static void keep_writer(struct br_kv_store *s, struct br_kv_sibling *sibling, uint32_t writer)
+{
+    struct br_kv_actor *actor = &s->context.actors[sibling->actor];
+    if (actor->writer == 0 && writer != 0) {
+        actor->writer = writer;
+        s->has_new_attributes = true;
+    }
+    sibling->has_writer = writer != 0 && writer == actor->writer;
+}
+
 uint32_t br_kv_sibling_add(struct br_kv_store *s, uint32_t key, const struct br_kv_write *write, uint32_t actor,
                            uint8_t *data, struct br_kv_pending *pending, bruit_time now)
 {
     BR_ASSERT(s->context.actors[actor].id == write->dot.actor);
     uint32_t at = br_kv_slots_take(&s->siblings);
     struct br_kv_sibling *sibling = br_kv_sibling_at(&s->siblings, at);
-    sibling->actor = actor & 0x3fffffff; /* so many actors would take 100 GB */
+    sibling->actor = actor & 0x1fffffff; /* so many actors would take 50 GB */
     sibling->key = key;
     sibling->value_size = (uint32_t)write->value.size & 0xfffff;
     sibling->owner_size = (uint32_t)write->owner.size & 0xff;
@@ -231,6 +242,7 @@ uint32_t br_kv_sibling_add(struct br_kv_store *s, uint32_t key, const struct br_
     set_block(sibling, data, pending);
     for (uint32_t i = 0; pending != NULL && i < pending->count; i++)
         s->has_new_attributes |= br_kv_is_attribute(&pending->past[i]);
+    keep_writer(s, sibling, br_kv_read_writer(write));
     s->context.actors[actor].sibling_count++;
     s->bytes += write->value.size + write->owner.size;
     link_sibling(s, at);
@@ -297,6 +309,7 @@ void br_kv_sibling_to_tombstone(struct br_kv_store *s, uint32_t at, bruit_time n
     (void)br_heap_remove(&s->alarms, at); /* it may be absent */
     br_kv_sibling_free_data(s, sibling);
     sibling->is_delete = true;
+    sibling->has_writer = false; /* its writer has deleted nothing */
     s->tombstone_count++;
     br_heap_push(&s->tombstones, at, br_time_add(now, s->limits.tombstone_ns));
 }

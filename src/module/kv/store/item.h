@@ -24,7 +24,7 @@ enum br_kv_refusal {
 
 /*
  * The writes that a sibling replaces: all that the context does not cover yet, and some covered ones that others may
- * not know to be replaced (br_kv_sibling_is_shared()). Its attributes (codec/kv.h) are here too.
+ * not know to be replaced (br_kv_sibling_is_shared()). So are the attributes (codec/kv.h) without a field.
  */
 struct br_kv_pending {
     uint8_t *data; /* the sibling's, which has room for one pointer only */
@@ -34,7 +34,8 @@ struct br_kv_pending {
 
 /* One sibling as the store holds it. Read only. */
 struct br_kv_sibling {
-    uint32_t actor : 30;      /* number in the context */
+    uint32_t actor : 29;      /* number in the context */
+    uint32_t has_writer : 1;  /* its write has the attribute of the writer, which its actor keeps */
     uint32_t is_expired : 1;  /* it is hidden, and that is among the changes: br_kv_store_expire() */
     uint32_t is_outdated : 1; /* the store has had no room for a later write of its key */
     uint32_t key;             /* BR_KV_NONE: a free slot */

@@ -5,6 +5,7 @@
 #include "base/siphash.h"
 #include "base/time.h"
 #include "module/kv/store/edit.h"
+#include "module/kv/store/merge.h"
 
 #include <bruit/error.h>
 
@@ -200,6 +201,12 @@ struct bruit_bytes br_kv_store_owner(const struct br_kv_store *s, uint32_t sibli
     return br_bytes(at->owner_size == 0 ? NULL : br_kv_sibling_data(at) + at->value_size, at->owner_size);
 }
 
+uint32_t br_kv_store_writer(const struct br_kv_store *s, uint32_t sibling)
+{
+    const struct br_kv_sibling *at = br_kv_sibling_at(&s->siblings, sibling);
+    return at->has_writer ? s->context.actors[at->actor].writer : 0;
+}
+
 uint32_t br_kv_store_dots(const struct br_kv_store *s, struct bruit_bytes key,
                           struct br_kv_dot dots[BR_KV_SIBLINGS_MAX])
 {
@@ -250,6 +257,8 @@ void br_kv_store_export(const struct br_kv_store *s, uint32_t sibling, bruit_tim
         if (!br_kv_past_is_settled(s, &one) || !is_shared || br_kv_is_attribute(&one))
             past[write->past_count++] = one;
     }
+    if (at->has_writer && write->past_count < BR_KV_PAST_MAX)
+        past[write->past_count++] = br_kv_writer_attribute(br_kv_store_writer(s, sibling), write);
     if (br_kv_sibling_absence(at) != 0 && write->past_count < BR_KV_PAST_MAX)
         past[write->past_count++] = br_kv_absence_attribute(br_kv_sibling_absence(at), write->dot);
     uint64_t reprieve = reprieve_of(at, now);
@@ -462,6 +471,8 @@ int br_kv_store_expire(struct br_kv_store *s, uint32_t sibling)
         return 0;
     if (!br_ring_is_full(&s->changes) && br_ring_reserve(&s->changes, 1) != 0)
         return BRUIT_ENOMEM;
+    if (s->observer.on_change != NULL && at->life == BR_KV_EXPIRES)
+        br_kv_observe_expiry(s, sibling);
     const struct br_kv_order *order = br_kv_key_order(s, at->key);
     at->is_expired = true;
     br_kv_key_reorder(s, at->key, order);

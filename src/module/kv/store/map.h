@@ -77,6 +77,12 @@ struct br_kv_reserved {
     void *context;
 };
 
+/* Hears of each change of any key, except for those from the disk; see module/kv_observer.h. */
+struct br_kv_observer {
+    br_kv_observer_fn on_change; /* optional */
+    void *context;
+};
+
 /* Keys with a value, and their bytes as br_kv_store_live_bytes() counts them. */
 struct br_kv_usage {
     uint64_t keys, bytes;
@@ -121,6 +127,7 @@ struct br_kv_store {
     uint8_t secret[16];
     struct br_kv_stats stats;
     struct br_kv_reserved reserved;
+    struct br_kv_observer observer;
     struct br_kv_usage services; /* of the keys with br_kv_is_service(); part of the counts above */
     struct br_kv_hidden hidden;
 };
@@ -169,6 +176,7 @@ void br_kv_store_set_outdated(struct br_kv_store *s, uint32_t key, bool is_outda
 struct br_kv_dot br_kv_store_dot(const struct br_kv_store *s, uint32_t sibling);
 struct bruit_bytes br_kv_store_value(const struct br_kv_store *s, uint32_t sibling);
 struct bruit_bytes br_kv_store_owner(const struct br_kv_store *s, uint32_t sibling);
+uint32_t br_kv_store_writer(const struct br_kv_store *s, uint32_t sibling); /* 0: its write does not say */
 
 /* Writes the dots of all siblings of a key to `dots`, and returns their number. */
 uint32_t br_kv_store_dots(const struct br_kv_store *s, struct bruit_bytes key,
@@ -259,6 +267,7 @@ struct br_kv_put {
     uint64_t ttl_ms; /* > 0 with BR_KV_EXPIRES */
     struct bruit_bytes owner;
     struct br_kv_owner_life owner_life;
+    uint32_t writer; /* br_kv_hash_writer() of our name; 0: the write does not say */
     uint64_t hlc;
     /* What it replaces: all that we hold of the key; or these dots (of a read, perhaps elsewhere) and nothing else. */
     bool replaces_all;

@@ -70,12 +70,15 @@ int br_kv_merge_apply(struct br_kv_store *s, enum br_kv_origin origin, uint32_t 
 
 /* ---- the memory ---------------------------------------------------------------------------------------- */
 
-/* A sibling has fields for them, which may change. Returns how many entries stay. */
-static uint32_t drop_attributes_of_copy(struct br_kv_past *list, uint32_t count)
+/* Drops the attributes for which a sibling has fields. `write` is NULL for a held one. Returns how many stay. */
+static uint32_t drop_attributes_with_fields(struct br_kv_past *list, uint32_t count, const struct br_kv_write *write)
 {
+    struct br_kv_dot writer = {0};
+    if (write != NULL)
+        writer = br_kv_writer_attribute(br_kv_read_writer(write), write).dot;
     uint32_t kept = 0;
     for (uint32_t i = 0; i < count; i++)
-        if (!br_kv_is_attribute_of_copy(&list[i]))
+        if (!br_kv_is_attribute_of_copy(&list[i]) && !br_kv_dot_equal(list[i].dot, writer))
             list[kept++] = list[i];
     return kept;
 }
@@ -98,7 +101,7 @@ static enum br_kv_refusal make_pending(struct br_kv_merge *m, const struct br_kv
     }
     if (!m->is_tight)
         br_kv_plan_settled(list, &listed, past, count);
-    listed = drop_attributes_of_copy(list, listed);
+    listed = drop_attributes_with_fields(list, listed, heir < BR_KV_HEIR_SIBLING ? &m->writes[heir] : NULL);
     if (listed == 0)
         return BR_KV_ACCEPTED;
     *pending = br_alloc_resize(m->s->alloc, NULL, 0, br_kv_pending_size(listed));
@@ -298,6 +301,8 @@ static void commit_merge(struct br_kv_merge *m, struct br_kv_merged *merged)
     BR_ASSERT(m->add_count <= m->count);
     struct br_kv_store *s = m->s;
     count_fates(m);
+    if (s->observer.on_change != NULL && m->origin != BR_KV_FROM_DISK)
+        br_kv_observe_merge(m);
     if (m->key == BR_KV_NONE && m->add_count > 0)
         m->key = br_kv_key_add(s, m->name, m->new_name);
     if (m->key == BR_KV_NONE) {

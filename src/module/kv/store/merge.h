@@ -66,6 +66,10 @@ uint32_t br_kv_merge_first(const struct br_kv_merge *m);
 /* Fills in the plan; the store is as before. */
 enum br_kv_refusal br_kv_plan(struct br_kv_merge *m);
 
+/* observer.c: these tell the store's observer, which must be set, what is about to happen. */
+void br_kv_observe_merge(const struct br_kv_merge *m);
+void br_kv_observe_expiry(const struct br_kv_store *s, uint32_t sibling);
+
 /* Adds what the context does not cover to a list. False: more than may be pending. */
 bool br_kv_plan_pending(const struct br_kv_merge *m, struct br_kv_past *list, uint32_t *count,
                         const struct br_kv_past *past, uint32_t past_count);

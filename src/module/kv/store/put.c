@@ -82,6 +82,8 @@ static void collect_attributes(const struct br_kv_store *s, uint32_t key, const 
     uint64_t index = br_kv_store_choose_index(s, key, write);
     if (index != 0)
         add_attribute(write, list, br_kv_index_attribute(index, write->dot));
+    if (put->writer != 0)
+        add_attribute(write, list, br_kv_writer_attribute(put->writer, write));
 }
 
 static int check_put(const struct br_kv_store *s, const struct br_kv_put *put)
