@@ -13,6 +13,14 @@
 
 /* So many nodes with a few services each take some 50 microseconds. */
 #define STEP_NODE_COUNT 32
+#define FOUND_INSTANCES_MAX 1000
+
+static void write_instance_fields(struct br_json *json, const struct br_catalog_instance *instance)
+{
+    br_json_string(json, "ID", br_instance_id(instance));
+    br_json_string(json, "Name", br_instance_name(instance));
+    br_json_string(json, "Health", bruit_health_text(instance->health));
+}
 
 /* NULL has none. */
 static void write_node_services(struct br_json *json, const struct br_catalog_node *node)
@@ -20,9 +28,7 @@ static void write_node_services(struct br_json *json, const struct br_catalog_no
     br_json_array(json, "Services");
     for (size_t i = 0; node != NULL && i < node->instance_count; i++) {
         br_json_object(json, NULL);
-        br_json_string(json, "ID", br_instance_id(node->instances[i]));
-        br_json_string(json, "Name", br_instance_name(node->instances[i]));
-        br_json_string(json, "Health", bruit_health_text(node->instances[i]->health));
+        write_instance_fields(json, node->instances[i]);
         br_json_close(json);
     }
     br_json_close(json);
@@ -96,12 +102,63 @@ static bool write_next_external_nodes(struct br_http_request *request)
     return end >= catalog->node_count;
 }
 
+static bool has_word(const struct br_catalog_instance *instance, const struct bruit_service *service,
+                     const char *endpoint, const char *word)
+{
+    const char *texts[] = {service->id, service->name, endpoint, instance->node->name,
+                           bruit_health_text(instance->health)};
+    bool is_found = false;
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+        is_found |= strcasestr(texts[i], word) != NULL;
+    for (size_t i = 0; i < service->tag_count; i++)
+        is_found |= strcasestr(service->tags[i], word) != NULL;
+    return is_found;
+}
+
+/* Returns whether the instance has all words of the request. */
+static bool write_instance_if_found(struct br_http_request *request, const struct br_catalog_instance *instance)
+{
+    struct br_json *json = &request->json;
+    struct br_decoded_service space;
+    const struct bruit_service *service = br_instance_decode(instance, &space);
+    const char *host = service->address[0] != 0 ? service->address : instance->node->address;
+    char endpoint[BR_NODE_ADDRESS_MAX + sizeof "[]:65535"];
+    (void)snprintf(endpoint, sizeof endpoint, strchr(host, ':') ? "[%.255s]:%u" : "%.255s:%u", host, service->port);
+    for (const char *word = NULL; (word = br_http_next_param(request, "word", word)) != NULL;)
+        if (!has_word(instance, service, endpoint, word))
+            return false;
+    br_json_object(json, NULL);
+    write_instance_fields(json, instance);
+    br_json_string(json, "Node", instance->node->name);
+    br_json_string(json, "Addr", endpoint);
+    br_json_array(json, "Tags");
+    for (size_t i = 0; i < service->tag_count; i++)
+        br_json_string(json, NULL, service->tags[i]);
+    br_json_close(json);
+    br_json_close(json);
+    return true;
+}
+
+/* Searches one node. The context is as above, and the position counts what was found. */
+static bool write_next_found_instances(struct br_http_request *request)
+{
+    const struct br_catalog *catalog = br_agent_catalog(request->agent);
+    size_t next = br_catalog_node_after(catalog, request->context);
+    if (next == catalog->node_count)
+        return true;
+    const struct br_catalog_node *node = catalog->nodes[next];
+    for (size_t i = 0; i < node->instance_count && request->position < FOUND_INSTANCES_MAX; i++)
+        request->position += write_instance_if_found(request, node->instances[i]);
+    (void)snprintf(request->context, BRUIT_NAME_MAX + 1, "%s", node->name);
+    return request->position == FOUND_INSTANCES_MAX;
+}
+
 static void free_last_name(struct br_http_request *request)
 {
     free(request->context);
 }
 
-void br_api_write_external_nodes(struct br_http_request *request)
+static void walk_nodes(struct br_http_request *request, bool (*step)(struct br_http_request *request))
 {
     request->context = calloc(1, BRUIT_NAME_MAX + 1);
     request->on_close = free_last_name;
@@ -110,7 +167,17 @@ void br_api_write_external_nodes(struct br_http_request *request)
         return;
     }
     br_json_array(&request->json, NULL);
-    br_http_write_in_slices(request, write_next_external_nodes);
+    br_http_write_in_slices(request, step);
+}
+
+void br_api_write_external_nodes(struct br_http_request *request)
+{
+    walk_nodes(request, write_next_external_nodes);
+}
+
+void br_api_write_found_instances(struct br_http_request *request)
+{
+    walk_nodes(request, write_next_found_instances);
 }
 
 void br_api_serve_distances(struct br_http_request *request)

@@ -21,4 +21,7 @@ void br_api_serve_doctor(struct br_http_request *request);
 /* Answers with the external nodes. The catalogue must be built. */
 void br_api_write_external_nodes(struct br_http_request *request);
 
+/* Answers with the first instances that have each parameter `word`, in any case. The catalogue must be built. */
+void br_api_write_found_instances(struct br_http_request *request);
+
 #endif

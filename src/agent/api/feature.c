@@ -27,6 +27,7 @@ enum variant {
     KEY,
     STORE,
     CERTIFICATES,
+    LOCAL,
     VARIANTS
 };
 
@@ -93,6 +94,7 @@ static const struct br_api_command commands[VARIANTS] = {
         {"all", "All", BR_API_FLAG, "true"})},
     [STORE] = {"kv-stat", 503, FIELDS({0})},
     [CERTIFICATES] = {"stats", 503, FIELDS({0}), .write_answer = write_certificates},
+    [LOCAL] = {"service-local", 503, FIELDS({0})},
 };
 /* clang-format on */
 
@@ -158,8 +160,8 @@ static void serve_members(struct br_http_request *request)
     br_http_write_in_slices(request, write_next_member);
 }
 
-/* The page shows no service while this read fails, so it must fail whenever a list of services would be short. */
-static void serve_external(struct br_http_request *request)
+/* The page shows no service while these reads fail, so they must fail whenever a list of services would be short. */
+static void serve_catalog(struct br_http_request *request)
 {
     if (!br_gate_http(request) || (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request)))
         return;
@@ -168,6 +170,8 @@ static void serve_external(struct br_http_request *request)
     const char *doubt = br_gate_why(request->agent, BRUIT_READ_SERVICES, BR_GATE_NO_NAME, flags);
     if (doubt != NULL)
         br_http_fail(request, 503, "%s", BR_SPELLED(doubt));
+    else if (request->route->params != NULL)
+        br_api_write_found_instances(request);
     else
         br_api_write_external_nodes(request);
 }
@@ -207,7 +211,9 @@ static const struct br_http_route routes[] = {
     {.path = "/page/*", .handle = br_api_serve_file, .methods = BR_HTTP_GET | BR_HTTP_HEAD, .is_public = true},
     {.path = "/v1/bruit/members", .handle = serve_members, .methods = BR_HTTP_GET, .rule.right = BR_ANY_TOKEN},
     {"/v1/bruit/releases", br_api_serve_releases, BR_HTTP_GET, .rule.right = BR_ANY_TOKEN},
-    {"/v1/bruit/external", serve_external, BR_HTTP_GET, .rule.right = BR_READ_SERVICES},
+    {"/v1/bruit/external", serve_catalog, BR_HTTP_GET, .rule.right = BR_READ_SERVICES},
+    {"/v1/bruit/instances", serve_catalog, BR_HTTP_GET, .rule.right = BR_READ_SERVICES, .params = "word..."},
+    {"/v1/bruit/local", serve_command, BR_HTTP_GET, .variant = LOCAL, .rule.right = BR_READ_SERVICES},
     {"/v1/bruit/token", serve_token, BR_HTTP_GET, .rule.right = BR_ANY_TOKEN},
     {.path = "/v1/bruit/distances", .handle = br_api_serve_distances, .methods = BR_HTTP_GET},
     {.path = "/v1/bruit/doctor", .handle = br_api_serve_doctor, .methods = BR_HTTP_GET},

@@ -103,6 +103,7 @@ void br_local_set_health(struct br_local_check *check, enum bruit_health health,
     struct br_local_service *service = check->service;
     struct bruit_check *view = br_local_check_view(check);
     BR_ASSERT(health <= BRUIT_HEALTH_CRITICAL);
+    check->result_at = uv_hrtime();
     if (replace_output(check, view, output))
         service->publish_at =
             br_time_min(service->publish_at, br_time_add(br_agent_now(agent), agent->options.check_update_interval));

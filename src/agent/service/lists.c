@@ -5,6 +5,7 @@
 #include "agent/catalog/snapshot.h"
 #include "agent/core/gate.h"
 #include "agent/rpc/slices.h"
+#include "agent/service/state.h"
 #include "codec/service.h"
 #include "module/kv_hidden.h"
 
@@ -66,10 +67,15 @@ static const char *execute_service_list(struct br_request *request)
     return NULL;
 }
 
-static void pack_checks(struct br_blob *out, const struct bruit_check *checks, size_t count)
+/* `local` is NULL for checks of the catalogue, which has no times. */
+static void pack_checks(struct br_blob *out, const struct bruit_check *checks, size_t count,
+                        const struct br_local *local)
 {
     for (size_t i = 0; i < count; i++) {
-        br_pack_map(out, NULL, 5);
+        bruit_time result_at = local == NULL ? 0 : br_local_check(local, checks[i].id)->result_at;
+        br_pack_map(out, NULL, 5u + (result_at != 0));
+        if (result_at != 0)
+            br_pack_uint(out, "Age", uv_hrtime() - result_at);
         br_pack_string(out, "ID", checks[i].id);
         br_pack_string(out, "Notes", checks[i].notes);
         br_pack_string(out, "Output", checks[i].output);
@@ -88,9 +94,9 @@ static void pack_instance(struct br_blob *out, const struct br_catalog_snapshot 
     br_pack_map(out, NULL, 8);
     br_pack_string(out, "Address", service->address[0] != 0 ? service->address : node->address);
     br_pack_array(out, "Checks", node->check_count + service->check_count);
-    pack_checks(out, &br_catalog_alive_check, replaced);
-    pack_checks(out, node->checks + replaced, node->check_count - replaced);
-    pack_checks(out, service->checks, service->check_count);
+    pack_checks(out, &br_catalog_alive_check, replaced, NULL);
+    pack_checks(out, node->checks + replaced, node->check_count - replaced, NULL);
+    pack_checks(out, service->checks, service->check_count, NULL);
     br_pack_string(out, "ID", service->id);
     br_pack_map(out, "Meta", service->meta_count);
     for (size_t i = 0; i < service->meta_count; i++)
@@ -205,7 +211,7 @@ static const char *execute_service_local(struct br_request *request)
     for (size_t i = 0; (service = br_local_service_at(local, i)) != NULL; i++) {
         br_pack_map(request->out, NULL, 4);
         br_pack_array(request->out, "Checks", service->check_count);
-        pack_checks(request->out, service->checks, service->check_count);
+        pack_checks(request->out, service->checks, service->check_count, local);
         br_pack_string(request->out, "ID", service->id);
         br_pack_string(request->out, "Name", service->name);
         br_pack_string(request->out, "Status",

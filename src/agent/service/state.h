@@ -64,6 +64,7 @@ struct br_local_check {
     struct br_blob saved_text;
     enum br_origin origin;
     char *output;             /* owned, or NULL */
+    bruit_time result_at;     /* its last result, by uv_hrtime(); 0: none since the agent started */
     struct br_runner *runner; /* or NULL */
     struct br_tie *tie;       /* or NULL */
     struct br_call *wrapper;  /* the client that reports on the process, or NULL */
