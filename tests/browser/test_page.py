@@ -132,7 +132,7 @@ def test_user_text_stays_text_on_a_dark_phone(lab, browser):
         press(page, "Cancel")
         expect(page.locator("dialog")).to_be_hidden()
         page.get_by_role("searchbox").fill(text)
-        expect(page.locator("h2")).to_have_text(["Services", "Members", "Keys", "Events"])
+        expect(page.locator("h2")).to_have_text(["Services", "Members", "Instances", "Keys", "Events"])
         shows(text)
 
 

@@ -82,7 +82,9 @@ step("" "build web" "sh tools/web")
 step("all +web" "lessons and links" "node --test tests/web/*.test.mjs" NEEDS "build web")
 step("all +web" "simulator in a browser" "python3 tests/browser/test_simulator.py" NEEDS "build web")
 step(all "site" "tools/site --keep-web" NEEDS "build web")
-each("ci all +page" python3 "tests/browser/test_page.py ${bruit}, tests/browser/test_old_data.py ${bruit}" LOCK left)
+foreach(name page old_data details)
+    each("ci all +page" python3 "tests/browser/test_${name}.py ${bruit}" LOCK left)
+endforeach()
 
 # Only --all compiles the Python package like a release. Its tests mostly wait, so they run beside the pages and Go.
 set(part languages)

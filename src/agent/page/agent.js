@@ -20,6 +20,8 @@ export const agent = {
   /** When the page last knew that it was current, by the browser's clock. */
   currentAt: 0,
   onChange() {},
+  /** Draws the page at once. */
+  draw() {},
   /** The page holds what an earlier token has read. Nothing may follow this call. */
   onTokenLost() {},
 };
@@ -187,7 +189,17 @@ export async function follow(onOpen, onEvent) {
   }
 }
 
-setInterval(() => outdate(""), REFRESH_MS);
+/** A write token that becomes a read token keeps its stream. Any other change ends it, and stayCurrent() sees that. */
+async function refreshWriteRights() {
+  const fresh = agent.state === "live" && token.ReadsAll && await fetchJson("bruit/token").catch(() => undefined);
+  if (fresh?.ReadsAll) Object.assign(token, fresh);
+  agent.onChange();
+}
+
+setInterval(() => {
+  outdate("");
+  refreshWriteRights();
+}, REFRESH_MS);
 
 /* Readiness and rates have no event, and cost the agent little. */
 setInterval(() => ["bruit/ready", "bruit/topics"].forEach(outdate), 1000);

@@ -9,7 +9,7 @@ import { token } from "./rights.js";
 /** @typedef {{time: number, state: string, member?: string, title: string, detail?: string, line?: Line,
  *             isStep?: boolean, isGap?: boolean}} Entry */
 /** @typedef {{name: string, states: string[], health: string}} Service */
-/** @typedef {{CheckID: string, Name: string, Status: string, Output: string, Notes: string,
+/** @typedef {{Node: string, CheckID: string, Name: string, Status: string, Output: string, Notes: string,
  *             ServiceID: string}} Check */
 
 const EVENTS_MAX = 1000;
@@ -93,6 +93,8 @@ export const checksPath = (name) => `health/node/${encodeURIComponent(name)}`;
 /** The list of members has their services even if the agent knows that some are missing. The agent refuses this read
  * then, so the page shows services only while it succeeds. */
 export const SERVICES_PATH = "bruit/external";
+
+export const LOCAL_PATH = "bruit/local";
 
 export const knowsServices = () => !!cached(SERVICES_PATH).data;
 
@@ -200,7 +202,8 @@ function updateMember(member) {
   else if (member.Status === "alive" && readiness().Synced) addChangeEvents(before, member); /* else it is no news */
   for (const instance of before?.Services ?? []) countInstance(instance, -1);
   for (const instance of member.Services ?? []) countInstance(instance, 1);
-  outdate(checksPath(member.Name));
+  [checksPath(member.Name), "bruit/instances"].forEach(outdate);
+  if (member.Name === cluster.Self) outdate(LOCAL_PATH);
 }
 
 /** The newest of the agent's lines that the page has taken. @type {Line | undefined} */
@@ -233,7 +236,7 @@ function markGap() {
 /** @param {string} type @param {any} data */
 function applyEvent(type, data) {
   if (type === "member") updateMember(data);
-  if (type === "external") [SERVICES_PATH, "health/node/"].forEach(outdate);
+  if (type === "external") [SERVICES_PATH, "health/node/", "bruit/instances"].forEach(outdate);
   if (type === "kv") ["bruit/key", "bruit/folder"].forEach(outdate);
   if (type === "user" || type === "query") {
     const title = `${type === "user" ? "Event" : "Query"} ${data.Name}`;

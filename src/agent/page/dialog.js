@@ -30,10 +30,9 @@ export function openDialog(next) {
   for (const { field, wanted } of [{ field: line, wanted: next.line }, { field: text, wanted: next.text }]) {
     field.hidden = !wanted;
     field.value = wanted?.value ?? "";
-    show(element(`[for=${field.id}]`), wanted?.label);
   }
   text.setSelectionRange(0, 0);
-  drawDialog();
+  agent.draw();
 }
 
 /** Drops the form with its text, so that the browser does not offer to stay on the page. */
@@ -49,6 +48,8 @@ export function drawDialog() {
   }
   const { content, isBlocked } = task.draw(), isLive = agent.state === "live";
   show(element("#task"), task.title);
+  show(element("[for=line]"), task.line?.label);
+  show(element("[for=text]"), task.text?.label);
   if (!isBusy) show(element("#about"), content); /* or our own write would show as somebody else's */
   show(element("#failure"), failure || (!isLive && `${agent.problem} Retrying…`));
   show(element("#submit"), task.verb, isBusy && "…");
@@ -75,8 +76,8 @@ dialog.addEventListener("submit", async (event) => {
   event.preventDefault();
   isBusy = true;
   failure = "";
-  drawDialog();
+  agent.draw();
   await task?.submit().then(() => (task = undefined), (error) => (failure = error.message));
   isBusy = false;
-  drawDialog();
+  agent.draw();
 });

@@ -1,6 +1,6 @@
 /* Describes elements as data, and changes the document only where it differs. A string always becomes a text node. */
 
-/** @typedef {Record<string, string | number | undefined | (() => unknown)>} Attributes */
+/** @typedef {Record<string, string | number | undefined | ((event: any) => unknown)>} Attributes */
 /** @typedef {{tag: string, attributes: Attributes, children: (Tag | string)[]}} Tag */
 /** @typedef {Tag | string | number | false | undefined} Item */
 /** @typedef {Item | (Item | Item[])[]} Content */
@@ -59,7 +59,7 @@ function patchElement(element, wanted) {
   for (const name in { ...before, ...wanted.attributes }) {
     const value = wanted.attributes[name];
     if (value === before[name]) continue;
-    if (name === "onclick") Object.assign(element, { onclick: value });
+    if (name.startsWith("on") || name === "value") Object.assign(element, { [name]: value });
     else if (value === undefined) element.removeAttribute(name);
     else element.setAttribute(name, `${value}`);
   }

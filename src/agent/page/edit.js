@@ -2,15 +2,16 @@
 import { agent, cached, write } from "./agent.js";
 import { line, openDialog, text } from "./dialog.js";
 import { h } from "./dom.js";
+import { encodeName, visible } from "./names.js";
 import { address, badge, button, folderOf, note } from "./parts.js";
-import { formatJson, fromEditable, isJson, toEditable, valueCard } from "./value.js";
+import { formatJson, fromEditable, isJson, recode, toEditable, valueCard } from "./value.js";
 
-/** @import {Value} from "./value.js" */
+/** @import {Encoding, Value} from "./value.js" */
 
 const ABSENT = "0"; /* the version of a key without a value */
 
 /** A browser would take ".." out of a path, so the key is a parameter. @param {string} key */
-export const keyPath = (key) => `bruit/key/?key=${encodeURIComponent(key)}`;
+export const keyPath = (key) => `bruit/key/?key=${encodeName(key)}`;
 
 /** What the user has seen of a key. */
 class Sighting {
@@ -45,25 +46,53 @@ class Sighting {
   }
 }
 
-const formatButton = () => isJson(text.value) && button("Format JSON", () => (text.value = formatJson(text.value)));
+/** The form's field for a value, which the user can switch between text and base64. */
+class ValueField {
+  /** @param {{text: string, encoding: Encoding}} editable */
+  constructor({ text: value, encoding }) {
+    this.value = value;
+    this.encoding = encoding;
+  }
+
+  get label() {
+    return this.encoding === "base64" ? "Value in base64" : "Value";
+  }
+
+  body() {
+    return fromEditable(text.value, this.encoding);
+  }
+
+  draw() {
+    const other = recode(text.value, this.encoding);
+    const toggle = other && button(this.encoding === "base64" ? "Edit as text" : "Edit as base64", () => {
+      if (text.value === this.value) this.value = other.text; /* nothing is unsaved yet */
+      text.value = other.text;
+      this.encoding = other.encoding;
+      agent.draw();
+    });
+    return h("div", "buttons", toggle ?? note("This is not plain text."),
+      isJson(text.value) && button("Format JSON", () => (text.value = formatJson(text.value))));
+  }
+}
 
 /** @param {string} folder */
 export function createKey(folder) {
   /** Of the name that was last sent. @type {Sighting | undefined} */
   let sighting;
+  const field = new ValueField({ text: "", encoding: "text" });
   openDialog({
     title: "New key",
     verb: "Save",
     line: { label: "Key", value: folder },
-    text: { label: "Value", value: "" },
+    text: field,
     draw() {
       const news = sighting?.key === line.value ? sighting.draw() : undefined;
-      return { content: [formatButton(), news?.content], isBlocked: news?.isBlocked };
+      return { content: [field.draw(), news?.content], isBlocked: news?.isBlocked };
     },
     async submit() {
       if (line.value === folderOf(line.value)) throw new Error("Give the key a name. A folder comes with its keys.");
       if (sighting?.key !== line.value) sighting = new Sighting(line.value, ABSENT);
-      await sighting.write("PUT", text.value);
+      await sighting.write("PUT", field.body());
       location.hash = address("keys", sighting.key);
     },
   });
@@ -72,21 +101,22 @@ export function createKey(folder) {
 /** @param {string} key @param {Value[]} values */
 export function editKey(key, values) {
   const [winner] = values, sighting = new Sighting(key, winner.Version);
-  const { text: value, encoding } = toEditable(winner), wasJson = isJson(value);
+  const field = new ValueField(toEditable(winner)), wasJson = isJson(field.value);
   const facts = [
     (winner.Flags !== "0" || winner.Lifetime) && note("The key keeps its flags and its lifetime."),
     ...(values.length > 1 ? [note("Your value replaces all of these."), ...values.map(valueCard)] : []),
   ];
   openDialog({
-    title: `Edit ${key}`,
+    title: `Edit ${visible(key)}`,
     verb: "Save",
-    text: { label: encoding === "base64" ? "Value in base64, because it is not plain text" : "Value", value },
+    text: field,
     draw() {
       const { content, isBlocked } = sighting.draw();
-      const json = formatButton() || (wasJson && badge("warning", "This is no longer valid JSON."));
-      return { content: [json, content || facts], isBlocked };
+      const isBroken = wasJson && field.encoding !== "base64" && !isJson(text.value);
+      const json = isBroken && badge("warning", "This is no longer valid JSON.");
+      return { content: [field.draw(), json, content || facts], isBlocked };
     },
-    submit: async () => sighting.write("PUT", fromEditable(text.value, encoding)),
+    submit: async () => sighting.write("PUT", field.body()),
   });
 }
 
@@ -94,7 +124,7 @@ export function editKey(key, values) {
 export function deleteKey(key, values) {
   const sighting = new Sighting(key, values[0].Version);
   openDialog({
-    title: `Delete ${key}?`,
+    title: `Delete ${visible(key)}?`,
     verb: "Delete",
     draw() {
       const { content, isBlocked } = sighting.draw();

@@ -2,7 +2,8 @@
 import { createKey, deleteKey, editKey, keyPath } from "./edit.js";
 import { h } from "./dom.js";
 import { storeUse } from "./local.js";
-import { address, answer, badge, button, folderOf, heading, keyTable, link, note, prose, sheet, toolbar }
+import { encodeName, visible } from "./names.js";
+import { address, answer, badge, button, folderOf, heading, keyTable, link, note, option, prose, sheet, toolbar }
   from "./parts.js";
 import { mayRead, mayWrite, readablePrefixes, token } from "./rights.js";
 import { valueCard } from "./value.js";
@@ -10,14 +11,14 @@ import { valueCard } from "./value.js";
 /** Links to the folders above a key or folder. @param {string} name */
 function trail(name) {
   const folders = [...name.matchAll(/[^/]*\/(?!$)/g)]
-    .map(({ 0: part, index }) => [" › ", link("folder", name.slice(0, index) + part, part)]);
+    .map(({ 0: part, index }) => [" › ", link("folder", name.slice(0, index) + part, visible(part))]);
   return [link("keys", "", "Keys"), ...folders.flat()];
 }
 
 /** @param {string} prefix */
 function folderPage(prefix) {
-  const page = location.hash.match(/\?page=([\w%]+)/)?.[1] ?? "";
-  const path = `bruit/folder?prefix=${encodeURIComponent(prefix)}&page=${page}`;
+  const page = encodeURIComponent(option("page"));
+  const path = `bruit/folder?prefix=${encodeName(prefix)}&page=${page}`;
   return answer(path, ({ Entries, Next, Warning }) => [
     Warning && note(badge("warning", Warning)),
     keyTable(Entries, folderOf(prefix), Infinity) ||
@@ -36,14 +37,15 @@ const scopeTable = (prefix) =>
 
 /** @param {string} prefix */
 export const folderView = (prefix) => [
-  toolbar(heading(prefix || "Keys", prefix ? trail(prefix) : token.ReadsAll ? storeUse() : "This token's scopes."),
+  toolbar(
+    heading(visible(prefix) || "Keys", prefix ? trail(prefix) : token.ReadsAll ? storeUse() : "This token's scopes."),
     mayWrite("key", prefix) && button("New key", () => createKey(prefix))),
   sheet(mayRead("key", prefix) ? folderPage(prefix) : scopeTable(prefix)),
 ];
 
 /** @param {string} key */
 export const keyView = (key) => [
-  heading(key, trail(key)),
+  heading(visible(key), trail(key)),
   h("div", "stack", answer(keyPath(key), ({ Entries }) => [
     mayWrite("key", key)
       ? h("div", "buttons",

@@ -48,7 +48,7 @@ export function maintenanceButton(instance) {
     line: begins ? { label: "Reason", value: "" } : undefined,
     draw: () => ({ content: note(`${subject} ${effect}`) }),
     submit: () => write("PUT", `${path}?enable=${begins}&reason=${encodeURIComponent(line.value)}`),
-  }));
+  }), path);
 }
 
 export function agentCard() {

@@ -3,6 +3,7 @@ import { agent, cached, sweepCache } from "./agent.js";
 import { cluster, followCluster, readiness } from "./cluster.js";
 import { discardDialog, drawDialog } from "./dialog.js";
 import { element, h, show } from "./dom.js";
+import { decodeName } from "./names.js";
 import { verdict } from "./overview.js";
 import { address, badge, button, time } from "./parts.js";
 import { viewOf } from "./views.js";
@@ -18,10 +19,11 @@ const FRAME_MS = 40; /* a flood of changes is drawn this often */
 const main = element("main"), login = element("#login");
 const [search, token] = document.querySelectorAll("input");
 let isScheduled = false, drawnAt = 0;
+let focused = ""; /* a selector of the link or button that has the focus, or that had it before the dialog */
 
 function route() {
   const [, section = "", ...name] = location.hash.split("?")[0].split("/");
-  return { section, name: new URLSearchParams(`name=${name.join("/")}`).get("name") ?? "" };
+  return { section, name: decodeName(name.join("/")) };
 }
 
 /** Only a new document surely has nothing that a token has read. The address goes too: it may name a key. */
@@ -63,9 +65,14 @@ function drawFrame() {
   if (isLocked) token.focus();
 }
 
+function selectorOfFocus() {
+  const [kind] = ["href", "name"].filter((name) => document.activeElement?.hasAttribute(name));
+  return kind ? `[${kind}="${CSS.escape(document.activeElement?.getAttribute(kind) ?? "")}"]` : "";
+}
+
 function drawPage() {
   const { section, name } = route(), hasData = cluster.Self !== "" && agent.state !== "locked";
-  const focused = document.activeElement?.getAttribute("href");
+  if (!element("dialog[open]")) focused = selectorOfFocus();
   isScheduled = false;
   drawnAt = performance.now();
   drawDialog();
@@ -74,9 +81,9 @@ function drawPage() {
   const mark = MARKS.get(verdict()[0]);
   show(element("title"), hasData && [mark, cluster.Self, " · "], "bruit");
   sweepCache();
-  /* Rows move when states change. The focus follows its link. */
-  if (focused && document.activeElement?.getAttribute("href") !== focused)
-    (element(`main [href="${CSS.escape(focused)}"]`) ?? main).focus({ preventScroll: true });
+  /* Rows move when states change. The focus follows its link or button, or Enter would act on another row. */
+  if (focused && !element("dialog[open]") && selectorOfFocus() !== focused)
+    (element(`main ${focused}`) ?? main).focus({ preventScroll: true });
 }
 
 /** A timer also runs in a hidden tab, whose title then stays true. */
@@ -85,6 +92,7 @@ agent.onChange = () => {
   isScheduled = true;
 };
 
+agent.draw = drawPage;
 agent.onTokenLost = forgetEverything;
 
 /* Back may restore a frozen document, which has missed a change of the token. */
@@ -95,9 +103,12 @@ function showAddress() {
   drawPage();
 }
 
-addEventListener("hashchange", () => {
+/** A setting other than the page of a folder leaves the view what it is. @param {string} url */
+const viewAt = (url) => new URL(url).hash.replace(/\?(?!page=).*/, "");
+
+addEventListener("hashchange", ({ oldURL, newURL }) => {
   showAddress();
-  if (location.hash.includes("?rows")) return;
+  if (viewAt(oldURL) === viewAt(newURL)) return;
   main.focus({ preventScroll: true });
   scrollTo(0, 0);
 });

@@ -1,13 +1,14 @@
 /* Formats, and the pieces that several views share. */
 import { agent, cached } from "./agent.js";
-import { STATES, bytesOf, cluster, compareNames, compareStates, distances, isProtocolStep, knowsServices, releases }
+import { STATES, cluster, compareNames, compareStates, distances, isProtocolStep, knowsServices, releases }
   from "./cluster.js";
 import { h } from "./dom.js";
+import { encodeName, nameOf, visible } from "./names.js";
 
 /** @import {Content, Item} from "./dom.js" */
 /** @import {Entry, Member, Service} from "./cluster.js" */
 
-const ROWS = 50;
+export const ROWS = 50;
 const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 const calendar = new Intl.DateTimeFormat("en-GB", { month: "short", day: "numeric" });
 export const number = new Intl.NumberFormat("en").format;
@@ -32,10 +33,43 @@ export function duration(seconds) {
 export const folderOf = (key) => key.slice(0, key.lastIndexOf("/") + 1);
 
 /** @param {string} view */
-export const address = (view, name = "") => `#/${view}${name && `/${encodeURIComponent(name)}`}`;
+export const address = (view, name = "") => `#/${view}${name && `/${encodeName(name)}`}`;
 
 /** @param {string} view @param {string} name @param {Content} text */
-export const link = (view, name, text = name) => h("a", { href: address(view, name) }, text);
+export const link = (view, name, text = visible(name)) => h("a", { href: address(view, name) }, text);
+
+const options = () => new URLSearchParams(location.hash.split("?")[1]);
+
+/** A setting of the view, which follows the "?" of its address. @param {string} name */
+export const option = (name) => options().get(name) ?? "";
+
+/** This address with other settings; an empty one is dropped. @param {Record<string, string | number>} changes */
+export function addressWith(changes) {
+  const pairs = Object.entries({ ...Object.fromEntries(options()), ...changes }).filter((pair) => pair[1]);
+  const query = `${new URLSearchParams(pairs.map(([name, value]) => [name, `${value}`]))}`;
+  return (location.hash.split("?")[0] || "#/") + (query && `?${query}`);
+}
+
+/** Edits the option "filter". @param {string} label */
+export const filterBox = (label) => h("input", {
+  class: "filter", "aria-label": label, placeholder: label, spellcheck: "false", value: option("filter"),
+  oninput({ target }) {
+    history.replaceState(null, "", addressWith({ filter: target.value }));
+    agent.draw();
+  },
+});
+
+/** Tests whether some fields have all words of a query. A word with "=" must be a whole tag. @param {string} query */
+export function matcher(query) {
+  const words = query.toLowerCase().split(/\s+/);
+  return (/** @type {(string | undefined)[]} */ ...fields) => {
+    const text = ` ${fields.join(" ").toLowerCase()} `;
+    return words.every((word) => text.includes(/=./.test(word) ? ` ${word} ` : word));
+  };
+}
+
+/** Only a long host name may break, and never near its port. @param {string} text */
+export const endpoint = (text) => h("code", "", text.slice(0, -21), h("span", "whole", text.slice(-21)));
 
 /** A state has a shape as well as a colour. @param {string} state @param {Content} text */
 export const badge = (state, text = state) => h("span", `state ${state}`, text);
@@ -56,8 +90,8 @@ export const sheet = (...content) => h("div", "card", ...content);
 /** @param {Content[]} content */
 export const toolbar = (...content) => h("div", "title", ...content);
 
-/** @param {string} label @param {() => unknown} onclick */
-export const button = (label, onclick) => h("button", { type: "button", onclick }, label);
+/** @param {string} label @param {() => unknown} onclick @param {string} [name] by which the focus follows it */
+export const button = (label, onclick, name) => h("button", { type: "button", onclick, name }, label);
 
 /** @param {string} summary @param {Content[]} content */
 export const fold = (summary, ...content) => h("details", "", h("summary", "muted", summary), ...content);
@@ -115,11 +149,11 @@ export function bar(states) {
 }
 
 /** How many rows of a long list the address asks for. */
-export const rowLimit = () => Number(location.hash.match(/\?rows=(\d+)/)?.[1] ?? ROWS);
+export const rowLimit = () => Number(option("rows")) || ROWS;
 
 /** @param {number} count */
 const moreLink = (count, limit = rowLimit()) => count > limit &&
-  h("a", { class: "more", href: `${location.hash.split("?")[0]}?rows=${rowLimit() * 4}` }, "Show more");
+  h("a", { class: "more", href: addressWith({ rows: rowLimit() * 4 }) }, "Show more");
 
 /** @template T @param {string[]} columns @param {T[]} items @param {(item: T) => Content[]} cellsOf */
 export const table = (columns, items, cellsOf, limit = rowLimit()) => items.length > 0 && [
@@ -137,7 +171,7 @@ export function memberTable(members) {
   return table(["Member", "State", "Address", "Release", "Round trip", "Services", "Tags"], members, (member) => [
     link("members", member.Name),
     badge(member.Status, member.Cause ? `failed: ${member.Cause}` : member.Status),
-    h("code", "", member.Addr),
+    endpoint(member.Addr),
     releaseOf(member),
     member.Name === cluster.Self ? "this agent" : roundTrip(distanceOf(member)),
     knowsServices() ? legend(member.Services.map((instance) => instance.Health)) : h("span", "muted", "unknown"),
@@ -149,9 +183,11 @@ export function memberTable(members) {
 export const serviceTable = (services) => table(["Service", "Health", "Instances"], services,
   ({ name, states }) => [link("services", name), bar(states), legend(states)]);
 
-/** No request can name a key that is no text, or has a zero byte. @param {any} entry @param {string} folder */
-const keyLink = (entry, folder) => entry.Key === undefined || entry.Key.includes("\0") ? bytesOf(entry, "Key")
-  : link(entry.Folder ? "folder" : "keys", entry.Key, entry.Key.slice(folder.length) || entry.Key);
+/** No request can name a key that has a zero byte. @param {any} entry @param {string} folder */
+function keyLink(entry, folder) {
+  const key = nameOf(entry, "Key"), text = visible(key.slice(folder.length) || key);
+  return key.includes("\0") ? text : link(entry.Folder ? "folder" : "keys", key, text);
+}
 
 /** @param {string | undefined} text */
 const preview = (text) => text === undefined || /[^\P{Cc}\s]/u.test(text) ? h("span", "muted", "binary")

@@ -35,24 +35,40 @@ export function formatJson(json) {
   });
 }
 
+/** @param {string} text */
+const toBase64 = (text) =>
+  btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(""));
+
 /** A text field turns each line end into LF, and hides control characters.
- * @param {Value} value @returns {{text: string, encoding: Encoding}} */
+ * @param {Partial<Value>} value @returns {{text: string, encoding: Encoding}} */
 export function toEditable({ Value, Value_base64 = "" }) {
   if (Value === undefined) return { text: Value_base64, encoding: "base64" };
   const text = Value.replaceAll("\r\n", "\n"), isVisible = !/[^\P{Cc}\t\n]/u.test(text);
   if (isVisible && text === Value) return { text, encoding: "text" };
   if (isVisible && text.replaceAll("\n", "\r\n") === Value) return { text, encoding: "crlf" };
-  const bytes = Array.from(new TextEncoder().encode(Value), (byte) => String.fromCharCode(byte));
-  return { text: btoa(bytes.join("")), encoding: "base64" };
+  return { text: toBase64(Value), encoding: "base64" };
 }
 
-/** @param {string} text @param {Encoding} encoding @returns {BodyInit} */
+/** @param {string} text @param {Encoding} encoding */
 export function fromEditable(text, encoding) {
   if (encoding !== "base64") return encoding === "crlf" ? text.replaceAll("\n", "\r\n") : text;
   try {
     return Uint8Array.from(atob(text), (letter) => letter.charCodeAt(0));
   } catch {
     throw new Error("Nothing was written, because this is not base64.");
+  }
+}
+
+/** The same bytes in the other form; undefined if base64 stands for no plain text.
+ * @param {string} text @param {Encoding} encoding @returns {ReturnType<typeof toEditable> | undefined} */
+export function recode(text, encoding) {
+  try {
+    const body = fromEditable(text, encoding);
+    if (typeof body === "string") return { text: toBase64(body), encoding: "base64" };
+    const editable = toEditable({ Value: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(body) });
+    return editable.encoding === "base64" ? undefined : editable;
+  } catch {
+    return undefined;
   }
 }
 

@@ -4,32 +4,33 @@ import { SERVICES_PATH, bytesOf, checksPath, cluster, compareStates, distances, 
   releases, serviceKey, services } from "./cluster.js";
 import { h } from "./dom.js";
 import { failureReport } from "./failure.js";
+import { checkList, filteredInstances, instanceTable, lateNote } from "./instances.js";
 import { folderView, keyView } from "./keys.js";
-import { agentCard, maintenanceButton } from "./local.js";
+import { agentCard } from "./local.js";
+import { encodeName, nameOf } from "./names.js";
 import { overview, serviceList } from "./overview.js";
-import { answer, badge, card, chips, factList, heading, keyTable, lackNote, legend, link, memberTable, note, number,
-  pairTexts, plural, prose, roundTrip, rowLimit, serviceTable, sheet, story, table, time, timeline, whyUnknown }
-  from "./parts.js";
+import { answer, badge, card, chips, endpoint, factList, heading, keyTable, lackNote, legend, link, matcher,
+  memberTable, note, number, pairTexts, plural, prose, roundTrip, rowLimit, serviceTable, sheet, story, table, time,
+  timeline, whyUnknown } from "./parts.js";
 import { mayGet, readablePrefixes, token } from "./rights.js";
 
 /** @import {Content} from "./dom.js" */
-/** @import {Check} from "./cluster.js" */
+/** @import {Check, Instance} from "./cluster.js" */
 
+const FOUND_INSTANCES_MAX = 1000; /* as in api/cluster.c */
 const ELSEWHERE = note(prose("For maintenance, open this member's own page, or run `bruit maintenance` there."));
 
-/** @param {Check[]} checks */
-const checkList = (checks) => checks.filter((check) => check.CheckID !== "serfHealth" || check.Status !== "passing")
-  .map(({ Status, Name, Output, Notes }) =>
-    h("div", "", badge(Status, Name), (Output || Notes) && h("pre", "muted", Output || Notes)));
-
-/** @param {string} name of a member @param {string} id of an instance; without it, the checks of the node */
-const checksOf = (name, id = "") =>
-  checkList(/** @type {Check[]} */ (cached(checksPath(name)).data ?? []).filter((check) => check.ServiceID === id));
-
-/** @param {string} name of a member @param {Content} instances @param {Content} [more] */
-const servicesCard = (name, instances, more) => card("Services", "", ...(knowsServices()
-  ? [lackNote("Checks", checksPath(name)), checksOf(name), instances || note("None."), more]
-  : [note(whyUnknown(SERVICES_PATH))]));
+/** @param {string} name of a node @param {Instance[]} instances @param {Content} [more] */
+function servicesCard(name, instances, more) {
+  if (!knowsServices()) return card("Services", "", note(whyUnknown(SERVICES_PATH)));
+  /** @type {Check[]} */
+  const checks = cached(checksPath(name)).data ?? [];
+  const checksOf = new Map(checks.map((check) => [check.ServiceID, /** @type {Check[]} */ ([])]));
+  for (const check of checks) checksOf.get(check.ServiceID)?.push(check);
+  const rows = instances.map((instance) => ({ ...instance, Node: name, Checks: checksOf.get(instance.ID) }));
+  return card("Services", "", h("div", "", lackNote("Checks", checksPath(name)), checkList(checksOf.get("") ?? [])),
+    filteredInstances(["Instance", "Health", "Checks"], rows) || note("None."), lateNote(checks), more);
+}
 
 function membersView() {
   const members = [...cluster.members.values()];
@@ -41,11 +42,9 @@ function membersView() {
 
 /** @param {ReturnType<typeof externalNodes>[0]} node */
 function externalView(node) {
-  const instances = table(["Service", "Health", "Checks"], node.Services, ({ ID, Name, Health }) =>
-    [link("services", Name, ID), badge(Health), checksOf(node.Name, ID)]);
   return [
     heading(node.Name, "An external node at ", h("code", "", node.Addr), ". It has no agent that runs its checks."),
-    servicesCard(node.Name, instances),
+    servicesCard(node.Name, node.Services),
   ];
 }
 
@@ -63,19 +62,17 @@ function memberView(name) {
     return [heading(name, "This agent lists no member of this name."), h("div", "stack",
       lackNote("External nodes", SERVICES_PATH), past)];
   }
-  const instances = table(["Service", "Health", "Checks"], member.Services, ({ ID, Name, Health }) =>
-    [link("services", Name, ID), badge(Health), [checksOf(name, ID), isSelf && maintenanceButton({ ID, Name })]]);
   return [
     heading(name, badge(member.Status), " since ", time(member.Since)),
     h("div", "columns", past, h("div", "stack",
       card("Member", "", factList({
-        Address: h("code", "", member.Addr),
+        Address: endpoint(member.Addr),
         Release: releases()(member),
         "Round trip": isSelf ? "this agent" : roundTrip(distances()(member)),
         Tags: chips(pairTexts(member.Tags)),
       })),
       isSelf && agentCard(),
-      servicesCard(name, instances, !isSelf && member.Status === "alive" && ELSEWHERE))),
+      servicesCard(name, member.Services, !isSelf && member.Status === "alive" && ELSEWHERE))),
   ];
 }
 
@@ -85,28 +82,27 @@ const servicesView = () => [
 ];
 
 /** @param {{Node: any, Service: any, Checks: Check[]}[]} instances */
-function instanceTable(instances) {
-  const rows = instances.map((each) =>
-    ({ ...each, health: each.Checks.map((c) => c.Status).sort(compareStates)[0] ?? "passing" }));
-  rows.sort((a, b) => compareStates(a.health, b.health));
-  const zoneOf = (name = "") => cluster.members.get(name)?.Tags.zone;
-  const zoneTitle = rows.some(({ Node }) => zoneOf(Node.Node)) ? ["Zone"] : [];
-  const titles = ["Member", ...zoneTitle, "Health", "ID", "Address", "Tags", "Checks"];
-  return table(titles, rows, ({ Node, Service, Checks, health }) => [
-    link("members", Node.Node),
-    ...zoneTitle.map(() => zoneOf(Node.Node) || "–"),
-    badge(health),
-    Service.ID,
-    h("code", "", `${(Service.Address || Node.Address).replace(/.*:.*/, "[$&]")}:${Service.Port ?? 0}`),
-    chips([...(Service.Tags ?? []), ...pairTexts(Service.Meta ?? {})]),
-    [checkList(Checks), Node.Node === cluster.Self && maintenanceButton({ ID: Service.ID, Name: Service.Service })],
-  ]) || note("No member offers this service.");
+function serviceInstances(instances) {
+  const rows = instances.map(({ Node, Service, Checks }) => ({
+    Node: Node.Node,
+    ID: Service.ID,
+    Name: Service.Service,
+    Health: Checks.map((check) => check.Status).sort(compareStates)[0] ?? "passing",
+    Addr: `${(Service.Address || Node.Address).replace(/.*:.*/, "[$&]")}:${Service.Port ?? 0}`,
+    Tags: [...(Service.Tags ?? []), ...pairTexts(Service.Meta ?? {})],
+    Checks,
+  }));
+  return [
+    filteredInstances(["Member", "Zone", "Health", "ID", "Address", "Tags", "Checks"], rows) ||
+      note("No member offers this service."),
+    lateNote(rows.flatMap((row) => row.Checks)),
+  ];
 }
 
 /** @param {string} name */
 const serviceView = (name) => [
   heading(name, legend(services().find((service) => serviceKey(service.name) === serviceKey(name))?.states ?? [])),
-  sheet(answer(`health/service/${encodeURIComponent(serviceKey(name))}`, instanceTable)),
+  sheet(answer(`health/service/${encodeURIComponent(serviceKey(name))}`, serviceInstances)),
 ];
 
 const eventsView = () => [
@@ -160,34 +156,40 @@ const topicView = (name) => [
 ];
 
 /** @param {number} limit */
-const keysPath = (limit, prefix = "") => `bruit/keys?values&limit=${limit}&prefix=${encodeURIComponent(prefix)}`;
+const keysPath = (limit, prefix = "") => `bruit/keys?values&limit=${limit}&prefix=${encodeName(prefix)}`;
 
-/** Finds what has all words. A word with "=" must be a whole tag. @param {string} query */
+/** @param {string} query */
 function searchView(query) {
-  const words = query.toLowerCase().split(/\s+/);
-  const matches = (/** @type {(string | undefined)[]} */ ...fields) => {
-    const text = ` ${fields.join(" ").toLowerCase()} `;
-    return words.every((word) => text.includes(/=./.test(word) ? ` ${word} ` : word));
-  };
+  const matches = matcher(query);
+  const instancesPath = `bruit/instances?${query.split(/\s+/).map((word) => `word=${encodeName(word)}`).join("&")}`;
+  /** @type {import("./instances.js").Row[]} */
+  const instances = cached(instancesPath).data ?? [];
   /* The agent finds any key by its start. Other matches are looked for among the first keys only. */
   const lists = readablePrefixes("key").map((prefix) => keysPath(1000, prefix));
   const paths = [keysPath(rowLimit() + 1, query), ...lists].filter(mayGet);
   const loaded = paths.flatMap((path) => cached(path).data?.Entries ?? [])
     .filter(({ Key }) => !Key?.startsWith(".consul-flags/"));
-  const keys = [...new Map(loaded.map((entry) => [bytesOf(entry, "Key"), entry])).values()];
+  const keys = [...new Map(loaded.map((entry) => [nameOf(entry, "Key"), entry])).values()];
+  /** The agent has sent no more than so many. @type {Record<string, number>} */
+  const caps = { Keys: rowLimit() + 1, Instances: FOUND_INSTANCES_MAX };
   /** @type {<T>(title: string, found: T[], draw: (found: T[]) => Content) => import("./dom.js").Item} */
   const section = (title, found, draw) => found.length > 0 &&
-    card(title, note(found.length, title === "Keys" && found.length > rowLimit() && " or more"), draw(found));
+    card(title, note(found.length, found.length >= (caps[title] ?? Infinity) && " or more"), draw(found));
   const sections = [
     section("Services", services().filter(({ name, states }) => matches(name, ...new Set(states))), serviceTable),
     section("Members", [...cluster.members.values()].filter(({ Name, Status, Addr, Tags, Services }) =>
       matches(Name, Status, Addr, ...pairTexts(Tags), ...Services.map((instance) => instance.Name))), memberTable),
+    section("External nodes", externalNodes().filter(({ Name, Addr }) => matches(Name, Addr)), (found) =>
+      table(["Node", "Address"], found, ({ Name, Addr }) => [link("members", Name), endpoint(Addr)])),
+    section("Instances", instances.filter(({ Node, ID, Name, Health, Addr, Tags = [] }) =>
+      matches(Node, ID, Name, Health, Addr, ...Tags)),
+    (found) => instanceTable(["Service", "ID", "Member", "Health", "Address", "Tags"], found)),
     section("Keys", keys.filter(({ Key, Value }) => Key?.startsWith(query) || matches(Key, Value)), keyTable),
     section("Events", cluster.events.filter(({ member, title, detail }) => matches(member, title, detail)), timeline),
   ];
   /** @type {import("./dom.js").Item[]} */
   const unsearched = [
-    lackNote("Services", SERVICES_PATH),
+    lackNote("Services", SERVICES_PATH) || lackNote("Instances", instancesPath),
     paths.map((path) => lackNote("Keys", path)).find(Boolean) ?? (lists.some((path) => !cached(path).data.Last) &&
       note("Only some keys were searched by their value, or by the middle of their name.")),
     !token.ReadsAll && note("Events, and keys beyond this token's scopes, were not searched."),
