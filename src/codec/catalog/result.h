@@ -1,0 +1,69 @@
+/*
+ * The result of an external check, and the announcement of an agent that runs such checks
+ * (docs/internals/decisions/0185-external-checks.md).
+ *
+ * An announcement is an ephemeral key without a value: BR_CHECKER_PREFIX and the agent's name.
+ *
+ * A result has the key of its check, with BR_RESULT_PREFIX in the place of BR_EXTERNAL_PREFIX. Its value is
+ *
+ *     u8 1, u64 hash of the definition, u8 verdict, u8 flags (1: nobody can run it), output, u8 0, u8 reports
+ *     each report:   u64 hash of an agent's name, u8 outcome, u8 flags (1: it has seen the check pass)
+ *
+ * Further bytes and flags are ignored, so that a later release can add fields.
+ */
+#ifndef BR_CODEC_CATALOG_RESULT_H
+#define BR_CODEC_CATALOG_RESULT_H
+
+#include "codec/catalog/external.h"
+
+#define BR_CHECKER_PREFIX BR_KV_LIVE "checkers/"
+#define BR_RESULT_PREFIX BR_KV_LIVE "rs/"
+_Static_assert(sizeof BR_RESULT_PREFIX == sizeof BR_EXTERNAL_PREFIX, "each check has room for the key of its result");
+
+/* Twice the candidates of a check, so that agents which are away for a while are remembered. */
+#define BR_RESULT_REPORTS_MAX 64
+#define BR_RESULT_OUTPUT_MAX 700
+#define BR_RESULT_SIZE_MAX (13 + BR_RESULT_OUTPUT_MAX + 10 * BR_RESULT_REPORTS_MAX)
+
+/* Those before BR_VERDICT_NONE are the values of enum bruit_health. Without a verdict, the registered status counts. */
+enum br_verdict { BR_VERDICT_PASSING, BR_VERDICT_WARNING, BR_VERDICT_CRITICAL, BR_VERDICT_NONE };
+
+/* What one run has found. The last two are failures. */
+enum br_outcome {
+    BR_OUTCOME_NONE,
+    BR_OUTCOME_PASSED,
+    BR_OUTCOME_WARNED,    /* a pass with a warning */
+    BR_OUTCOME_REFUSED,   /* the target has refused the connection, or answered with an error */
+    BR_OUTCOME_UNREACHED, /* any other failure, which may as well be that of the agent or its network */
+};
+
+struct br_result_report {
+    uint64_t agent; /* br_result_hash() of its name */
+    enum br_outcome outcome;
+    bool has_seen_pass;
+};
+
+struct br_result {
+    uint64_t definition; /* br_result_hash() of its JSON */
+    enum br_verdict verdict;
+    bool is_unrun; /* all candidates have tried, and none has reached the target */
+    const char *output;
+    size_t report_count;
+    struct br_result_report reports[BR_RESULT_REPORTS_MAX];
+};
+
+uint64_t br_result_hash(struct bruit_bytes bytes);
+
+/* The output must not exceed BR_RESULT_OUTPUT_MAX. BR_RESULT_SIZE_MAX bytes are enough. */
+void br_result_encode(struct br_writer *w, const struct br_result *result);
+
+/*
+ * Returns whether `value` is a valid result for this definition. The output then points into `value`. Otherwise `out`
+ * is the result of a check that has never run.
+ */
+bool br_result_decode(struct bruit_bytes value, const char *definition, struct br_result *out);
+
+/* Gives the check the health and the output of `value`, if that is a result for its definition. */
+void br_result_apply(struct bruit_bytes value, struct br_external_check *check);
+
+#endif
