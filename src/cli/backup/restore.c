@@ -215,7 +215,7 @@ static void tell_caveat(struct restoring *r)
 /* The backup of a new or wrong cluster has no keys, and nobody means to delete all keys by restoring it. */
 static int refuse_empty_backup(struct restoring *r)
 {
-    if (r->backup.values > 0 || r->planned[CHANGE_DELETE] == 0)
+    if (r->has_met_key || r->planned[CHANGE_DELETE] == 0)
         return 0;
     return br_why(r->source.why, BRUIT_EINVAL,
                   "the backup has no keys, so its restore would only delete keys (%" PRIu64

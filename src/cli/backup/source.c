@@ -4,6 +4,7 @@
 #include "agent/catalog/credentials.h"
 #include "agent/common/host.h"
 #include "agent/consul/flags.h"
+#include "codec/kv.h"
 #include "text/why.h"
 
 void br_backup_tell_progress(const struct br_cli *cli, bruit_time *told_at, uint64_t done, uint64_t all)
@@ -211,8 +212,10 @@ int br_backup_source_next(struct br_backup_source *source)
 {
     for (;; source->skipped_count++) {
         int error = take_entry(source);
-        if (error != 0 || source->key.size == 0 || (source->values.count > 0 && !holds_only_flags(source)))
+        if (error != 0 || source->key.size == 0)
             return error;
+        if (source->values.count > 0 && !holds_only_flags(source) && !br_kv_is_live(source->key))
+            return 0;
     }
 }
 

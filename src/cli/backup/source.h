@@ -1,5 +1,6 @@
 /*
- * Reads the store of an agent as records of a backup, page by page, in the order of the keys.
+ * Reads the store of an agent as records of a backup, page by page, in the order of the keys. It passes over the keys
+ * below BR_KV_LIVE, so that no backup has them and no -prune deletes them.
  *
  * Functions return 0, or an error with a sentence in `why`.
  */

@@ -3,6 +3,7 @@
 
 #include "agent/common/host.h"
 #include "agent/consul/flags.h"
+#include "codec/kv.h"
 #include "text/why.h"
 
 /* Two readings of one expiry differ by the time of a request. */
@@ -39,11 +40,15 @@ static bool lacks_owner(const struct restoring *r, const struct br_backup_record
     return record->lifetime == BRUIT_KV_OWNED && br_members_find(&r->members, record->owner, "alive") == NULL;
 }
 
-/* Adds `ahead` to the values of the current key, unless its life has ended or it is outside the prefix. */
+/*
+ * Adds `ahead` to the values of the current key, unless its life has ended or it is outside the prefix. A backup that
+ * release 0.7 has made may have marks of maintenance, which would drain a zone again.
+ */
 static int keep_ahead(struct restoring *r)
 {
     struct br_backup_record record = r->ahead;
-    if (!br_bytes_has_prefix(record.key, r->prefix))
+    r->has_met_key |= !br_kv_is_live(record.key);
+    if (!br_bytes_has_prefix(record.key, r->prefix) || br_kv_is_live(record.key))
         return 0;
     r->has_met_prefix = true;
     bool is_expired = record.lifetime == BRUIT_KV_EXPIRES && remaining_ms(r, &record) == 0;

@@ -50,6 +50,7 @@ struct restoring {
     uint64_t kept; /* keys that differ from the backup, and stay because of -missing */
     struct br_backup_growth growth;
     bool can_make_room;
+    bool has_met_key;    /* in the file, with any prefix */
     bool has_met_prefix; /* in a record of the file */
     bool is_blind;       /* the agent had a caveat when the plan was made */
     uint64_t deleted, written, differing;

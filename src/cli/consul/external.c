@@ -59,6 +59,9 @@ static void add_registration(struct br_blob *out, json_t *node, json_t *service,
     json_t *body = pick_fields(node, "Node|ID|Address|TaggedAddresses", out), *own = json_array(), *check;
     size_t i;
     json_array_foreach(checks, i, check) {
+        /* After an import, no -disable would end the check that a mark of maintenance has added. */
+        if (strcmp(br_schema_text(check, "Type"), "maintenance") == 0 && br_schema_text(check, "Output")[0] != 0)
+            continue;
         if (strcmp(br_schema_text(check, "ServiceID"), br_schema_text(service, "ID")) != 0)
             continue;
         json_t *copy = pick_fields(check, "CheckID|Name|Status|Notes|Output|ServiceID|Type", out);
