@@ -164,6 +164,9 @@ void br_diagnose_setup(struct br_diagnosis *diagnosis, struct br_reply stats)
     struct bruit_bytes unrun = br_reply_text(br_reply_field(stats, "unrun"), "checks");
     if (unrun.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_UNRUN_CHECK, "%.*s", BR_PRINT_BYTES(unrun));
+    struct bruit_bytes old_marks = br_reply_text(br_reply_field(stats, "marks"), "old");
+    if (old_marks.size > 0)
+        br_diagnosis_add(diagnosis, BR_FAULT_OLD_MARK, "%.*s", BR_PRINT_BYTES(old_marks));
     if (placeholder.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_PLACEHOLDER, "%.*s", BR_PRINT_BYTES(placeholder));
     if (changed_file.size > 0 && not_applied.size == 0)

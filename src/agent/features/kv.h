@@ -1,4 +1,4 @@
-/* What the commands that write keys (kv_write.c) need of the feature that opens and reads the store (kv.c). */
+/* What the features that read the store (kv.c) and write to it (kv_write.c) offer to others. */
 #ifndef BR_AGENT_FEATURES_KV_H
 #define BR_AGENT_FEATURES_KV_H
 
@@ -9,5 +9,16 @@ extern const char *const br_kv_lifetime_words[];
 
 /* The error for a key that this agent lacks: why the key may exist, or BR_RPC_NO_SUCH_KEY. */
 const char *br_agent_explain_missing_key(const struct br_agent *agent);
+
+/*
+ * kv_write.c, for the command of another feature: puts a key below BR_KV_LIVE as `kv-put` would, or deletes it if
+ * `value` is empty. A `ttl` of 0 is none. The command returns the result, and is answered or postponed as `kv-put` is.
+ * It needs the `cancel` hook below, and must keep no state of its own for the client.
+ */
+const char *br_request_write_live(struct br_request *request, struct bruit_bytes key, struct bruit_bytes value,
+                                  bruit_time ttl, bruit_time timeout);
+
+/* Frees the module's place for a write whose client has gone. The write itself stays. */
+void br_agent_cancel_write(struct br_agent *agent, struct br_call *call);
 
 #endif

@@ -10,6 +10,7 @@
 #include "agent/core/place.h"
 #include "agent/rpc/caller.h"
 #include "agent/rpc/server.h"
+#include "codec/kv.h"
 #include "module/kv_hidden.h"
 #include "module/kv_version.h"
 
@@ -239,6 +240,8 @@ static const char *check_write_args(struct br_request *request, bool has_flags)
 {
     struct write_args *args = request->args;
     int mode = br_rpc_find_word(modes, args->mode), lifetime = br_rpc_find_word(br_kv_lifetime_words, args->lifetime);
+    if (br_kv_is_live(args->key))
+        return "only agents write below " BR_KV_LIVE ": \"bruit maintenance\" sets and ends marks";
     if ((lifetime == BRUIT_KV_OWNED || args->how.owner.size > 0) &&
         !br_token_allows_part(br_request_token(request), "an owner", request->why))
         return br_request_deny(request, &request->agent->access);
@@ -249,8 +252,6 @@ static const char *check_write_args(struct br_request *request, bool has_flags)
         return "there is no such mode: it is empty, \"compare\" or \"seen\"";
     if (lifetime < 0)
         return "there is no such lifetime: it is empty, \"expires\" or \"owned\"";
-    args->how.struct_size = sizeof args->how;
-    args->how.policy = args->is_in_series ? BRUIT_KV_SAFE_IN_SERIES : BRUIT_KV_SAFE;
     args->how.mode = (enum bruit_kv_mode)mode;
     args->how.lifetime = (enum bruit_kv_lifetime)lifetime;
     return NULL;
@@ -302,6 +303,8 @@ static const char *apply_write(struct br_request *request, const struct writing_
     prepare_writes(request->agent, kv, now);
     struct br_flag_records records;
     br_flag_records_find(engine, args->key, &records);
+    args->how.struct_size = sizeof args->how;
+    args->how.policy = args->is_in_series ? BRUIT_KV_SAFE_IN_SERIES : BRUIT_KV_SAFE;
     args->how.waited = client->waits_since == 0 ? 0 : br_time_since(client->waits_since, now);
     int error = change_store(request, is_delete, &id, now);
     if (error == BRUIT_KV_AGAIN && postpone_write(request))
@@ -312,7 +315,7 @@ static const char *apply_write(struct br_request *request, const struct writing_
     }
     if (error != 0)
         return explain_refused_write(request, is_delete, error);
-    if (is_delete)
+    if (is_delete && !br_kv_is_live(args->key))
         count_delete(request);
     if (!has_flags || args->how.mode == BRUIT_KV_SEEN) /* otherwise the new record replaces them */
         br_flag_records_drop(engine, args->key, &records, now);
@@ -341,17 +344,12 @@ static const char *await_write_room(struct br_request *request, bool has_flags)
     return WRITES_UNDER_WAY;
 }
 
-static const char *execute_kv_write(struct br_request *request)
+/* Makes the write, unless the caller has found a `refusal`, and notes since when a postponed one waits. */
+static const char *attempt_write(struct br_request *request, const char *refusal, bool is_delete, bool has_flags)
 {
-    const struct write_args *args = request->args;
     struct writing_client *client = br_client_feature_state(request->client, request->group, sizeof *client);
-    bool is_delete = strcmp(request->command->name, "kv-delete") == 0;
-    bool has_flags = !is_delete && args->flags != 0;
     if (client == NULL)
         return br_agent_strerror(BRUIT_ENOMEM);
-    const char *refusal = check_write_args(request, has_flags);
-    if (refusal == NULL)
-        refusal = gate_write(request, is_delete);
     if (refusal == NULL && (refusal = await_write_room(request, has_flags)) != NULL)
         return refusal; /* the timeout of a write begins when its client may have another */
     if (refusal == NULL)
@@ -360,6 +358,31 @@ static const char *execute_kv_write(struct br_request *request)
         client->waits_since = 0;
     else if (client->waits_since == 0)
         client->waits_since = br_agent_now(request->agent);
+    return refusal;
+}
+
+static const char *execute_kv_write(struct br_request *request)
+{
+    const struct write_args *args = request->args;
+    bool is_delete = strcmp(request->command->name, "kv-delete") == 0;
+    bool has_flags = !is_delete && args->flags != 0;
+    const char *refusal = check_write_args(request, has_flags);
+    return attempt_write(request, refusal != NULL ? refusal : gate_write(request, is_delete), is_delete, has_flags);
+}
+
+const char *br_request_write_live(struct br_request *request, struct bruit_bytes key, struct bruit_bytes value,
+                                  bruit_time ttl, bruit_time timeout)
+{
+    struct write_args args = {.key = key, .value = value, .how = {.ttl = ttl, .ack_timeout = timeout}};
+    void *own_args = request->args, *own_state = request->state;
+    BR_ASSERT(br_kv_is_live(key));
+    BR_ASSERT(request->command->cancel == br_agent_cancel_write);
+    args.how.lifetime = ttl == 0 ? BRUIT_KV_PERMANENT : BRUIT_KV_EXPIRES;
+    request->args = &args;
+    request->state = br_feature_state(request->agent, &br_feature_kv_writes);
+    const char *refusal = attempt_write(request, NULL, value.size == 0, false);
+    request->args = own_args;
+    request->state = own_state;
     return refusal;
 }
 
@@ -387,8 +410,7 @@ static void resume_writes(struct br_agent *agent, struct kv_writes *kv)
     kv->has_postponed = false;
 }
 
-/* Frees the module's place for a write whose client has gone. The write itself stays. */
-static void cancel_write(struct br_agent *agent, struct br_call *call)
+void br_agent_cancel_write(struct br_agent *agent, struct br_call *call)
 {
     struct kv_writes *kv = br_feature_state(agent, &br_feature_kv_writes);
     struct write_pair pair = take_pair(kv, (uint32_t)call->id);
@@ -433,11 +455,11 @@ static void on_write_event(struct br_agent *agent, const struct bruit_event *eve
 
 static const struct br_rpc_command commands[] = {
     {"kv-confirm", execute_kv_confirm, BR_RPC_BODY(confirm_fields), .rule = {.right = BR_ANY_TOKEN},
-     .cancel = cancel_write},
-    {"kv-delete", execute_kv_write, BR_RPC_BODY(write_fields), .rule = {BR_WRITE_KEY, "Key"}, .cancel = cancel_write,
-     .is_batched = true},
-    {"kv-put", execute_kv_write, BR_RPC_BODY(write_fields), .rule = {BR_WRITE_KEY, "Key"}, .cancel = cancel_write,
-     .is_batched = true, .body_max = BRUIT_KV_LARGE_VALUE_MAX},
+     .cancel = br_agent_cancel_write},
+    {"kv-delete", execute_kv_write, BR_RPC_BODY(write_fields), .rule = {BR_WRITE_KEY, "Key"},
+     .cancel = br_agent_cancel_write, .is_batched = true},
+    {"kv-put", execute_kv_write, BR_RPC_BODY(write_fields), .rule = {BR_WRITE_KEY, "Key"},
+     .cancel = br_agent_cancel_write, .is_batched = true, .body_max = BRUIT_KV_LARGE_VALUE_MAX},
     {0},
 };
 

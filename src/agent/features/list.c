@@ -55,6 +55,7 @@ const struct br_feature *const br_features[] = {
     &br_feature_early_join, /* after the store is loaded, and before the first service is put */
     &br_feature_services,
     &br_feature_service_lists,
+    &br_feature_maintenance,
     &br_feature_consul,
     &br_feature_topics,
     &br_feature_subscribers,

@@ -14,6 +14,7 @@
 #include "agent/features/reload.h"
 #include "agent/http/feature.h"
 #include "agent/http/renewal.h"
+#include "agent/maintenance/report.h"
 #include "agent/service/feature.h"
 #include "agent/topic/feature.h"
 #include "agent/trust/feature.h"
@@ -218,6 +219,7 @@ static const char *execute_stats(struct br_request *request)
     br_https_write_stats(agent, out);
     br_join_write_stats(agent, out);
     br_local_write_stats(br_agent_local(request->agent), out);
+    br_marks_write_stats(agent, out);
     write_network_stats(out, agent, &stats);
     write_ineffective_settings(out, &agent->options);
     br_dns_write_stats(request->agent, out);

@@ -36,6 +36,10 @@ enum br_rpc_error {
     BR_RPC_SERVICE_RESERVED, /* the `service run` from before the agent's restart may still return: try again */
     BR_RPC_SERVICE_DISMISSED,
 
+    BR_RPC_INVALID_MARK,
+    BR_RPC_NOBODY_HAS,
+    BR_RPC_LAST_INSTANCE,
+
     BR_RPC_INVALID_TOPIC,
     BR_RPC_DIRECT_UNREACHABLE,
     BR_RPC_DIRECT_REFUSED,

@@ -95,6 +95,12 @@ static void write_instance_checks(struct br_cli *cli, struct br_replies checks)
         struct bruit_bytes summary = br_cli_check_summary(checks.items[i]);
         br_columns_add(&cli->table, br_reply_text(checks.items[i], "ID"), "%s", summary.size > 0 ? ": " : "");
         br_columns_add(&cli->table, summary, "%s", "");
+        /* The output of a mark names who has set it, and its notes have the reason. */
+        struct bruit_bytes reason = br_reply_text(checks.items[i], "Notes");
+        if (br_reply_is(checks.items[i], "Type", "maintenance") && reason.size > 0 && reason.data != summary.data) {
+            br_blob_text(&cli->table.rows, ": ");
+            br_columns_add(&cli->table, reason, "%s", "");
+        }
         separator = "; ";
     }
     br_json_close(&cli->json);

@@ -19,8 +19,9 @@
 
 /* Each entry of these lists stands between bars. */
 #define COMMANDS_OF_ANYBODY "|kv-confirm|members|members-filtered|readiness|stop|"
-#define COMMANDS_OF_CATALOGUE "|service-list|service-local|service-show|"
-#define COMMANDS_OF_SERVICES "|service-register|service-wrap|service-process|check-update|"
+#define COMMANDS_OF_CATALOGUE "|maintenance-list|service-list|service-local|service-show|"
+#define COMMANDS_OF_SERVICES \
+    "|service-register|service-wrap|service-process|check-update|maintenance-set|maintenance-end|"
 #define COMMANDS_READING_DATA "|kv-get|kv-list|kv-watch|topic-list|topic-subscribe|"
 #define COMMANDS_WRITING_DATA "|kv-put|kv-delete|topic-publish|"
 #define COMMANDS_READING_ALL                                                                                         \
@@ -35,6 +36,7 @@
     "|GET /v1/catalog/services|GET /v1/catalog/service/*|GET /v1/catalog/nodes|GET /v1/catalog/node/*"       \
     "|GET /v1/catalog/node-services/*|GET /v1/catalog/connect/*|GET /v1/health/service/*"                    \
     "|GET /v1/health/checks/*|GET /v1/health/node/*|GET /v1/health/state/*|GET /v1/health/connect/*"         \
+    "|GET /v1/bruit/maintenance"                                                                             \
     "|GET /v1/agent/services|GET /v1/agent/checks|GET /v1/agent/service/*|GET /v1/agent/health/service/id/*" \
     "|GET /v1/agent/health/service/name/*|GET /v1/bruit/external|GET /v1/query/*"                           \
     "|GET /v1/bruit/instances|GET /v1/bruit/local|"
@@ -42,6 +44,7 @@
     "|PUT /v1/agent/service/register|PUT /v1/agent/service/deregister/*|PUT /v1/agent/service/maintenance/*" \
     "|PUT /v1/agent/check/register|PUT /v1/agent/check/deregister/*|PUT /v1/agent/check/pass/*"              \
     "|PUT /v1/catalog/register|PUT /v1/catalog/deregister"                                                   \
+    "|PUT /v1/bruit/maintenance|DELETE /v1/bruit/maintenance"                                                \
     "|PUT /v1/agent/check/warn/*|PUT /v1/agent/check/fail/*|PUT /v1/agent/check/update/*|"
 #define ROUTES_OF_DATA                                                                                       \
     "|GET /v1/kv/*|PUT /v1/kv/*|DELETE /v1/kv/*|GET /v1/bruit/keys|GET /v1/bruit/key/*|GET /v1/bruit/topics" \
