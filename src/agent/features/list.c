@@ -13,6 +13,7 @@
 #include "agent/dns/feature.h"
 #include "agent/dropin/feature.h"
 #include "agent/events/feature.h"
+#include "agent/history/journal.h"
 #include "agent/http/feature.h"
 #include "agent/http/renewal.h"
 #include "agent/metrics/feature.h"
@@ -47,6 +48,9 @@ const struct br_feature *const br_features[] = {
     &br_feature_kv,
     &br_feature_kv_writes,
     &br_feature_store,
+    &br_feature_history, /* in the data directory, which `store` has locked */
+    &br_feature_history_command,
+    &br_feature_history_members,
     &br_feature_trust,  /* after the stored revocations */
     &br_feature_tokens,
     &br_feature_memory, /* lowers the limits of the loaded store */

@@ -12,6 +12,12 @@
 
 #include <limits.h>
 
+#ifdef __APPLE__
+#define BR_SQLITE_LIBRARY "libsqlite3.dylib" /* the system's has no version in its name */
+#else
+#define BR_SQLITE_LIBRARY BR_LIBRARY_FILE("sqlite3", "0")
+#endif
+
 /* The version of the tables, in the file's header. */
 #define BR_DATABASE_FORMAT 2
 #define BR_DATABASE_SET_FORMAT "PRAGMA user_version=2;"

@@ -25,12 +25,6 @@
 #define APPLICATION 0x62727569
 #define ROLLBACK_SUFFIX ".format-1"
 
-#ifdef __APPLE__
-#define SQLITE_LIBRARY "libsqlite3.dylib" /* the system's has no version in its name */
-#else
-#define SQLITE_LIBRARY BR_LIBRARY_FILE("sqlite3", "0")
-#endif
-
 static int load_library(struct br_sqlite *store, char *why);
 static int explain_error(const struct br_sqlite *store, int code, char *why);
 static int open_file(struct br_sqlite *store, char *why);
@@ -105,14 +99,14 @@ bool br_sqlite_was_unproven(const struct br_sqlite *store)
 
 static int load_library(struct br_sqlite *store, char *why)
 {
-    struct br_library library = BR_LIBRARY_OPEN(SQLITE_LIBRARY);
+    struct br_library library = BR_LIBRARY_OPEN(BR_SQLITE_LIBRARY);
 #define BIND(name) BR_LIBRARY_BIND(library, store->name, sqlite3_##name)
     BR_DATABASE_FUNCTIONS(BIND)
 #undef BIND
     if (!library.failed)
         return 0;
     (void)snprintf(why, BR_WHY_MAX, "%s needs SQLite's %s, or run without %s and keep the state in memory",
-                   store->words.option, BR_LIBRARY_MISSING(SQLITE_LIBRARY, "libsqlite3-0"), store->words.option);
+                   store->words.option, BR_LIBRARY_MISSING(BR_SQLITE_LIBRARY, "libsqlite3-0"), store->words.option);
     return BRUIT_ENOSYS;
 }
 

@@ -1,0 +1,212 @@
+/* The journal in memory; see shares.h. */
+#include "agent/history/shares.h"
+
+#include "base/check.h"
+#include "base/siphash.h"
+
+#include <stdlib.h>
+#include <uv.h>
+
+/* A subject gets this many single entries, each within PAUSE_MS of the one before. Further changes are summed up. */
+#define SINGLES_MAX 5
+#define PAUSE_MS 120000
+/* Then the next sum begins, so that a reader can tell in which hours the subject changed how often. */
+#define SUM_SPAN_MS 3600000
+
+#define BUCKETS 2048
+
+/* Multiples of a share's size: when the disk is asked to hurry, and when entries are dropped before it has them. */
+#define BACKLOG_URGENT 4
+#define BACKLOG_MAX 16
+
+/* With the buckets, these make less than 1 MiB of memory. They make 32 MiB on disk, and SQLite's undo log as much. */
+const struct br_history_share_rule br_history_share_rules[] = {
+    [BR_HISTORY_MEMBER] = {"member", BR_HISTORY_MEMBER, 96, 3072},
+    [BR_HISTORY_SERVICE] = {"service", BR_HISTORY_SERVICE, 192, 6144},
+    [BR_HISTORY_KEY] = {"write", BR_HISTORY_KEY, 128, 6144},
+    [BR_HISTORY_REQUEST] = {"other-request", BR_HISTORY_REQUEST, 80, 3072},
+    [BR_HISTORY_SECURITY] = {"security", BR_HISTORY_SECURITY, 16, 512},
+    [BR_HISTORY_AGENT] = {"agent", BR_HISTORY_AGENT, 16, 512},
+    [BR_HISTORY_EVIDENCE] = {"evidence", BR_HISTORY_EVIDENCE, 256, 2048},
+    [BR_HISTORY_DELETES] = {"delete", BR_HISTORY_KEY, 80, 3072},
+    [BR_HISTORY_WRITE_REQUESTS] = {"write-request", BR_HISTORY_REQUEST, 128, 7168},
+};
+
+void br_history_shares_init(struct br_history_shares *shares, uint64_t last_id, uint64_t now_ms)
+{
+    *shares = (struct br_history_shares){.last_id = last_id > now_ms * 1000 ? last_id : now_ms * 1000};
+    shares->salt = uv_hrtime();
+    for (size_t i = 0; i < BR_HISTORY_SHARES; i++) {
+        shares->each[i] = (struct br_history_share){.first_id = shares->last_id + 1,
+                                                    .changed_id = BR_HISTORY_NO_ID,
+                                                    .writing_id = BR_HISTORY_NO_ID,
+                                                    .dropped.until_ms = now_ms};
+        br_list_init(&shares->each[i].items);
+    }
+}
+
+void br_history_shares_fini(struct br_history_shares *shares)
+{
+    for (size_t i = 0; i < BR_HISTORY_SHARES && shares->each[i].items.next != NULL; i++) {
+        BR_LIST_EACH_SAFE(link, &shares->each[i].items)
+            free(BR_HISTORY_ITEM_OF(link));
+    }
+    free(shares->buckets);
+}
+
+static size_t share_of(const struct br_history_entry *entry)
+{
+    if (entry->kind == BR_HISTORY_KEY && br_history_is(entry, "deleted"))
+        return BR_HISTORY_DELETES;
+    return entry->kind == BR_HISTORY_REQUEST && entry->writes_keys ? BR_HISTORY_WRITE_REQUESTS : entry->kind;
+}
+
+/* With the header and the rounding of the C library's allocator. */
+static size_t item_cost(const struct br_history_item *item)
+{
+    return (offsetof(struct br_history_item, record) + item->size + 8 + 15) & ~(size_t)15;
+}
+
+/* A sum must not hide who made a change, nor the output of a check's failures behind that of its successes. */
+static uint64_t hash_subject(const struct br_history_shares *shares, const struct br_history_entry *entry)
+{
+    uint8_t buffer[BR_HISTORY_BLOCK_MAX];
+    struct br_history_entry subject = {.kind = entry->kind,
+                                       .action = entry->action,
+                                       .member = entry->member,
+                                       .service = entry->service,
+                                       .instance = entry->instance,
+                                       .key = entry->key,
+                                       .is_prefix = entry->is_prefix,
+                                       .health = entry->health,
+                                       .by = entry->by,
+                                       .token = entry->token,
+                                       .client = entry->client};
+    if (entry->kind == BR_HISTORY_REQUEST)
+        subject.detail = entry->detail;
+    while (subject.client.size > 0 && subject.client.data[--subject.client.size] != ':')
+        continue; /* each connection has another port */
+    return br_siphash13_salted(shares->salt + share_of(entry), br_history_encode(&subject, buffer));
+}
+
+/* Takes the latest item of the subject out of its bucket. NULL if there is none. */
+static struct br_history_item *take_latest(struct br_history_shares *shares, uint64_t subject)
+{
+    struct br_history_item **place = &shares->buckets[subject % BUCKETS];
+    while (*place != NULL && (*place)->subject != subject)
+        place = &(*place)->next_in_bucket;
+    struct br_history_item *item = *place;
+    if (item != NULL)
+        *place = item->next_in_bucket;
+    return item;
+}
+
+static void remove_item(struct br_history_share *share, struct br_history_item *item)
+{
+    share->size -= item_cost(item);
+    br_list_remove(&item->link);
+    free(item);
+}
+
+static void note_change(struct br_history_share *share, uint64_t id)
+{
+    share->changed_id = id < share->changed_id ? id : share->changed_id;
+}
+
+/* If the latest item of the subject is a sum that goes on, `entry` takes its place. Returns the entry's streak. */
+static uint8_t continue_streak(struct br_history_shares *shares, struct br_history_entry *entry, uint64_t subject)
+{
+    struct br_history_share *share = &shares->each[share_of(entry)];
+    struct br_history_item *item = take_latest(shares, subject);
+    struct br_history_entry latest;
+    if (item == NULL)
+        return 1;
+    uint8_t streak = item->streak;
+    item->streak = 0;
+    (void)br_history_decode(br_history_record_at(&item->link), &latest); /* we have encoded it */
+    uint64_t earliest_ms = latest.earliest_ms != 0 ? latest.earliest_ms : latest.time_ms;
+    if (entry->time_ms - latest.time_ms > PAUSE_MS) /* or the clock was set back */
+        return 1;
+    if (streak <= SINGLES_MAX)
+        return streak + 1;
+    if (entry->time_ms - earliest_ms > SUM_SPAN_MS)
+        return streak;
+    entry->count = (entry->count > 0 ? entry->count : 1) + (latest.count > 0 ? latest.count : 1);
+    entry->earliest_ms = earliest_ms;
+    entry->replaces = latest.replaces != 0 ? latest.replaces : latest.id;
+    note_change(share, latest.id);
+    remove_item(share, item);
+    return streak;
+}
+
+static void trim_share(struct br_history_shares *shares, size_t index)
+{
+    struct br_history_share *share = &shares->each[index];
+    size_t size_max = (size_t)br_history_share_rules[index].memory_kib * 1024;
+    while (share->size > size_max) {
+        struct br_history_item *oldest = BR_HISTORY_ITEM_OF(share->items.next);
+        struct bruit_bytes record = br_history_record_at(&oldest->link);
+        struct br_history_loss loss = {br_history_record_time(record), 1};
+        uint64_t id = br_history_record_id(record);
+        bool is_unsaved = id >= share->changed_id || id >= share->writing_id;
+        if (is_unsaved && shares->awaits_disk && share->size <= size_max * BACKLOG_MAX)
+            return;
+        if (is_unsaved)
+            br_history_add_loss(&share->unsaved, loss);
+        br_history_add_loss(&share->dropped, loss);
+        share->first_id = id + 1;
+        if (oldest->streak > 0)
+            (void)take_latest(shares, oldest->subject);
+        remove_item(share, oldest);
+    }
+}
+
+void br_history_shares_trim(struct br_history_shares *shares)
+{
+    for (size_t i = 0; i < BR_HISTORY_SHARES; i++)
+        trim_share(shares, i);
+}
+
+bool br_history_shares_add(struct br_history_shares *shares, const struct br_history_entry *given)
+{
+    uint8_t buffer[BR_HISTORY_BLOCK_MAX];
+    struct br_history_entry entry = *given;
+    size_t index = share_of(&entry);
+    struct br_history_share *share = &shares->each[index];
+    BR_ASSERT(share->items.next != NULL);
+    bool may_sum = entry.kind != BR_HISTORY_SECURITY && entry.kind != BR_HISTORY_EVIDENCE;
+    if (may_sum && shares->buckets == NULL)
+        shares->buckets = calloc(BUCKETS, sizeof(struct br_history_item *));
+    may_sum &= shares->buckets != NULL;
+    uint64_t subject = may_sum ? hash_subject(shares, &entry) : 0;
+    uint8_t streak = may_sum ? continue_streak(shares, &entry, subject) : 0;
+    entry.id = ++shares->last_id;
+    note_change(share, entry.id);
+    struct bruit_bytes record = br_history_encode(&entry, buffer);
+    struct br_history_item *item = malloc(offsetof(struct br_history_item, record) + record.size);
+    if (item == NULL) {
+        br_history_add_loss(&share->dropped, (struct br_history_loss){entry.time_ms, 1});
+        br_history_add_loss(&share->unsaved, (struct br_history_loss){entry.time_ms, 1});
+        return false;
+    }
+    item->subject = subject;
+    item->size = (uint16_t)record.size;
+    item->streak = streak;
+    memcpy(item->record, record.data, record.size);
+    if (may_sum) {
+        item->next_in_bucket = shares->buckets[subject % BUCKETS];
+        shares->buckets[subject % BUCKETS] = item;
+    }
+    br_list_push_back(&share->items, &item->link);
+    share->size += item_cost(item);
+    trim_share(shares, index);
+    return share->size > (size_t)br_history_share_rules[index].memory_kib * 1024 * BACKLOG_URGENT;
+}
+
+const struct br_list *br_history_share_from(const struct br_history_share *share, uint64_t id)
+{
+    const struct br_list *link = &share->items;
+    while (link->prev != &share->items && br_history_record_id(br_history_record_at(link->prev)) >= id)
+        link = link->prev;
+    return link;
+}
