@@ -55,7 +55,8 @@ static inline bool br_kv_is_live(struct bruit_bytes key)
     return br_bytes_has_prefix(key, br_bytes_text(BR_KV_LIVE));
 }
 
-/* Is it an ordinary key that belongs to the catalogue of services? */
+/* Is it an ordinary key that belongs to the catalogue of services? All of them begin with BR_KV_CATALOG. */
+#define BR_KV_CATALOG ".consul-flags/.consul-flags/"
 static inline bool br_kv_is_of_catalog(struct bruit_bytes key)
 {
     return br_bytes_has_prefix(key, br_bytes_text(BR_KV_EXTERNAL)) || br_kv_is_live(key);

@@ -59,6 +59,14 @@ size_t br_service_lists_size(const struct bruit_service *service);
  */
 bool br_service_decode(struct bruit_bytes bytes, struct bruit_service *out, void *lists);
 
+/* Space for any decoded service. It has 28 kB, so a reader should not initialise it. */
+struct br_decoded_service {
+    struct bruit_service service;
+    _Alignas(void *)
+        uint8_t lists[BRUIT_SERVICE_ITEMS_MAX * (sizeof(char *) + sizeof(struct bruit_service_pair) +
+                                                 sizeof(struct bruit_service_address) + sizeof(struct bruit_check))];
+};
+
 /* A service may be followed by the life of its member. Returns 0 if it is not, as in records on old disks. */
 #define BR_SERVICE_LIFE_SIZE 4
 uint32_t br_service_decode_life(struct bruit_bytes bytes);

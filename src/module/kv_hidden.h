@@ -23,6 +23,8 @@ struct br_kv_abandoned {
     struct bruit_bytes owner; /* of one of them, until the next input. The member list may have forgotten it */
 };
 struct br_kv_abandoned br_kv_count_abandoned(const struct bruit_engine *engine);
+/* Makes bruit_kv_list() and bruit_kv_next_change() give the keys with br_kv_is_of_catalog() for any prefix. */
+void br_kv_list_catalog_keys(struct bruit_engine *engine);
 /* The keys of services, which bruit_kv_stat() leaves out. */
 uint64_t br_kv_count_reserved(const struct bruit_engine *engine);
 /* What services use of their sixteenth on top of the limits. The engine must have the kv module. */

@@ -61,6 +61,8 @@ package engine
 // #include "module/serf/status/verify.c"
 // #include "module/serf/unseen_events.c"
 // #include "module/serf/vivaldi.c"
+// #include "module/service/external.c"
+// #include "module/service/marks.c"
 // #include "module/service/module.c"
 // #include "module/service/names.c"
 // #include "module/service/own.c"

@@ -68,6 +68,7 @@ package engine
 // #include "module/kv/store/join.c"
 // #include "module/kv/store/map.c"
 // #include "module/kv/store/merge.c"
+// #include "module/kv/store/observer.c"
 // #include "module/kv/store/order.c"
 // #include "module/kv/store/plan.c"
 // #include "module/kv/store/put.c"

@@ -7,7 +7,6 @@
 
 #include <jansson.h>
 #include <stdlib.h>
-#include <strings.h>
 
 bool br_external_next(const struct bruit_engine *engine, const char *prefix, struct bruit_kv_entry *entry,
                       struct br_external_path *path)
@@ -103,30 +102,4 @@ void br_external_redefine(struct br_blob *out, struct bruit_bytes value, const c
     struct bruit_service fresh = {
         .checks = &record.check, .check_count = 1, .addresses = &record.definition, .address_count = 1};
     br_external_encode(out, &fresh);
-}
-
-const struct bruit_service *br_external_read(const struct bruit_engine *engine, const char *node, const char *id,
-                                             struct br_external_space *space)
-{
-    const char *key = BR_EXTERNAL_KEY(node, id, "");
-    struct bruit_service *out = &space->decoded.service;
-    struct br_external_check check;
-    struct br_external_path path;
-    struct bruit_kv_entry entry;
-    if (bruit_kv_get(engine, br_bytes_string(key), 0, &entry) != 0 ||
-        !br_external_decode(entry.value, id, out, space->decoded.lists))
-        return NULL;
-    if (id[0] == 0 && (strlen(out->address) > BR_NODE_ADDRESS_MAX ||
-                       strcasecmp(br_tagged_address(out->addresses, out->address_count, BR_TAG_NODE_NAME), node) != 0))
-        return NULL;
-    out->addresses = memcpy(space->addresses, out->addresses, out->address_count * sizeof *out->addresses);
-    out->checks = space->checks;
-    while (out->check_count < BRUIT_SERVICE_ITEMS_MAX && br_external_next(engine, key, &entry, &path)) {
-        if (!br_external_decode_check(entry.value, &check) || strcmp(check.check.id, path.check) != 0)
-            continue;
-        space->checks[out->check_count++] = check.check;
-        if (check.definition.tag[0] != 0 && out->address_count < BRUIT_SERVICE_ITEMS_MAX)
-            space->addresses[out->address_count++] = check.definition;
-    }
-    return out;
 }

@@ -4,6 +4,7 @@
 
 #include "agent/access/tokens.h"
 #include "agent/catalog/catalog.h"
+#include "module/service_external.h"
 
 #include <bruit/kv.h>
 
@@ -25,16 +26,6 @@ const char *br_external_find_check(const struct br_catalog *catalog, const char 
                                    struct br_external_path *space);
 
 void br_external_encode(struct br_blob *out, const struct bruit_service *record);
-
-struct br_external_space {
-    struct br_decoded_service decoded;
-    struct bruit_check checks[BRUIT_SERVICE_ITEMS_MAX];
-    struct bruit_service_address addresses[BRUIT_SERVICE_ITEMS_MAX];
-};
-
-/* Reads a service with its checks, or the node if `id` is empty. Returns NULL, or a result until the next write. */
-const struct bruit_service *br_external_read(const struct bruit_engine *engine, const char *node, const char *id,
-                                             struct br_external_space *space);
 
 /* Whether the definition in the record of a check has a target or an interval. */
 bool br_external_asks_for_runs(struct bruit_bytes value);

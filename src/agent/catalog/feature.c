@@ -4,6 +4,7 @@
 #include "agent/catalog/changes.h"
 #include "agent/catalog/distances.h"
 #include "agent/core/gate.h"
+#include "module/kv_hidden.h"
 #include "module/search.h"
 
 /* The first build reads so many services at a time, until the time of its slice is over. */
@@ -255,6 +256,7 @@ static int open_catalog(struct br_agent *agent)
 {
     struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
     bruit_time grace;
+    br_kv_list_catalog_keys(agent->engine);
     br_distances_open(&catalog->distances, agent->engine);
     if (agent->options.service_grace == NULL)
         return 0;

@@ -40,14 +40,6 @@ struct br_catalog_instance {
 
 _Static_assert(sizeof(struct br_catalog_instance) <= 56, "one more field costs each instance 16 bytes of the heap");
 
-/* Space for any decoded service. It has 28 kB, so a reader should not initialise it. */
-struct br_decoded_service {
-    struct bruit_service service;
-    _Alignas(void *)
-        uint8_t lists[BRUIT_SERVICE_ITEMS_MAX * (sizeof(char *) + sizeof(struct bruit_service_pair) +
-                                                 sizeof(struct bruit_service_address) + sizeof(struct bruit_check))];
-};
-
 /* The service with its own checks only. It and its lists lie in `space`, and its texts in the record. */
 const struct bruit_service *br_instance_decode(const struct br_catalog_instance *instance,
                                                struct br_decoded_service *space);

@@ -24,7 +24,7 @@ static bool update_external_service(struct br_catalog *catalog, const struct bru
                                     struct br_catalog_node *node, const char *id, struct br_external_space *space)
 {
     size_t index;
-    const struct bruit_service *record = br_external_read(engine, node->name, id, space);
+    const struct bruit_service *record = br_external_show(engine, node->name, id, space);
     bool is_listed = br_sorted_find(node->instances, node->instance_count, order_id, id, &index) != NULL;
     if (record != NULL)
         return br_catalog_set_instance(catalog, engine, node, index, record);
@@ -43,7 +43,7 @@ static bool update_bare_external(struct br_catalog *catalog, struct bruit_engine
         br_sorted_find(catalog->nodes, catalog->node_count, br_catalog_order_node_in_any_case, name, &index);
     if (node != NULL && !node->is_external)
         return true;
-    const struct bruit_service *record = br_external_read(engine, name, "", &space);
+    const struct bruit_service *record = br_external_show(engine, name, "", &space);
     name = record == NULL ? "" : br_tagged_address(record->addresses, record->address_count, BR_TAG_NODE_NAME);
     *is_new = node == NULL || strcmp(node->name, name) != 0;
     if (node != NULL && *is_new)
@@ -103,10 +103,10 @@ bool br_catalog_update_external(struct br_catalog *catalog, struct bruit_engine 
     struct bruit_kv_change change = {.cursor = catalog->kv_cursor};
     struct br_external_path path;
     bool is_complete = true;
-    while (bruit_kv_next_change(engine, change.cursor, br_bytes_text(BR_EXTERNAL_PREFIX), &change)) {
+    while (bruit_kv_next_change(engine, change.cursor, br_bytes_text(BR_KV_CATALOG), &change)) {
         if (change.is_gap)
             is_complete &= update_all_external(catalog, engine);
-        else if (br_external_parse_key(change.key, &path))
+        else if (br_external_find_subject(change.key, &path))
             is_complete &= br_external_index_check(catalog, engine, &path) &&
                            update_external(catalog, engine, path.node, path.service);
     }

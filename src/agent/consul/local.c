@@ -5,6 +5,7 @@
 #include "agent/catalog/feature.h"
 #include "agent/service/scopes.h"
 #include "base/siphash.h"
+#include "module/service_marks.h"
 #include "text/why.h"
 
 #include <inttypes.h>
@@ -174,11 +175,36 @@ static const char *state_text(int state)
     return state == MAINTENANCE ? "maintenance" : bruit_health_text((enum bruit_health)state);
 }
 
+struct marked_service {
+    struct bruit_service service;
+    struct bruit_check checks[BRUIT_SERVICE_ITEMS_MAX];
+    struct br_mark_texts texts;
+};
+
+/* A load balancer that asks this agent must drain a marked instance too. `service` may be the node's own record. */
+static const struct bruit_service *with_mark(const struct br_agent *agent, const struct bruit_service *service,
+                                             struct marked_service *space)
+{
+    struct br_mark mark;
+    struct bruit_member self = br_agent_self(agent);
+    if (service->id[0] == 0 ? !br_marks_of_node(agent->engine, self.name, self.meta, 0, &mark)
+                            : !br_mark_of_instance(agent->engine, self.name, service->id, service->name, &mark))
+        return service;
+    space->service = *service;
+    space->service.checks = space->checks;
+    for (size_t i = 0; i < service->check_count && i < BRUIT_SERVICE_ITEMS_MAX; i++) /* the mark cuts a longer list */
+        space->checks[i] = service->checks[i];
+    br_mark_apply(&mark, &space->texts, space->checks, &space->service.check_count);
+    return &space->service;
+}
+
 /* Writes one instance and returns its state. */
 static int write_local_health(struct br_http_request *request, const struct bruit_service *service)
 {
-    const struct bruit_service *node = br_local_service_at(local_of(request), 0);
+    struct marked_service spaces[2];
+    const struct bruit_service *node = with_mark(request->agent, br_local_service_at(local_of(request), 0), &spaces[0]);
     struct br_row row = service_row(request, service);
+    service = with_mark(request->agent, service, &spaces[1]);
     int state = worst_state(worst_state(BRUIT_HEALTH_PASSING, node), service);
     br_json_object(&request->json, NULL);
     br_json_string(&request->json, "AggregatedStatus", state_text(state));

@@ -19,7 +19,8 @@ struct id_holders {
 
 static void add_id_holder(struct id_holders *holders, const struct br_local *local, const struct bruit_instance *found)
 {
-    if (found == NULL || br_bytes_equal(found->member, br_agent_self(local->agent).name) || holders->count++ > 0)
+    if (found == NULL || found->is_external || br_bytes_equal(found->member, br_agent_self(local->agent).name) ||
+        holders->count++ > 0)
         return;
     (void)snprintf(holders->first, sizeof holders->first, "%.*s", BR_PRINT_BYTES(found->member));
     br_addr_format_ip(&found->member_addr, holders->address);

@@ -11,13 +11,26 @@ size_t br_key_append(char key[BR_KV_KEY_MAX + 2], size_t size, const char *text)
     return size + count;
 }
 
+static uint8_t node_byte(uint8_t byte)
+{
+    return byte >= 'A' && byte <= 'Z' ? (uint8_t)(byte - 'A' + 'a') : byte;
+}
+
+bool br_is_same_node(struct bruit_bytes a, struct bruit_bytes b)
+{
+    size_t i = 0;
+    while (a.size == b.size && i < a.size && node_byte(a.data[i]) == node_byte(b.data[i]))
+        i++;
+    return a.size == b.size && i == a.size;
+}
+
 size_t br_key_append_part(char key[BR_KV_KEY_MAX + 2], size_t size, const char *text, bool is_node)
 {
     for (; *text != 0 && size <= BR_KV_KEY_MAX; text++) {
         if (*text == '/' || *text == '%')
             size = br_key_append(key, size, *text == '/' ? "%2F" : "%25");
         else
-            key[size++] = (char)(is_node && *text >= 'A' && *text <= 'Z' ? *text - 'A' + 'a' : *text);
+            key[size++] = is_node ? (char)node_byte((uint8_t)*text) : *text;
     }
     key[size] = 0;
     return size;
@@ -54,7 +67,8 @@ bool br_external_parse_key_below(const char *prefix, struct bruit_bytes key, str
     struct br_reader r;
     char again[BR_KV_KEY_MAX + 2];
     br_reader_init(&r, key);
-    (void)br_read_bytes(&r, strlen(prefix)); /* the comparison below finds every mistake */
+    if (!br_bytes_equal(br_read_bytes(&r, strlen(prefix)), br_bytes_string(prefix)))
+        return false;
     br_key_read_part(&r, out->node, sizeof out->node);
     br_key_read_part(&r, out->service, sizeof out->service);
     br_key_read_part(&r, out->check, sizeof out->check);

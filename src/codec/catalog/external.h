@@ -85,6 +85,9 @@ bool br_external_decode_check(struct bruit_bytes value, struct br_external_check
 /* The JSON of the definition in the record of a check, or "". It points into `value`. */
 const char *br_external_definition(struct bruit_bytes value);
 
+/* Are these the names of one node? The case of ASCII letters does not matter. */
+bool br_is_same_node(struct bruit_bytes a, struct bruit_bytes b);
+
 /* The address with this tag, or "". */
 const char *br_tagged_address(const struct bruit_service_address *addresses, size_t count, const char *tag);
 

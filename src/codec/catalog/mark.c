@@ -1,6 +1,8 @@
 /* The keys and values of marks; see mark.h. */
 #include "codec/catalog/mark.h"
 
+#include "codec/serf.h"
+
 #define MARK_VERSION 1
 
 static const char *mark_text(const char *text)
@@ -54,4 +56,81 @@ bool br_mark_decode(struct bruit_bytes key, struct bruit_bytes value, struct br_
     bool has_one_target = out->node[0] != 0 ? out->tag[0] == 0 : strchr(out->tag, '=') != NULL && out->id[0] == 0;
     return !r.failed && version == MARK_VERSION && has_one_target && (out->id[0] == 0) == (out->service[0] == 0) &&
            key.size <= BR_KV_KEY_MAX && br_bytes_equal(key, br_bytes_string(BR_MARK_KEY(out)));
+}
+
+static void read_rest_of_key(struct br_reader *r, char *out, size_t capacity)
+{
+    struct bruit_bytes rest = br_read_bytes(r, br_reader_left(r) < capacity ? br_reader_left(r) : capacity - 1);
+    if (rest.size > 0)
+        memcpy(out, rest.data, rest.size);
+    out[rest.size] = 0;
+}
+
+bool br_mark_parse_key(struct bruit_bytes key, struct br_mark_target *out)
+{
+    struct br_reader r;
+    bool is_of_tag = br_bytes_has_prefix(key, br_bytes_text(BR_MARK_TAGS));
+    if (!br_is_mark_key(key))
+        return false;
+    br_reader_init(&r, key);
+    (void)br_read_bytes(&r, strlen(is_of_tag ? BR_MARK_TAGS : BR_MARK_NODES)); /* the comparison finds every mistake */
+    out->node[0] = out->id[0] = out->tag[0] = 0;
+    if (!is_of_tag)
+        br_key_read_part(&r, out->node, sizeof out->node);
+    read_rest_of_key(&r, is_of_tag ? out->tag : out->id, is_of_tag ? sizeof out->tag : sizeof out->id);
+    struct br_mark mark = {.node = out->node, .id = out->id, .tag = out->tag};
+    return (is_of_tag || out->node[0] != 0) && br_bytes_equal(key, br_bytes_string(BR_MARK_KEY(&mark)));
+}
+
+bool br_mark_is_about(const struct br_mark *mark, struct bruit_bytes node, struct bruit_bytes meta)
+{
+    struct bruit_bytes wanted = br_bytes_string(mark_text(mark->tag));
+    struct br_serf_tags tags;
+    struct br_serf_tag tag;
+    if (wanted.size == 0)
+        return br_is_same_node(br_bytes_string(mark_text(mark->node)), node);
+    for (br_serf_tags_open(&tags, meta); meta.size > 0 && br_serf_tags_next(&tags, &tag);)
+        if (wanted.size == tag.key.size + 1 + tag.value.size && br_bytes_has_prefix(wanted, tag.key) &&
+            wanted.data[tag.key.size] == '=' &&
+            br_bytes_equal(br_bytes(wanted.data + tag.key.size + 1, tag.value.size), tag.value))
+            return true;
+    return false;
+}
+
+/* `texts` end with NULL. */
+static const char *join_mark_texts(char *out, size_t capacity, const char *const *texts)
+{
+    struct br_writer w;
+    br_writer_init(&w, (uint8_t *)out, capacity);
+    for (; *texts != NULL; texts++)
+        br_write_bytes(&w, br_bytes_string(*texts));
+    br_write_u8(&w, 0);
+    BR_ASSERT(!w.failed);
+    return out;
+}
+
+void br_mark_apply(const struct br_mark *mark, struct br_mark_texts *texts, struct bruit_check *checks, uint16_t *count)
+{
+    bool is_of_node = mark->id[0] == 0;
+    const char *const id[] = {is_of_node ? BR_CHECK_NODE_MAINTENANCE : BR_CHECK_SERVICE_MAINTENANCE, mark->id, NULL};
+    const char *const output[] = {BR_MARK_OUTPUT, mark->by, mark->tag[0] != 0 ? BR_MARK_OUTPUT_TAG : "", mark->tag,
+                                  NULL};
+    uint16_t index = 0;
+    (void)join_mark_texts(texts->id, sizeof texts->id, id);
+    /* The longest list could not be encoded again, once the agent has added serfHealth to it. */
+    *count = *count < BRUIT_SERVICE_ITEMS_MAX - 2 ? *count : BRUIT_SERVICE_ITEMS_MAX - 2;
+    while (index < *count && strcmp(checks[index].id, texts->id) != 0)
+        index++;
+    if (index == *count)
+        ++*count;
+    else if (checks[index].health == BRUIT_HEALTH_CRITICAL)
+        return;
+    checks[index] = (struct bruit_check){.id = texts->id,
+                                         .name = is_of_node ? "Node Maintenance Mode" : "Service Maintenance Mode",
+                                         .type = "maintenance",
+                                         .interval = "",
+                                         .timeout = "",
+                                         .notes = mark->reason[0] != 0 ? mark->reason : "No reason was given",
+                                         .output = join_mark_texts(texts->output, sizeof texts->output, output),
+                                         .health = BRUIT_HEALTH_CRITICAL};
 }

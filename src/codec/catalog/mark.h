@@ -58,4 +58,39 @@ void br_mark_encode(struct br_writer *w, const struct br_mark *mark);
 /* Returns false if the value is malformed, exceeds a limit, or belongs to another key. `out` points into `value`. */
 bool br_mark_decode(struct bruit_bytes key, struct bruit_bytes value, struct br_mark *out);
 
+/* What the key of a mark names. The node is in lower case. */
+struct br_mark_target {
+    char node[BRUIT_NAME_MAX + 1], id[BRUIT_SERVICE_ID_MAX + 1], tag[BR_KV_KEY_MAX];
+};
+
+/* Returns false unless br_mark_key() makes exactly this key. */
+bool br_mark_parse_key(struct bruit_bytes key, struct br_mark_target *out);
+
+/* Does the mark name this node or one of its tags? `meta` has a member's tags, and is empty for an external node. */
+bool br_mark_is_about(const struct br_mark *mark, struct bruit_bytes node, struct bruit_bytes meta);
+
+/* ------------------------------------------------------------------ what readers show */
+
+#define BR_MARK_OUTPUT "Marked by "
+#define BR_MARK_OUTPUT_TAG " for the tag "
+
+struct br_mark_texts {
+    char id[sizeof BR_CHECK_SERVICE_MAINTENANCE + BRUIT_SERVICE_ID_MAX];
+    char output[sizeof BR_MARK_OUTPUT BR_MARK_OUTPUT_TAG + BRUIT_NAME_MAX + BR_KV_KEY_MAX];
+};
+
+/*
+ * Adds the critical check of a decoded mark to `checks`, which have room for one more. It points into the mark and into
+ * `texts`. IDs must be unique, so the check of local maintenance stays in its place.
+ */
+void br_mark_apply(const struct br_mark *mark, struct br_mark_texts *texts, struct bruit_check *checks,
+                   uint16_t *count);
+
+/* Tells a check of br_mark_apply() from one of local maintenance, which has no output. */
+static inline bool br_is_check_of_mark(const struct bruit_check *check)
+{
+    return strcmp(check->type, "maintenance") == 0 &&
+           br_bytes_has_prefix(br_bytes_string(check->output), br_bytes_text(BR_MARK_OUTPUT));
+}
+
 #endif

@@ -177,22 +177,55 @@ static uint32_t next_key_below(const struct br_kv_store *s, walk_fn *step, struc
     return key != BR_KV_NONE && br_bytes_has_prefix(br_kv_store_name(s, key), prefix) ? key : BR_KV_NONE;
 }
 
+void br_kv_list_catalog_keys(struct bruit_engine *engine)
+{
+    struct br_kv *kv = br_kv_of(engine);
+    if (kv != NULL)
+        kv->lists_catalog = true;
+}
+
+/* A program that lists or watches its keys does not mean external services and marks, unless its prefix says so. */
+static bool hides_catalog_keys(const struct br_kv *kv, struct bruit_bytes prefix)
+{
+    return !kv->lists_catalog && !br_bytes_has_prefix(prefix, br_bytes_text(BR_KV_CATALOG));
+}
+
+/* Returns the winner of the first key that shows below `prefix` and after `after`, and sets `key`; or BR_KV_NONE. */
+static uint32_t next_shown_winner(const struct br_kv *kv, struct bruit_bytes prefix, struct bruit_bytes after,
+                                  bool hides_catalog, uint32_t *key)
+{
+    const struct br_kv_store *s = &kv->store;
+    while ((*key = next_key_below(s, br_kv_store_walk_shown, prefix, after)) != BR_KV_NONE) {
+        uint32_t winner = shown_sibling(kv, *key, 0);
+        after = br_kv_store_name(s, *key);
+        if (winner != BR_KV_NONE && fits_program(kv, winner) && !(hides_catalog && br_kv_is_of_catalog(after)))
+            return winner;
+    }
+    return BR_KV_NONE;
+}
+
 bool bruit_kv_list(const struct bruit_engine *engine, struct bruit_bytes prefix, struct bruit_bytes after,
                    struct bruit_kv_entry *out)
 {
     const struct br_kv *kv = br_kv_of(engine);
-    if (kv == NULL)
-        return false;
-    const struct br_kv_store *s = &kv->store;
-    for (uint32_t key; (key = next_key_below(s, br_kv_store_walk_shown, prefix, after)) != BR_KV_NONE;) {
-        uint32_t winner = shown_sibling(kv, key, 0);
-        if (winner != BR_KV_NONE && fits_program(kv, winner)) {
-            fill_entry(kv, key, winner, 0, out);
-            return true;
-        }
-        after = br_kv_store_name(s, key);
-    }
-    return false;
+    uint32_t key,
+        winner = kv == NULL ? BR_KV_NONE : next_shown_winner(kv, prefix, after, hides_catalog_keys(kv, prefix), &key);
+    if (winner != BR_KV_NONE)
+        fill_entry(kv, key, winner, 0, out);
+    return winner != BR_KV_NONE;
+}
+
+struct bruit_bytes br_kv_next_shown(const struct br_kv *kv, struct bruit_bytes prefix, struct bruit_bytes after)
+{
+    uint32_t key;
+    bool is_found = next_shown_winner(kv, prefix, after, false, &key) != BR_KV_NONE;
+    return is_found ? br_kv_store_name(&kv->store, key) : br_bytes(NULL, 0);
+}
+
+struct bruit_bytes br_kv_shown_value(const struct br_kv *kv, struct bruit_bytes key)
+{
+    uint32_t slot = find_shown_key(kv, key), winner = slot == BR_KV_NONE ? BR_KV_NONE : shown_sibling(kv, slot, 0);
+    return winner == BR_KV_NONE ? br_bytes(NULL, 0) : br_kv_store_value(&kv->store, winner);
 }
 
 /* Is this a hidden value of another owner that may become visible again? It will not if its owner now runs under
@@ -514,7 +547,7 @@ bool bruit_kv_next_change(struct bruit_engine *engine, uint64_t cursor, struct b
     while (status == 0 && (status = br_kv_store_change(s, &at, &change)) == 0) {
         out->cursor = kv->change_base + at;
         out->key = br_kv_store_name(s, change.key);
-        if (br_bytes_has_prefix(out->key, prefix))
+        if (br_bytes_has_prefix(out->key, prefix) && !(br_kv_is_of_catalog(out->key) && hides_catalog_keys(kv, prefix)))
             return true;
     }
     out->key = br_bytes(NULL, 0);

@@ -96,6 +96,7 @@ struct br_kv {
 
     uint64_t change_base;     /* added to the store's cursors, so that those of an earlier process are invalid */
     uint64_t change_notified; /* the store's cursor when the program last read changes */
+    bool lists_catalog;       /* br_kv_list_catalog_keys() */
     bool is_change_notified;  /* BRUIT_EVENT_KV_CHANGED was emitted since then */
     bruit_time notify_at;     /* when we try again, if that event has found no memory; else BRUIT_NEVER */
 

@@ -15,8 +15,8 @@ struct br_kv;
 struct br_kv *br_kv_of(const struct bruit_engine *engine);
 
 /*
- * A value comes or goes, also from the disk; with an empty `key`, br_kv_lacks_room() has changed. The store is in
- * mid-change, so the listener must not read or write.
+ * A value of a key with br_kv_is_service() comes, goes or expires, also from the disk; with an empty `key`,
+ * br_kv_lacks_room() has changed. The store is in mid-change, so the listener must not read or write.
  */
 typedef void (*br_kv_reserved_fn)(void *context, struct bruit_bytes key);
 /* Sets the one listener; NULL removes it. */
@@ -38,6 +38,10 @@ struct br_kv_reserved_value {
 bool br_kv_reserved_get(const struct br_kv *kv, struct bruit_bytes key, uint32_t rank,
                         struct br_kv_reserved_value *out);
 uint32_t br_kv_reserved_count_values(const struct br_kv *kv, struct bruit_bytes key);
+
+/* As bruit_kv_get() and bruit_kv_list() for ordinary keys, but they leave the `seen` of a program's last read valid. */
+struct bruit_bytes br_kv_shown_value(const struct br_kv *kv, struct bruit_bytes key); /* empty: none */
+struct bruit_bytes br_kv_next_shown(const struct br_kv *kv, struct bruit_bytes prefix, struct bruit_bytes after);
 
 /* Do the limits of the store allow one more key with a value of this size? */
 bool br_kv_reserved_fits(const struct br_kv *kv, size_t size);

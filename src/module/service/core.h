@@ -10,6 +10,8 @@
  *     own.c        our services, and the repair of our records
  *     read.c       the services of all members, and which of them changed
  *     names.c      the index of services by name, and which names changed
+ *     marks.c      the marks of maintenance that apply to a node or an instance
+ *     external.c   the services of external nodes, which are ordinary keys
  *     presence.c   whether the services of a member count: failures, restarts, and partitions
  *     partition.c  when a partition begins and ends, and whom it hides
  *     tied.c       services that end with the process of their member
@@ -30,6 +32,8 @@
 #include "module/host.h"
 #include "module/kv/reserved.h"
 #include "module/service_cursor.h"
+#include "module/service_external.h"
+#include "module/service_marks.h"
 
 #include <bruit/status.h>
 
@@ -52,7 +56,8 @@ struct br_service_reader {
     struct br_service_key key;
     struct bruit_instance instance;
     struct bruit_service service;
-    const uint8_t *encoded; /* `service` in the store */
+    const uint8_t *encoded;             /* `service` in the store; NULL if we have added a check to it */
+    struct br_external_space *external; /* owned; allocated for the first external instance */
     enum bruit_health member_health, member_last_health;
     void *lists; /* owned; of `service` */
     size_t lists_size;
@@ -91,6 +96,8 @@ struct br_services {
     bruit_time repair_at, repair_allowed_at, sweep_at, review_at;
     bruit_time hold_until; /* of bruit_service_hold(), or 0 */
     uint32_t write_count;  /* may wrap */
+    uint8_t catalog_keys;  /* for br_service_catalog_keys() */
+    bool has_met_capitals; /* in the name of some member */
     bool is_leaving;
     bool is_ending;         /* our process stops, so it takes no tied services */
     bool is_unannounced;    /* we wrote while no peer could hear it */
@@ -113,6 +120,17 @@ static inline struct bruit_bytes br_service_own_name(const struct br_services *s
     return bruit_member_name(engine, bruit_member_self(engine));
 }
 
+/* Copies a node's name as a C string. Returns false if it would pass for another name. */
+static inline bool br_service_name_text(struct bruit_bytes name, char out[BRUIT_NAME_MAX + 1])
+{
+    if (name.size > BRUIT_NAME_MAX)
+        return false;
+    if (name.size > 0)
+        memcpy(out, name.data, name.size);
+    out[name.size] = 0;
+    return strlen(out) == name.size;
+}
+
 void br_service_key_make(struct br_service_key *key, struct bruit_bytes member, const char *id);
 
 /* Returns the member of a reserved key, and sets `id`. Both are empty if the key is malformed. */
@@ -120,6 +138,9 @@ struct bruit_bytes br_service_key_split(struct bruit_bytes key, struct bruit_byt
 
 /* Moves `key` to the next record of `member` (empty: of any). Start with key->size 0. Returns false at the end. */
 bool br_service_key_next(const struct br_services *services, struct bruit_bytes member, struct br_service_key *key);
+
+/* The same for the stems of external nodes, and then for those records. */
+bool br_service_key_or_stem_next(struct br_services *services, struct bruit_bytes node, struct br_service_key *key);
 
 /* The encoded service in the newest value of a key whose seal is valid; empty if there is none. A value with the
  * member's present run ID is preferred. */
@@ -145,15 +166,39 @@ void br_service_repair_soon(struct br_services *services);
 void br_service_note_change(struct br_services *services, struct bruit_bytes member);
 void br_service_note_record(struct br_services *services, struct bruit_bytes member, struct bruit_bytes id);
 void br_service_note_all_changed(struct br_services *services);
+/* The same for an external node. With an empty `service`, any of its services may have changed. */
+void br_service_note_external(struct br_services *services, const struct br_external_path *path);
 
 /* names.c. A record has changed; with an empty `id` anything about the member, and with an empty `member` anything. */
 void br_service_names_note(struct br_services *services, struct bruit_bytes member, struct bruit_bytes id);
+void br_service_names_note_external(struct br_services *services, const struct br_external_path *path);
 /* Builds the index, or reads the changes into it. Call it before a lookup. */
 void br_service_names_update(struct br_services *services);
-/* As br_service_key_next(), but passes over records that the index knows to have another name. */
-bool br_service_key_next_named(const struct br_services *services, struct bruit_bytes name, struct br_service_key *key);
+/* As br_service_key_or_stem_next(), but passes over records that the index knows to have another name. */
+bool br_service_key_next_named(struct br_services *services, struct bruit_bytes name, struct br_service_key *key);
 void br_service_names_drop(struct br_services *services);
 size_t br_service_names_verify(const struct br_services *services);
+
+/* marks.c. Which kinds of keys the store has, so that a cluster without them looks none up. */
+enum { BR_KEYS_NODE_MARKS = 1, BR_KEYS_TAG_MARKS = 2, BR_KEYS_EXTERNAL = 4, BR_KEYS_CHANGED = 8 };
+uint8_t br_service_catalog_keys(struct br_services *services);
+/* br_marks_of_node() and br_mark_of_instance(). */
+bool br_service_node_mark(struct br_services *services, struct bruit_bytes node, struct bruit_bytes meta, size_t n,
+                          struct br_mark *out);
+bool br_service_instance_mark(struct br_services *services, struct bruit_bytes node, const char *id, const char *name,
+                              struct br_mark *out);
+/* Notes the change of each member that this key is a mark of. */
+void br_service_follow_mark(struct br_services *services, struct bruit_bytes key);
+
+/* external.c, which explains stems. Returns false if no key can be that long. */
+bool br_service_stem_make(struct br_service_key *stem, const char *node, const char *id);
+/* As br_service_key_next(). */
+bool br_service_stem_next(struct br_services *services, struct bruit_bytes node, struct br_service_key *stem);
+/* The name of the service. Empty for a node, and if the record is malformed or gone. */
+struct bruit_bytes br_service_external_name(const struct br_services *services, struct bruit_bytes stem);
+bool br_service_has_external_node(const struct bruit_engine *engine, struct bruit_bytes node);
+/* Makes the reader's instance from the stem in its `key`. Returns false if that shows none. */
+bool br_service_read_external(struct br_services *services);
 
 /* presence.c: what the hooks report, and its timer `review_at`. */
 void br_service_follow_member(struct br_services *services, bruit_node node, uint32_t changes);

@@ -113,11 +113,32 @@ bool br_service_remove_foreign(struct bruit_engine *engine, struct bruit_bytes m
     return br_service_delete(services, br_service_key_bytes(&key));
 }
 
+static void on_catalog_key(struct br_services *services, struct bruit_bytes key)
+{
+    struct br_external_path path;
+    services->catalog_keys |= BR_KEYS_CHANGED;
+    br_service_follow_mark(services, key);
+    if (br_is_external_key(key))
+        services->catalog_keys |= BR_KEYS_EXTERNAL;
+    if (services->catalog_keys & BR_KEYS_EXTERNAL && br_external_find_subject(key, &path))
+        br_service_note_external(services, &path);
+}
+
+static void note_capitals(struct br_services *services, struct bruit_bytes name)
+{
+    for (size_t i = 0; i < name.size; i++)
+        services->has_met_capitals |= name.data[i] >= 'A' && name.data[i] <= 'Z';
+}
+
 static void on_service_record(void *self, struct bruit_bytes key)
 {
     struct br_services *services = self;
     if (key.size == 0) {
         br_service_note_all_changed(services);
+        return;
+    }
+    if (!br_kv_is_reserved(key)) {
+        on_catalog_key(services, key);
         return;
     }
     struct bruit_bytes id, name = br_service_key_split(key, &id);
@@ -142,6 +163,8 @@ static void on_service_record(void *self, struct bruit_bytes key)
 static void on_service_member(void *self, bruit_node node, uint32_t changes)
 {
     struct br_services *services = self;
+    if (changes & BRUIT_CHANGE_JOINED)
+        note_capitals(services, bruit_member_name(bruit_host_engine(services->host), node));
     if (services->is_unannounced && (changes & BRUIT_CHANGE_PEER))
         services->repair_at = 0;
     /* This member may end a partition, or our time alone, and bring news of members that we take for gone. */

@@ -14,7 +14,10 @@
  * stopped asking would keep a trace of every service that ever existed. */
 #define NAMES_SURPLUS_MAX 1024
 
-/* A record by its key. One with an empty ID has no name, and exists only while all records of its member are stale. */
+/*
+ * A record by its key or stem. One with an empty ID has no name, and exists only while all records of its member, and
+ * of the external node of that name, are stale.
+ */
 struct named_record {
     struct br_set_head item;
     struct service_name *name; /* as last read; NULL before that */
@@ -134,24 +137,36 @@ static bool mark_record_stale(struct br_services *services, struct bruit_bytes k
     return record != NULL;
 }
 
-/* An empty name stands for all members. Returns false without memory. */
-static bool mark_services_stale(struct br_services *services, struct bruit_bytes member)
+/* A stem ends with a slash only if it is that of a node. */
+static bool is_key_of_service(struct bruit_bytes key)
+{
+    struct bruit_bytes id;
+    return br_kv_is_reserved(key) ? br_service_key_split(key, &id).size > 0 && id.size > 0
+                                  : key.data[key.size - 1] != '/';
+}
+
+/* An empty name stands for all nodes. Returns false without memory. */
+static bool mark_services_stale(struct br_services *services, struct bruit_bytes node)
 {
     struct br_service_key key;
-    struct bruit_bytes id;
-    for (key.size = 0; br_service_key_next(services, member, &key);) {
-        bool is_service = br_service_key_split(br_service_key_bytes(&key), &id).size > 0 && id.size > 0;
-        if (is_service && !mark_record_stale(services, br_service_key_bytes(&key)))
+    for (key.size = 0; br_service_key_or_stem_next(services, node, &key);)
+        if (is_key_of_service(br_service_key_bytes(&key)) && !mark_record_stale(services, br_service_key_bytes(&key)))
             return false;
-    }
     return true;
+}
+
+static void note_stale_key(struct br_services *services, const struct br_service_key *key)
+{
+    const struct br_service_names *index = services->names;
+    if (index->stale_count > index->records.count - index->stale_count + NAMES_SURPLUS_MAX ||
+        !mark_record_stale(services, br_service_key_bytes(key)))
+        br_service_names_drop(services);
 }
 
 void br_service_names_note(struct br_services *services, struct bruit_bytes member, struct bruit_bytes id)
 {
-    const struct br_service_names *index = services->names;
     struct br_service_key key;
-    if (index == NULL || member.size == 0) {
+    if (services->names == NULL || member.size == 0) {
         services->is_tracking_names = false;
         return;
     }
@@ -160,15 +175,24 @@ void br_service_names_note(struct br_services *services, struct bruit_bytes memb
     if (id.size > 0)
         memcpy(key.bytes + key.size, id.data, id.size);
     key.size += id.size;
-    if (index->stale_count > index->records.count - index->stale_count + NAMES_SURPLUS_MAX ||
-        !mark_record_stale(services, br_service_key_bytes(&key)))
-        br_service_names_drop(services);
+    note_stale_key(services, &key);
+}
+
+void br_service_names_note_external(struct br_services *services, const struct br_external_path *path)
+{
+    struct br_service_key stem;
+    if (services->names == NULL || path->service[0] == 0)
+        br_service_names_note(services, br_bytes_string(path->node), br_bytes(NULL, 0));
+    else if (br_service_stem_make(&stem, path->node, path->service))
+        note_stale_key(services, &stem);
 }
 
 /* Empty if the record is void or gone, or has a name that no program can put. */
 static struct bruit_bytes read_service_name(const struct br_services *services, struct bruit_bytes key)
 {
     struct bruit_service service;
+    if (!br_kv_is_reserved(key))
+        return br_service_external_name(services, key);
     bool is_valid = br_service_decode(br_service_record(services, key), &service, NULL);
     return br_bytes_string(is_valid && strlen(service.name) <= BRUIT_SERVICE_ID_MAX ? service.name : "");
 }
@@ -176,15 +200,16 @@ static struct bruit_bytes read_service_name(const struct br_services *services, 
 /* May free the record. Returns false without memory. */
 static bool read_stale_record(struct br_services *services, struct named_record *record)
 {
-    struct bruit_bytes id, member = br_service_key_split(record->item.key, &id);
-    struct bruit_bytes name = id.size > 0 ? read_service_name(services, record->item.key) : id;
+    struct bruit_bytes id, key = record->item.key;
+    bool is_service = is_key_of_service(key);
+    struct bruit_bytes name = is_service ? read_service_name(services, key) : br_bytes(NULL, 0);
     if (record->name != NULL)
         note_changed_name(services, record->name);
     if (record->name != NULL && !br_bytes_equal(record->name->item.key, name))
         remove_from_name(services, record);
     if (name.size > 0)
         return record->name != NULL || add_to_name(services, record, name);
-    bool has_memory = id.size > 0 || mark_services_stale(services, member);
+    bool has_memory = is_service || mark_services_stale(services, br_service_key_split(key, &id));
     br_set_remove(&services->names->records, &record->item, sizeof *record);
     return has_memory;
 }
@@ -217,10 +242,10 @@ void br_service_names_update(struct br_services *services)
 
 /* ------------------------------------------------------------------ reading */
 
-bool br_service_key_next_named(const struct br_services *services, struct bruit_bytes name, struct br_service_key *key)
+bool br_service_key_next_named(struct br_services *services, struct bruit_bytes name, struct br_service_key *key)
 {
     if (services->names == NULL)
-        return br_service_key_next(services, br_bytes(NULL, 0), key);
+        return br_service_key_or_stem_next(services, br_bytes(NULL, 0), key);
     const struct service_name *found = br_set_find(&services->names->names, name);
     uint32_t place = found == NULL ? 0 : place_behind_key(found, br_service_key_bytes(key));
     if (found == NULL || place == found->count)

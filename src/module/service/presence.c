@@ -237,7 +237,9 @@ void br_service_follow_member(struct br_services *services, bruit_node node, uin
         br_service_follow_return(services);
     /* During a partition a suspect can be out of reach, and is back when it refutes. */
     bool is_back = services->cut_since != BRUIT_NEVER && changes & BRUIT_CHANGE_CLEARED;
-    if (is_back || changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT | BRUIT_CHANGE_EVIDENCE))
+    bool may_change_mark = changes & BRUIT_CHANGE_UPDATED && br_service_catalog_keys(services) & BR_KEYS_TAG_MARKS;
+    if (is_back || may_change_mark ||
+        changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT | BRUIT_CHANGE_EVIDENCE))
         br_service_note_change(services, member.name);
 }
 
@@ -278,7 +280,7 @@ enum bruit_presence bruit_service_presence(const struct bruit_engine *engine, st
     const struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
     struct bruit_status_member found;
     if (services == NULL || bruit_status_find(engine, member, &found) != 0 || found.status == BRUIT_STATUS_LEFT)
-        return BRUIT_ABSENT;
+        return br_service_has_external_node(engine, member) ? BRUIT_PRESENT : BRUIT_ABSENT;
     return br_service_presence(services, &found);
 }
 

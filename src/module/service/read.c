@@ -54,6 +54,16 @@ bool br_service_key_next(const struct br_services *services, struct bruit_bytes 
     return true;
 }
 
+bool br_service_key_or_stem_next(struct br_services *services, struct bruit_bytes node, struct br_service_key *key)
+{
+    if (!br_kv_is_reserved(br_service_key_bytes(key))) {
+        if (br_service_stem_next(services, node, key))
+            return true;
+        key->size = 0;
+    }
+    return br_service_key_next(services, node, key);
+}
+
 static bool names_present_life(const struct br_services *services, struct bruit_bytes key, struct bruit_bytes record)
 {
     const struct bruit_engine *engine = bruit_host_engine(services->host);
@@ -101,35 +111,79 @@ static struct br_service_reader *open_service_reader(struct br_services *service
     return services->reader;
 }
 
-/* Returns 0, BRUIT_ENOENT for a void record, or BRUIT_ENOMEM. */
-static int decode_current_record(struct br_services *services, struct bruit_bytes id)
+/* The lists of a service are followed by room for the checks that we add, and by the texts of a mark's check. */
+static bool reserve_service_lists(struct br_services *services, bool is_marked)
 {
     struct br_service_reader *reader = services->reader;
-    struct bruit_bytes bytes = br_service_record(services, br_service_key_bytes(&reader->key));
-    if (!br_service_decode(bytes, &reader->service, NULL) || !br_bytes_equal(br_bytes_string(reader->service.id), id))
-        return BRUIT_ENOENT;
-    reader->encoded = bytes.data;
     size_t size = br_service_lists_size(&reader->service) +
-                  (reader->service.flags & BRUIT_SERVICE_TIED ? sizeof(struct bruit_check) : 0);
-    if (size > reader->lists_size) {
-        void *more = bruit_host_resize(services->host, reader->lists, reader->lists_size, size);
-        if (more == NULL)
-            return BRUIT_ENOMEM;
-        reader->lists = more;
-        reader->lists_size = size;
-    }
-    return br_service_decode(bytes, &reader->service, reader->lists) ? 0 : BRUIT_ENOENT;
+                  (reader->service.flags & BRUIT_SERVICE_TIED ? sizeof(struct bruit_check) : 0) +
+                  (is_marked ? sizeof(struct bruit_check) + sizeof(struct br_mark_texts) : 0);
+    if (size <= reader->lists_size)
+        return true;
+    void *more = bruit_host_resize(services->host, reader->lists, reader->lists_size, size);
+    if (more == NULL)
+        return false;
+    reader->lists = more;
+    reader->lists_size = size;
+    return true;
 }
 
-/* Fills the reader's instance from its key. Returns false if the record is void, or its member is not listed. */
+static bool find_record_mark(struct br_services *services, const struct bruit_status_member *member, const char *id,
+                             const char *name, struct br_mark *out)
+{
+    if (BR_LIKELY(!(services->catalog_keys & (BR_KEYS_NODE_MARKS | BR_KEYS_TAG_MARKS | BR_KEYS_CHANGED))))
+        return false;
+    return id[0] == 0 ? br_service_node_mark(services, member->name, member->meta, 0, out)
+                      : br_service_instance_mark(services, member->name, id, name, out);
+}
+
+/* Returns 0, BRUIT_ENOENT for a void record, or BRUIT_ENOMEM. */
+static int decode_current_record(struct br_services *services, const struct bruit_status_member *member,
+                                 struct bruit_bytes id)
+{
+    static const uint8_t empty_service[14]; /* carries the mark of a member that has no record of its own */
+    struct br_service_reader *reader = services->reader;
+    struct bruit_service *service = &reader->service;
+    struct br_mark mark;
+    struct bruit_bytes bytes = br_service_record(services, br_service_key_bytes(&reader->key));
+    bool is_valid = br_service_decode(bytes, service, NULL) && br_bytes_equal(br_bytes_string(service->id), id);
+    bool is_marked = id.size == 0 ? find_record_mark(services, member, "", "", &mark)
+                                  : is_valid && find_record_mark(services, member, service->id, service->name, &mark);
+    if (!is_valid && is_marked)
+        is_valid = br_service_decode(bytes = br_bytes(empty_service, sizeof empty_service), service, NULL);
+    if (!is_valid)
+        return BRUIT_ENOENT;
+    if (!reserve_service_lists(services, is_marked))
+        return BRUIT_ENOMEM;
+    (void)br_service_decode(bytes, service, reader->lists); /* it was valid above */
+    reader->encoded = is_marked ? NULL : bytes.data;
+    if (is_marked)
+        br_mark_apply(&mark, (void *)((uint8_t *)reader->lists + reader->lists_size - sizeof(struct br_mark_texts)),
+                      (struct bruit_check *)service->checks, &service->check_count);
+    return 0;
+}
+
+/* An iteration meets the member's own record first, but only if it has one. So its mark counts here too. */
+static void begin_member(struct br_services *services, const struct bruit_status_member *member, bool is_own_record)
+{
+    struct br_service_reader *reader = services->reader;
+    enum bruit_presence presence = br_service_presence(services, member);
+    if (!is_own_record && find_record_mark(services, member, "", "", &(struct br_mark){0}))
+        presence = BRUIT_ABSENT;
+    reader->member_health = presence == BRUIT_PRESENT ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_CRITICAL;
+    reader->member_last_health = presence == BRUIT_ABSENT ? BRUIT_HEALTH_CRITICAL : BRUIT_HEALTH_PASSING;
+}
+
 static bool read_current_instance(struct br_services *services)
 {
     struct br_service_reader *reader = services->reader;
     struct bruit_status_member member;
+    if (!br_kv_is_reserved(br_service_key_bytes(&reader->key)))
+        return br_service_read_external(services);
     struct bruit_bytes id, name = br_service_key_split(br_service_key_bytes(&reader->key), &id);
     if (bruit_status_find(bruit_host_engine(services->host), name, &member) != 0 || member.status == BRUIT_STATUS_LEFT)
         return false;
-    int status = decode_current_record(services, id);
+    int status = decode_current_record(services, &member, id);
     reader->has_skipped |= status == BRUIT_ENOMEM;
     if (status == BRUIT_ENOMEM && id.size == 0) { /* the member's own checks may be critical */
         reader->instance.member = member.name;
@@ -137,18 +191,16 @@ static bool read_current_instance(struct br_services *services)
     }
     if (status != 0)
         return false;
-    if (!br_bytes_equal(reader->instance.member, member.name)) {
-        enum bruit_presence presence = br_service_presence(services, &member);
-        reader->member_health = presence == BRUIT_PRESENT ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_CRITICAL;
-        reader->member_last_health = presence == BRUIT_ABSENT ? BRUIT_HEALTH_CRITICAL : BRUIT_HEALTH_PASSING;
-    }
+    if (!br_bytes_equal(reader->instance.member, member.name))
+        begin_member(services, &member, id.size == 0);
     const struct bruit_service *service = &reader->service;
     if (service->flags & BRUIT_SERVICE_TIED && br_service_presence(services, &member) == BRUIT_PRESENT)
         br_service_judge_tie(services, name);
     reader->instance =
         (struct bruit_instance){member.name, member.addr, service,
                                 br_checks_health(service->checks, service->check_count, reader->member_health),
-                                br_checks_health(service->checks, service->check_count, reader->member_last_health)};
+                                br_checks_health(service->checks, service->check_count, reader->member_last_health),
+                                false};
     if (id.size == 0) { /* the member's own record precedes its services */
         reader->member_health = reader->instance.health;
         reader->member_last_health = reader->instance.last_health;
@@ -166,7 +218,7 @@ const struct bruit_instance *bruit_service_next(struct bruit_engine *engine, str
     BR_ASSERT(previous == NULL || previous == &reader->instance);
     if (previous == NULL)
         reader->key.size = reader->instance.member.size = 0;
-    while (br_service_key_next(services, member, &reader->key))
+    while (br_service_key_or_stem_next(services, member, &reader->key))
         if (read_current_instance(services))
             return &reader->instance;
     return NULL;
@@ -176,10 +228,12 @@ const struct bruit_instance *bruit_service_next(struct bruit_engine *engine, str
 static bool read_instance_at(struct br_services *services, const struct br_service_key *key)
 {
     struct br_service_reader *reader = services->reader;
-    struct bruit_bytes id, member = br_service_key_split(br_service_key_bytes(key), &id);
+    struct bruit_bytes id;
     reader->instance.member.size = 0;
-    br_service_key_make(&reader->key, member, "");
-    (void)read_current_instance(services); /* the member's own checks count, if it has any */
+    if (br_kv_is_reserved(br_service_key_bytes(key))) {
+        br_service_key_make(&reader->key, br_service_key_split(br_service_key_bytes(key), &id), "");
+        (void)read_current_instance(services); /* the member's own checks count, if it has any */
+    }
     memcpy(reader->key.bytes, key->bytes, key->size);
     reader->key.size = key->size;
     return read_current_instance(services);
@@ -199,7 +253,7 @@ const struct bruit_instance *bruit_service_next_named(struct bruit_engine *engin
     key.size = previous == NULL ? 0 : reader->key.size;
     memcpy(key.bytes, reader->key.bytes, key.size);
     while (br_service_key_next_named(services, br_bytes_string(name), &key))
-        if (read_instance_at(services, &key) && reader->service.id[0] != 0 && strcmp(reader->service.name, name) == 0)
+        if (read_instance_at(services, &key) && name[0] != 0 && strcmp(reader->instance.service->name, name) == 0)
             return &reader->instance;
     return NULL;
 }
@@ -239,6 +293,10 @@ const struct bruit_instance *bruit_service_find(struct bruit_engine *engine, str
     if (reader == NULL || member.size == 0 || member.size > BRUIT_NAME_MAX || strlen(id) > BRUIT_SERVICE_ID_MAX)
         return NULL;
     struct br_service_key key;
+    char node[BRUIT_NAME_MAX + 1];
+    if (br_service_catalog_keys(services) & BR_KEYS_EXTERNAL && br_service_name_text(member, node) &&
+        br_service_stem_make(&key, node, id) && read_instance_at(services, &key))
+        return &reader->instance;
     br_service_key_make(&key, member, id);
     return read_instance_at(services, &key) ? &reader->instance : NULL;
 }
@@ -259,8 +317,7 @@ const struct bruit_instance *br_service_first_after(struct bruit_engine *engine,
 struct br_buf *br_service_last_record(const struct bruit_engine *engine)
 {
     const struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
-    const struct bruit_service *service = &services->reader->service;
-    if (service->check_count > 0 && service->checks[service->check_count - 1].id == services->reader->ended_id)
+    if (services->reader->encoded == NULL)
         return NULL;
     return (void *)(services->reader->encoded - BR_SERVICE_HEAD_SIZE - offsetof(struct br_buf, data));
 }
@@ -318,14 +375,28 @@ void br_service_note_change(struct br_services *services, struct bruit_bytes mem
     br_service_note_record(services, member, br_bytes(NULL, 0));
 }
 
+static void notify_of_services(struct br_services *services)
+{
+    if (services->must_notify)
+        services->must_notify =
+            br_host_conclude(services->host, &(struct bruit_event){.type = BRUIT_EVENT_SERVICE_CHANGED}) != 0;
+}
+
+/* Only the node's record has its name as instances spell it, and the store cannot be read now. So the list of changed
+ * members says "any". The agent follows these keys by itself, and its listener hears nothing. */
+void br_service_note_external(struct br_services *services, const struct br_external_path *path)
+{
+    br_service_names_note_external(services, path);
+    stop_tracking_changes(services);
+    notify_of_services(services);
+}
+
 void br_service_note_record(struct br_services *services, struct bruit_bytes member, struct bruit_bytes id)
 {
     if (services->listener.on_record != NULL)
         services->listener.on_record(services->listener.context, member, id);
     br_service_names_note(services, member, id);
-    if (services->must_notify)
-        services->must_notify =
-            br_host_conclude(services->host, &(struct bruit_event){.type = BRUIT_EVENT_SERVICE_CHANGED}) != 0;
+    notify_of_services(services);
     if (!services->is_tracking || member.size == 0)
         return;
     struct br_service_reader *reader = open_service_reader(services);
@@ -396,5 +467,6 @@ void br_service_reader_fini(struct br_services *services)
     br_buf_drop(services->alloc, reader->taken_ids);
     br_buf_drop(services->alloc, reader->taken);
     br_alloc_free(services->alloc, reader->lists, reader->lists_size);
+    br_alloc_free(services->alloc, reader->external, sizeof *reader->external);
     br_alloc_free(services->alloc, reader, sizeof *reader);
 }

@@ -57,4 +57,5 @@ void br_service_judge_tie(struct br_services *services, struct bruit_bytes name)
     /* The checks are the last of the lists. */
     memcpy((uint8_t *)reader->lists + br_service_lists_size(service), &ended, sizeof ended);
     service->check_count++;
+    reader->encoded = NULL;
 }

@@ -1,5 +1,6 @@
 /* What <bruit/service.h> promises to a program that reads: changes, presence and health, at their exact times. */
 #include "module/service/core.h"
+#include "module/service/scene.h"
 #include "support/peer.h"
 
 #include <setjmp.h>
@@ -91,18 +92,7 @@ static const struct bruit_instance *find(const char *member, const char *id)
 /* n0 hears the verdict at once. */
 static void crash(uint32_t node)
 {
-    uint8_t bytes[64];
-    struct br_writer out;
-    world_kill(w, node);
-    br_writer_init(&out, bytes, sizeof bytes);
-    br_dead_encode(&out, &(struct br_dead){.incarnation = world_incarnation_of(w, 0, w->nodes[node].name),
-                                           .node = bruit_text(w->nodes[node].name),
-                                           .from = bruit_text("n3"),
-                                           .cause = br_cause_make(BRUIT_CAUSE_CRASHED, BRUIT_EVIDENCE_CLOSED)});
-    struct peer *peer = peer_new(w, 0, "peer", 1);
-    peer_raw(peer, br_writer_bytes(&out));
-    assert_int_equal(peer_send(peer), 0);
-    peer_free(peer);
+    crash_at(w, node, 0, "n3");
 }
 
 static void restart(uint32_t node)

@@ -64,9 +64,7 @@ static void forget_peers(struct br_kv *kv)
  * show that a store has the keys of its cluster. */
 bool br_kv_catchup_is_store_empty(const struct br_kv *kv)
 {
-    struct bruit_kv_entry entry;
-    struct bruit_bytes none = br_bytes_text("");
-    return !bruit_kv_list(bruit_host_engine(kv->host), none, none, &entry);
+    return br_kv_next_shown(kv, br_bytes_text(""), br_bytes_text("")).size == 0;
 }
 
 void br_kv_catchup_begin(struct br_kv *kv)

@@ -148,10 +148,10 @@ static void count_live(struct br_kv_store *s, const struct br_kv_sibling *siblin
     uint32_t size = (uint32_t)(sibling->value_size + sibling->owner_size);
     s->services.keys += (uint64_t)keys_by;
     s->services.bytes += (uint64_t)keys_by * key->name_size + (uint64_t)by * size;
-    if (!br_kv_is_reserved(br_kv_key_name(key)))
-        return;
-    s->reserved.live_keys += (uint32_t)keys_by;
-    s->reserved.live_siblings += (uint32_t)by;
+    if (br_kv_is_reserved(br_kv_key_name(key))) {
+        s->reserved.live_keys += (uint32_t)keys_by;
+        s->reserved.live_siblings += (uint32_t)by;
+    }
     if (s->reserved.on_change != NULL)
         s->reserved.on_change(s->reserved.context, br_kv_key_name(key));
 }
