@@ -41,6 +41,9 @@ static inline bool br_kv_is_reserved(struct bruit_bytes key)
     return key.size >= BR_KV_RESERVED_SIZE && memcmp(key.data, BR_KV_RESERVED, BR_KV_RESERVED_SIZE) == 0;
 }
 
+/* Agents keep Consul's flags, and the two kinds of records below, in ordinary keys with this prefix. */
+#define BR_KV_OF_AGENTS ".consul-flags/"
+
 /* Agents keep the services of nodes without an agent in ordinary keys with this prefix (codec/catalog/external.h). */
 #define BR_KV_EXTERNAL ".consul-flags/.consul-flags/catalog/"
 

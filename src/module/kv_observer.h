@@ -18,5 +18,7 @@ void br_kv_observe(struct bruit_engine *engine, br_kv_observer_fn on_change, voi
 
 /* br_kv_hash_writer() of the member that has written the value of an entry, or 0 if its write does not say. */
 uint32_t br_kv_writer_of(const struct bruit_engine *engine, const struct bruit_kv_entry *entry);
+/* Iterates over the writers of all values, with repeats and some former ones: start with *position 0, stop at 0. */
+uint32_t br_kv_next_writer(const struct bruit_engine *engine, uint32_t *position);
 
 #endif

@@ -52,6 +52,39 @@ class MixedCluster(Case):
         upgraded.wait_for_values(values)
         self.start(released, "late", 17003, "-join", address(17001)).wait_for_values(values)
 
+    def test_the_release_carries_the_name_of_a_writer_and_gives_it_to_no_other_write(self) -> None:
+        def writers(agent: Agent) -> dict[str, tuple[str, str | None]]:
+            return {key: (entry["value"], entry.get("writer")) for key, entry in agent.entries().items()}
+
+        def restart(agent: Agent, program: Path) -> Agent:
+            agent.stop(signal.SIGTERM)
+            return self.start(program, agent.name, agent.port)
+        released, today = last_program(), self.build / "bruit"
+        new, old = self.start(today, "new", 17001), self.start(released, "old", 17002, "-join", address(17001))
+        for key in "kept", "replaced", "deleted":
+            new.command("kv", "put", "-ack=2", "-timeout=60s", key, "from new")
+        new.command("kv", "delete", "-ack=2", "-timeout=60s", "deleted")
+        old.command("kv", "put", "-ack=2", "-timeout=60s", "replaced", "from old")
+        expected = {"kept": ("from new", "new"), "replaced": ("from old", None)}
+        wait_until(lambda: writers(new) == expected and new.json("kv", "stat")["sync"] == "equal")
+
+        # Only the release, after a start from its disk, can tell a newcomer of the keys.
+        new.kill()
+        old.wait("-node=new", "-status=failed")
+        old = restart(old, released)
+        late = self.start(today, "late", 17003, "-join", address(17002))
+        wait_until(lambda: writers(late) == {**expected, "kept": ("from new", None)})  # it has not seen that name
+        new = self.start(today, "new", 17001)
+        wait_until(lambda: writers(late) == expected)
+
+        # A rollback opens the disk of today, and the next upgrade finds the name among the remembered members.
+        new.kill()
+        old.kill()
+        late = restart(late, released)
+        late.wait_for_values({"kept": "from new", "replaced": "from old"})
+        late = restart(late, today)
+        wait_until(lambda: writers(late) == expected)
+
 
 class Files(Case):
     """The last release opens what this build has written."""

@@ -112,6 +112,7 @@ void br_agent_fini(struct br_agent *agent)
     BR_CALL_FEATURES(agent, fini, agent);
     for (size_t i = 0; i < agent->feature_count; i++)
         free(agent->feature_states[i]);
+    br_writer_names_release(&agent->writer_names);
     br_tokens_release(&agent->access.tokens);
     br_client_sources_fini(&agent->access.sources);
     br_options_release(&agent->options);

@@ -10,6 +10,7 @@
 
 #include "agent/config/options.h"
 #include "agent/core/event.h"
+#include "agent/core/writers.h"
 #include "agent/disk/saver.h"
 #include "agent/log/syslog.h"
 #include "agent/rpc/server.h"
@@ -88,6 +89,7 @@ struct br_agent {
     struct bruit_uv *uv;    /* these three are NULL before they are created and after they are closed */
     struct bruit_engine *engine;
     struct br_rpc *rpc;
+    struct br_writer_names writer_names;
     uint32_t disk_member_hint; /* for br_status_lists_disk() */
     uint64_t consul_index;     /* the last one that was given: agent/consul/indexes.h */
     const struct br_feature *const *features;
@@ -128,6 +130,12 @@ void br_agent_set_state(struct br_agent *agent, enum br_agent_state state);
 
 /* The state of a feature, which must be in the agent's list. */
 void *br_feature_state(const struct br_agent *agent, const struct br_feature *feature);
+
+/* The member behind br_kv_writer_of() or a change's `writer`, until the next call. Empty if it is unknown. */
+static inline struct bruit_bytes br_agent_writer_name(struct br_agent *agent, uint32_t writer)
+{
+    return br_writer_names_find(&agent->writer_names, agent->engine, writer);
+}
 
 /* The time for requests to the engine. */
 bruit_time br_agent_now(const struct br_agent *agent);

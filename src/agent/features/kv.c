@@ -12,6 +12,7 @@
 #include "agent/rpc/caller.h"
 #include "driver/uv/kv_ack.h"
 #include "module/kv_hidden.h"
+#include "module/kv_observer.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -84,15 +85,17 @@ static uint64_t read_wall_clock(void *context)
 /* ------------------------------------------------------------------ reading */
 
 /* Writes an ENTRY. Without `with_value`, its Value is empty and only its Size remains. */
-static void write_entry(struct br_blob *out, const struct bruit_engine *engine, const struct br_caller *client,
+static void write_entry(struct br_blob *out, struct br_agent *agent, const struct br_caller *client,
                         const struct bruit_kv_entry *entry, bool with_value)
 {
+    const struct bruit_engine *engine = agent->engine;
+    struct bruit_bytes writer = br_agent_writer_name(agent, br_kv_writer_of(engine, entry));
     struct br_blob public_value = BR_BLOB_EMPTY;
     BR_ASSERT(entry->lifetime <= BRUIT_KV_OWNED);
     bool is_hidden = with_value && br_is_external_key(entry->key) && !br_caller_writes_all(client) &&
                      br_credentials_hide_in_record(entry->value, &public_value);
     struct bruit_bytes value = is_hidden ? br_blob_bytes(&public_value) : entry->value;
-    br_pack_map(out, NULL, 15 + (size_t)is_hidden);
+    br_pack_map(out, NULL, 15 + (size_t)is_hidden + (writer.size > 0));
     if (is_hidden)
         br_pack_bool(out, BR_CREDENTIALS_HIDDEN, true);
     br_pack_uint(out, "Actor", entry->actor);
@@ -109,19 +112,21 @@ static void write_entry(struct br_blob *out, const struct bruit_engine *engine, 
     br_pack_uint(out, "TTL", entry->ttl);
     br_rpc_write_bytes(out, "Value", with_value ? value : br_bytes_text(""));
     br_pack_uint(out, "Version", entry->version);
+    if (writer.size > 0)
+        br_rpc_write_bytes(out, "WriterName", writer);
     br_pack_uint(out, "Flags", br_kv_flags_of(engine, entry)); /* last, because reading it ends `seen` */
     br_blob_release(&public_value);
 }
 
 /* Writes "Entries" with at most `max` values of a key, the winner first. Returns their number. */
-static uint32_t write_key_entries(struct br_blob *out, const struct bruit_engine *engine,
-                                  const struct br_caller *client, struct bruit_bytes key, uint32_t max)
+static uint32_t write_key_entries(struct br_blob *out, struct br_agent *agent, const struct br_caller *client,
+                                  struct bruit_bytes key, uint32_t max)
 {
     struct bruit_kv_entry entry;
     uint32_t count = 0;
     size_t list = br_rpc_begin(out, "Entries");
-    for (; count < max && bruit_kv_get(engine, key, count, &entry) == 0; count++)
-        write_entry(out, engine, client, &entry, true);
+    for (; count < max && bruit_kv_get(agent->engine, key, count, &entry) == 0; count++)
+        write_entry(out, agent, client, &entry, true);
     br_rpc_end_counted_array(out, list, count);
     return count;
 }
@@ -138,7 +143,7 @@ static const char *execute_kv_get(struct br_request *request)
     const struct read_args *args = request->args;
     br_pack_map(request->out, NULL, 1);
     uint32_t count =
-        write_key_entries(request->out, request->agent->engine, request->client, args->key, args->all ? UINT32_MAX : 1);
+        write_key_entries(request->out, request->agent, request->client, args->key, args->all ? UINT32_MAX : 1);
     uint32_t flags = (count == 0 ? BRUIT_READ_EMPTY : 0) | (args->allows_stale ? BRUIT_READ_STALE : 0);
     const char *doubt = br_gate_read(request, BRUIT_READ_KEY, args->key, flags);
     return doubt != NULL || count > 0 ? doubt : br_rpc_error_text(BR_RPC_NO_SUCH_KEY);
@@ -179,7 +184,7 @@ static bool write_next_entry(struct br_request *request, struct bruit_bytes *key
             return false;
         *key = entry.key;
     } while (is_left_out(request, *key));
-    write_entry(request->out, engine, request->client, &entry, args->values);
+    write_entry(request->out, request->agent, request->client, &entry, args->values);
     return true;
 }
 
@@ -235,7 +240,7 @@ static void send_change(struct br_agent *agent, struct br_call *watch, const str
     br_pack_uint(&record, "Cursor", change->cursor);
     br_pack_bool(&record, "Gap", change->is_gap);
     br_rpc_write_bytes(&record, "Key", change->key);
-    (void)write_key_entries(&record, agent->engine, watch->client, change->key, change->is_gap ? 0 : 1);
+    (void)write_key_entries(&record, agent, watch->client, change->key, change->is_gap ? 0 : 1);
     br_call_send(watch, &record);
     br_blob_release(&record);
 }
@@ -418,10 +423,15 @@ static const char *execute_kv_stat(struct br_request *request)
     return NULL;
 }
 
-/* Feeds the watches after a change. */
+/* Notes the names of possible writers, and feeds the watches after a change. */
 static void on_kv_event(struct br_agent *agent, const struct bruit_event *event)
 {
     struct kv *kv = br_feature_state(agent, &br_feature_kv);
+    struct bruit_status_member member;
+    if (bruit_status_event(event, &member) == 0)
+        br_writer_names_note(&agent->writer_names, agent->engine, member.name);
+    if (event->type == BRUIT_EVENT_STATUS_LISTED)
+        br_writer_names_note_listed(&agent->writer_names, agent->engine);
     if (event->type != BRUIT_EVENT_KV_CHANGED)
         return;
     br_interests_follow_keys(&kv->interests, agent->engine, br_bytes(NULL, 0));

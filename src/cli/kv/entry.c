@@ -19,6 +19,7 @@ static const struct br_mp_field fields[] = {
     BR_MP_FIELD(struct br_kv_entry, ttl, "TTL", BR_MP_U64, 8, 0),
     BR_MP_FIELD(struct br_kv_entry, value, "Value", BR_MP_BYTES, 9, 0),
     BR_MP_FIELD(struct br_kv_entry, version, "Version", BR_MP_U64, 10, 0),
+    BR_MP_FIELD(struct br_kv_entry, writer, "WriterName", BR_MP_BYTES, 11, 0),
 };
 
 struct br_kv_entry br_kv_entry_decode(struct br_reply item)
@@ -89,6 +90,8 @@ void br_kv_entry_write_json(struct br_json *json, const struct br_kv_entry *entr
     br_json_printf(json, "version", BR_KV_JSON_HEX, entry->version);
     br_json_uint(json, "values", entry->count);
     br_json_string(json, "written", br_kv_format_stamp(entry->stamp, stamp));
+    if (entry->writer.size > 0)
+        br_json_bytes(json, "writer", entry->writer);
     br_json_printf(json, "actor", BR_KV_JSON_HEX, entry->actor);
     br_json_uint(json, "counter", entry->counter);
     br_json_text(json, "lifetime", entry->lifetime.size == 0 ? br_bytes_text("permanent") : entry->lifetime);

@@ -7,6 +7,7 @@
 /* One value of a key, borrowed from the reply. */
 struct br_kv_entry {
     struct bruit_bytes key, value, owner, lifetime;
+    struct bruit_bytes writer; /* its member; empty if the agent cannot tell */
     uint64_t actor, counter, stamp, ttl, version, size;
     uint32_t count; /* values of this key */
 };

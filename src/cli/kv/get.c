@@ -41,6 +41,10 @@ static void write_siblings(struct br_cli *cli, struct br_replies entries)
                        entry.actor, entry.counter);
         br_quote(&cli->text, entry.value);
         br_kv_entry_write_lifetime(&cli->text, &entry);
+        if (entry.writer.size > 0) {
+            br_blob_text(&cli->text, "  written by ");
+            br_kv_quote_key(&cli->text, entry.writer);
+        }
         br_blob_text(&cli->text, "\n");
         br_json_object(&cli->json, NULL);
         br_kv_entry_write_json(&cli->json, &entry, true);

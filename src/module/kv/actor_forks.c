@@ -100,6 +100,8 @@ static int rename_write(struct br_kv *kv, const struct br_kv_write *write)
     renamed.dot = new_name(write->key, write->dot, write->hlc);
     renamed.past = past;
     renamed.past_count = 1;
+    if (br_kv_read_writer(write) != 0) /* the check of the old attribute does not match the new actor */
+        past[renamed.past_count++] = br_kv_writer_attribute(br_kv_read_writer(write), &renamed);
     /* We drop the dots of the forked actor from the write's past: in our store they may name other writes. */
     for (uint32_t i = 0; i < write->past_count && renamed.past_count < BR_KV_PAST_MAX; i++)
         if (write->past[i].dot.actor != write->dot.actor)

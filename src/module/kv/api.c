@@ -6,6 +6,7 @@
  */
 #include "base/bytes.h"
 #include "base/check.h"
+#include "codec/catalog/mark.h"
 #include "module/kv/core.h"
 #include "module/kv_hidden.h"
 #include "module/kv_observer.h"
@@ -148,6 +149,15 @@ uint32_t br_kv_writer_of(const struct bruit_engine *engine, const struct bruit_k
     if (entry->owner.size > 0 && pending != NULL && br_kv_read_owner_life(pending->past, pending->count, dot).is_writer)
         return br_kv_hash_writer(entry->owner);
     return br_kv_store_writer(&kv->store, at);
+}
+
+uint32_t br_kv_next_writer(const struct bruit_engine *engine, uint32_t *position)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    uint32_t writer = 0;
+    while (kv != NULL && writer == 0 && *position < kv->store.context.actor_count)
+        writer = kv->store.context.actors[kv->store.context.order[(*position)++]].writer;
+    return writer;
 }
 
 int bruit_kv_get(const struct bruit_engine *engine, struct bruit_bytes key, uint32_t sibling,
@@ -377,6 +387,18 @@ static bool adds_too_many(const struct br_kv *kv, const struct br_kv_put *put)
     return true;
 }
 
+/*
+ * The attribute of the writer takes 19 bytes in each message. A member's own ephemeral value names it anyway. Of the
+ * agents' records, users ask only who has changed a mark or an external service.
+ */
+static bool needs_writer(const struct br_kv_put *put)
+{
+    if (br_bytes_has_prefix(put->key, br_bytes_text(BR_KV_OF_AGENTS)))
+        return br_bytes_has_prefix(put->key, br_bytes_text(BR_KV_EXTERNAL)) ||
+               br_bytes_has_prefix(put->key, br_bytes_text(BR_MARK_PREFIX));
+    return !put->owner_life.is_writer;
+}
+
 static int write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value, bool is_delete,
                      const struct bruit_kv_write *how, struct br_kv_waiter waiter)
 {
@@ -402,6 +424,7 @@ static int write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_byte
             put.owner_life = br_kv_life_of_owner(kv, put.owner);
         }
     }
+    put.writer = needs_writer(&put) ? kv->writer : 0;
     return br_kv_put_awaited(kv, &put, waiter);
 }
 

@@ -88,6 +88,7 @@ struct br_kv {
     struct br_kv_health health;
     struct br_kv_flush handover;
 
+    uint32_t writer; /* br_kv_hash_writer() of our name */
     uint32_t life;   /* random; lets a peer notice that this process has restarted */
     bool is_started; /* there was a write or a message: too late to configure or load */
     bool is_loaded;  /* at least one record came from the disk */

@@ -280,6 +280,7 @@ static void open_store(struct br_kv *kv)
     limits.changes_max = kv->options.changes_max;
     br_kv_store_init(&kv->store, kv->alloc, &limits, br_kv_actor_draw(kv), secret);
     kv->store.own_name = bruit_host_config(kv->host)->name;
+    kv->writer = br_kv_hash_writer(kv->store.own_name);
     kv->life = (uint32_t)br_kv_actor_draw(kv);
     kv->change_base = ((bruit_host_random(kv->host) >> 41) + 1) << 40;
     kv->change_notified = br_kv_store_cursor(&kv->store);

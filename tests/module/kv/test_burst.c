@@ -36,7 +36,7 @@ static void test_small_writes_are_sent_once(void **state)
 {
     (void)state;
     struct world *w = kv_cluster_with(1, 3, NULL, false);
-    assert_in_range(expect_burst(w, 10000, 100, 300 * MS), 100, 130);
+    assert_in_range(expect_burst(w, 10000, 100, 300 * MS), 100, 147); /* 17 of these name the writer */
     world_free(w);
 }
 
@@ -53,7 +53,7 @@ static void test_receivers_pass_a_burst_on(void **state)
 {
     (void)state;
     struct world *w = kv_cluster_with(3, 50, NULL, false);
-    assert_in_range(expect_burst(w, 2000, 100, 1 * S), 100, 150);
+    assert_in_range(expect_burst(w, 2000, 100, 1 * S), 100, 167);
     assert_in_range(kv_bytes_sent(w, 0), 1, wire_bytes(w) / 4);
     world_free(w);
 }

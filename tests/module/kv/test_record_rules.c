@@ -3,6 +3,7 @@
  * give back what a disk has lost, so these tests read the disk itself, or restart a member that stays alone.
  */
 #include "module/kv/records.h"
+#include "module/kv_observer.h"
 
 /* ---- keys and dots ---- */
 
@@ -425,6 +426,21 @@ static void test_only_a_value_in_a_state_is_looked_for_at_other_keys(void **stat
     }
 }
 
+static void test_a_value_of_a_forked_actor_keeps_its_writer_under_its_new_name(void **state)
+{
+    struct br_kv_write write = {.key = bruit_text(key_name(1)), .dot = their_dot(1), .hlc = 99};
+    struct br_kv_past writer = br_kv_writer_attribute(7, &write);
+    struct bruit_kv_entry entry;
+    (void)state;
+    begin(1);
+    write.past = &writer;
+    write.past_count = 1;
+    tell(write);
+    push_twin(1, 1, 50);
+    assert_int_equal(bruit_kv_get(engine, bruit_text(key_name(1)), 0, &entry), 0);
+    assert_true(entry.actor != write.dot.actor && br_kv_writer_of(engine, &entry) == 7);
+}
+
 static void test_a_value_of_a_forked_actor_outlives_a_delete_by_its_old_dot(void **state)
 {
     struct br_kv_past replaced = {their_dot(2), false};
@@ -574,6 +590,7 @@ int main(void)
         TEST(test_two_values_of_one_dot_are_both_kept_under_new_names),
         TEST(test_a_dot_at_another_key_shows_a_fork_but_a_replaced_one_does_not),
         TEST(test_only_a_value_in_a_state_is_looked_for_at_other_keys),
+        TEST(test_a_value_of_a_forked_actor_keeps_its_writer_under_its_new_name),
         TEST(test_a_value_of_a_forked_actor_outlives_a_delete_by_its_old_dot),
         TEST(test_a_write_of_our_actor_that_we_never_made_brings_a_new_actor),
         TEST(test_an_old_disk_from_the_future_is_stale_only_beyond_the_horizon),

@@ -217,10 +217,8 @@ static void link_sibling(struct br_kv_store *s, uint32_t at)
 static void keep_writer(struct br_kv_store *s, struct br_kv_sibling *sibling, uint32_t writer)
 {
     struct br_kv_actor *actor = &s->context.actors[sibling->actor];
-    if (actor->writer == 0 && writer != 0) {
+    if (actor->writer == 0)
         actor->writer = writer;
-        s->has_new_attributes = true;
-    }
     sibling->has_writer = writer != 0 && writer == actor->writer;
 }
 

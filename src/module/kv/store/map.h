@@ -331,7 +331,8 @@ int br_kv_store_join(struct br_kv_store *s, struct br_kv_context *context);
 
 /*
  * Adds all dots of the actor of attributes to the context, if a sibling has come with one. A context without them would
- * differ from that of a member of 0.7, which adds them too. True: the context has changed.
+ * differ from that of a member of 0.7, which adds them too. True: the context has changed. The attribute of the writer
+ * does not count, or every store would list that actor; the next comparison with a member of 0.7 then adds it.
  */
 bool br_kv_store_cover_attributes(struct br_kv_store *s);
 
