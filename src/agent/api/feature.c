@@ -58,7 +58,8 @@ static void write_certificates(struct br_http_request *request, const char *erro
 #define PAYLOAD {NULL, "Payload", BR_API_BODY, NULL}
 
 static const struct br_api_command commands[VARIANTS] = {
-    [WHY] = {"why", 400, FIELDS(ANY_NAME)},
+    [WHY] = {"why", 400, FIELDS(ANY_NAME,
+        {"earlier", "Earlier", BR_API_FLAG, "true"})},
     [EVENT] = {"event", 400, FIELDS(NAME, PAYLOAD,
         {"coalesce", "Coalesce", BR_API_FLAG, "false"})},
     [QUERY] = {"query", 400, FIELDS(NAME, PAYLOAD,
@@ -217,8 +218,8 @@ static const struct br_http_route routes[] = {
     {"/v1/bruit/token", serve_token, BR_HTTP_GET, .rule.right = BR_ANY_TOKEN},
     {.path = "/v1/bruit/distances", .handle = br_api_serve_distances, .methods = BR_HTTP_GET},
     {.path = "/v1/bruit/doctor", .handle = br_api_serve_doctor, .methods = BR_HTTP_GET},
-    COMMAND(BR_HTTP_GET, "why", WHY, .params = "name"),
-    COMMAND(BR_HTTP_GET, "why/*", WHY, .params = "name"),
+    COMMAND(BR_HTTP_GET, "why", WHY, .params = "name|earlier"),
+    COMMAND(BR_HTTP_GET, "why/*", WHY, .params = "name|earlier"),
     COMMAND(BR_HTTP_PUT | BR_HTTP_POST, "event/*", EVENT, .params = "name|coalesce", .takes_body = true),
     COMMAND(BR_HTTP_PUT | BR_HTTP_POST, "query/*", QUERY,
             .params = "name|ack|node...|tag...|relay-factor|timeout|until", .takes_body = true),

@@ -18,9 +18,8 @@
 struct live {
     struct br_list streams;
     struct br_catalog_watch watch;
-    uv_prepare_t before_sleep; /* the recorder has no event, so it is compared whenever the loop has run */
     uv_timer_t kv_timer, beat_timer;
-    uint64_t line_count, catalog_index, kv_cursor; /* how far the streams have been told */
+    uint64_t catalog_index, kv_cursor; /* how far the streams have been told */
 };
 
 /* The state, or NULL while no stream is open. */
@@ -92,29 +91,17 @@ static void publish_changed_services(struct br_agent *agent)
     live->catalog_index = catalog->index;
 }
 
-static void publish_recorded_lines(uv_prepare_t *handle)
+void br_api_publish_why(struct br_agent *agent, uint64_t time_ms, struct bruit_bytes member, const char *kind,
+                        struct bruit_bytes text)
 {
-    struct br_agent *agent = handle->data;
     struct live *live = watched_state(agent);
-    const struct br_recorder *recorder = &agent->log.recorder;
-    if (live == NULL) {
-        (void)uv_prepare_stop(handle);
+    if (live == NULL)
         return;
-    }
-    if (live->line_count < recorder->forgotten)
-        live->line_count = recorder->forgotten;
-    for (; live->line_count < recorder->forgotten + recorder->count; live->line_count++) {
-        const struct br_recorder_line *line =
-            br_recorder_kept(recorder, (size_t)(live->line_count - recorder->forgotten));
-        BR_ASSERT(line != NULL);
-        struct br_json json = begin_event(line->wall_ms);
-        br_json_text(&json, "About",
-                     line->about == 0 ? br_bytes_string(BR_ESCAPED(br_agent_self(agent).name))
-                                      : br_bytes(line->text + line->size, line->about));
-        br_json_string(&json, "Kind", line->kind);
-        br_json_text(&json, "Text", br_bytes(line->text, line->size));
-        publish_event(live, "why", &json);
-    }
+    struct br_json json = begin_event(time_ms);
+    br_json_string(&json, "About", BR_ESCAPED(member));
+    br_json_string(&json, "Kind", kind);
+    br_json_text(&json, "Text", text);
+    publish_event(live, "why", &json);
 }
 
 static void publish_changed_keys(struct br_agent *agent, struct live *live)
@@ -183,16 +170,12 @@ static void on_beat_timer(uv_timer_t *timer)
 static void start_watching(struct br_agent *agent, struct live *live)
 {
     BR_ASSERT(watched_state(agent) == NULL);
-    if (live->before_sleep.data == NULL) {
+    if (live->streams.next == NULL) {
         br_list_init(&live->streams);
-        (void)uv_prepare_init(&agent->loop, &live->before_sleep);
-        live->before_sleep.data = agent;
         live->watch.changed = publish_changed_services;
         br_agent_watch_catalog(agent, &live->watch);
     }
-    (void)uv_prepare_start(&live->before_sleep, publish_recorded_lines);
     br_agent_start_timer(agent, &live->beat_timer, on_beat_timer, BEAT_PERIOD);
-    live->line_count = agent->log.recorder.forgotten + agent->log.recorder.count;
     live->catalog_index = br_agent_catalog(agent)->index;
     publish_changed_keys(agent, live);
 }

@@ -1,5 +1,5 @@
 /*
- * Evaluates the flight recorder of the agent for the last minutes (agent/features/why.c).
+ * Evaluates the evidence in the agent's journal for the last minutes (agent/features/why.c).
  *
  * Only recent records count. The limit depends on how often a fault appears while it lasts: two agents with one name
  * at every exchange of state (30 s), strangers once a minute, and an unreachable member about every 30 s.

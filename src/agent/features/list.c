@@ -51,6 +51,7 @@ const struct br_feature *const br_features[] = {
     &br_feature_history, /* in the data directory, which `store` has locked */
     &br_feature_history_command,
     &br_feature_history_members,
+    &br_feature_history_evidence,
     &br_feature_trust,  /* after the stored revocations */
     &br_feature_tokens,
     &br_feature_memory, /* lowers the limits of the loaded store */

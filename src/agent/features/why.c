@@ -1,6 +1,8 @@
-/* The flight recorder (agent/log/recorder.h) for RPC clients: docs/reference/rpc.md has the command `why`. */
+/* The command `why` (docs/reference/rpc.md): the evidence in the journal, and what the agent concludes from it now. */
 #include "agent/features/list.h"
 
+#include "agent/common/host.h"
+#include "agent/history/journal.h"
 #include "engine/tls/view.h"
 #include "member/cause.h"
 
@@ -9,9 +11,11 @@
 
 struct why_args {
     struct bruit_bytes name;
+    bool wants_earlier; /* the doctor does not, because it must not blame this run for the one before */
 };
 
-static const struct br_mp_field fields[] = {BR_RPC_FIELD(why_args, name, "Name", TEXT, 0)};
+static const struct br_mp_field fields[] = {BR_RPC_FIELD(why_args, name, "Name", TEXT, 0),
+                                            BR_RPC_FIELD(why_args, wants_earlier, "Earlier", FLAG, BR_MP_NO_PLACE)};
 
 /* A member's status in Serf's word, or "suspect", which Serf hides; "" for an unknown member. */
 static const char *member_status_text(const struct bruit_engine *engine, struct bruit_bytes name)
@@ -95,49 +99,42 @@ static bool is_revoked(const struct br_agent *agent, struct bruit_bytes name)
     return name.size > 0 && !is_alive && br_tls_has_revoked(agent->engine, name);
 }
 
-static void note_revocation(struct br_agent *agent, const struct bruit_event *event)
+static void write_why(struct br_agent *agent, const struct br_history_search *search, struct br_blob *out)
 {
-    struct bruit_status_member member;
-    if (bruit_status_event(event, &member) == 0 && event->changes == BRUIT_MEMBER_LEAVE &&
-        br_tls_has_revoked(agent->engine, member.name))
-        br_recorder_note_revocation(&agent->log.recorder, BR_ESCAPED(member.name));
+    struct bruit_bytes name = br_bytes(search->query.name, search->query.name_size);
+    BR_ASSERT(out->size == 0);
+    write_failures(out, agent->engine, name);
+    br_pack_uint(out, "Forgotten", search->losses[BR_HISTORY_EVIDENCE].count + search->has_more);
+    br_pack_array(out, "Lines", search->count);
+    for (size_t i = 0; i < search->count; i++) {
+        struct br_history_entry line = br_history_search_entry(search, i);
+        br_pack_map(out, NULL, 4);
+        br_pack_string(out, "About", BR_ESCAPED(line.member));
+        br_pack_text(out, "Kind", line.action);
+        br_pack_text(out, "Text", line.detail);
+        br_pack_uint(out, "Time", line.time_ms);
+    }
+    br_pack_uint(out, "Now", br_wall_ms());
+    write_reach(out, agent->engine);
+    if (is_revoked(agent, name))
+        br_pack_bool(out, "Revoked", true);
+    br_pack_string(out, "Status", member_status_text(agent->engine, name));
+    write_unwatched(out, agent->engine);
+    br_rpc_end_map(out, 0);
 }
 
-/* `why`: answers with the recorded lines about one member, or about all. The recorder keeps names escaped. */
 static const char *execute_why(struct br_request *request)
 {
     const struct why_args *args = request->args;
-    const struct br_recorder *recorder = &request->agent->log.recorder;
-    const struct br_recorder_line *line;
-    struct br_blob *out = request->out;
-    struct bruit_bytes wanted = br_bytes_string(BR_ESCAPED(args->name));
-    struct bruit_bytes self = br_bytes_string(BR_ESCAPED(br_agent_self(request->agent).name));
-    BR_ASSERT(out->size == 0);
-    write_failures(out, request->agent->engine, args->name);
-    br_pack_uint(out, "Forgotten", recorder->forgotten);
-    size_t list = br_rpc_begin(out, "Lines");
-    for (size_t i = 0; (line = br_recorder_kept(recorder, i)) != NULL; i++) {
-        struct bruit_bytes about = line->about == 0 ? self : br_bytes(line->text + line->size, line->about);
-        if (wanted.size > 0 && !br_bytes_equal(wanted, about))
-            continue;
-        br_pack_map(out, NULL, 4);
-        br_pack_text(out, "About", about);
-        br_pack_string(out, "Kind", line->kind);
-        br_pack_text(out, "Text", br_bytes(line->text, line->size));
-        br_pack_uint(out, "Time", line->wall_ms);
-    }
-    br_rpc_end_array(out, list);
-    br_pack_uint(out, "Now", br_wall_ms());
-    write_reach(out, request->agent->engine);
-    if (is_revoked(request->agent, args->name))
-        br_pack_bool(out, "Revoked", true);
-    br_pack_string(out, "Status", member_status_text(request->agent->engine, args->name));
-    write_unwatched(out, request->agent->engine);
-    br_rpc_end_map(out, 0);
-    return NULL;
+    struct br_history_question question = {
+        .query = {.shares = 1u << BR_HISTORY_EVIDENCE, .limit = BR_HISTORY_LIMIT_MAX},
+        .is_only_memory = !args->wants_earlier,
+        .write_answer = write_why};
+    br_history_query_name(&question.query, args->name);
+    return br_history_ask(request, &question);
 }
 
 static const struct br_rpc_command commands[] = {
-    {"why", execute_why, BR_RPC_BODY(fields), .rule = {.right = BR_READ_ALL}}, {0}};
+    {"why", execute_why, BR_RPC_BODY(fields), .rule = {.right = BR_READ_ALL}, .cancel = br_history_cancel}, {0}};
 
-const struct br_feature br_feature_why = {.commands = commands, .engine_event = note_revocation};
+const struct br_feature br_feature_why = {.commands = commands};

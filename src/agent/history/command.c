@@ -130,14 +130,11 @@ static const char *execute_history(struct br_request *request)
     struct br_history_question question = {.wait = args->wait < WAIT_MAX ? args->wait : WAIT_MAX,
                                            .write_answer = write_history};
     struct br_history_query *query = &question.query;
-    if (args->name.size > sizeof query->name)
-        return br_request_error(request, "no name in the history is longer than %zu bytes", sizeof query->name);
     if (args->wait > 0 && args->after == 0)
         return "a question can wait only with After: take it from Last of an earlier answer";
     if (args->until_ms != 0 && args->until_ms < args->since_ms)
         return "Until is before Since: both are milliseconds since 1970";
-    *query = (struct br_history_query){.name_size = args->name.size,
-                                       .is_exact = args->is_exact,
+    *query = (struct br_history_query){.is_exact = args->is_exact,
                                        .shares = args->kinds.count == 0 ? ~(1u << BR_HISTORY_EVIDENCE) : 0,
                                        .since_ms = args->since_ms,
                                        .until_ms = args->until_ms,
@@ -146,8 +143,7 @@ static const char *execute_history(struct br_request *request)
                                        .limit = args->limit < LIMIT_MAX ? (size_t)args->limit : LIMIT_MAX};
     if (query->limit == 0)
         query->limit = LIMIT_DEFAULT;
-    if (args->name.size > 0)
-        memcpy(query->name, args->name.data, args->name.size);
+    br_history_query_name(query, args->name);
     for (struct bruit_bytes word; br_rpc_next_text(&args->kinds, &word);) {
         if (shares_named(word) == 0)
             return br_request_error(request, "unknown kind \"%s\": use " KIND_WORDS, BR_ESCAPED(word));

@@ -9,7 +9,8 @@
 #include "agent/core/agent.h"
 #include "agent/history/file.h"
 
-extern const struct br_feature br_feature_history, br_feature_history_command, br_feature_history_members;
+extern const struct br_feature br_feature_history, br_feature_history_command, br_feature_history_members,
+    br_feature_history_evidence;
 
 /* The time of the last entry of the runs before this one, or 0. */
 uint64_t br_history_last_ms(const struct br_agent *agent);

@@ -23,6 +23,14 @@ struct br_history_query {
     size_t limit;                /* 1 to BR_HISTORY_LIMIT_MAX */
 };
 
+/* Cuts a long name, as the journal has done with those of its entries. */
+static inline void br_history_query_name(struct br_history_query *query, struct bruit_bytes name)
+{
+    query->name_size = name.size < sizeof query->name ? name.size : sizeof query->name;
+    if (name.size > 0)
+        memcpy(query->name, name.data, query->name_size);
+}
+
 struct br_history_search {
     struct br_history_query query;
     bool reads_all, reads_services;

@@ -69,7 +69,6 @@ void br_log_fini(struct br_log *log)
     free(log->lines);
     log->lines = NULL;
     log->count = 0;
-    br_recorder_fini(&log->recorder);
 }
 
 /* ------------------------------------------------------------------ making lines */
@@ -144,7 +143,8 @@ void br_log_trace(void *context, const struct bruit_trace_record *record)
     char text[1024]; /* a sentence with a name or two of 255 bytes, escaped, fits nearly always */
     size_t size = written_size(bruit_trace_text(record, text, sizeof text), sizeof text);
     add(log, record->level, bruit_trace_component(record), text, size);
-    br_recorder_hear(&log->recorder, record, br_bytes(text, size));
+    if (log->on_trace != NULL)
+        log->on_trace(log->on_trace_context, record, br_bytes(text, size));
 }
 
 static void keep(struct br_log *log, struct br_log_line *line)

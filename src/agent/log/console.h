@@ -14,7 +14,7 @@
 #define BR_AGENT_LOG_CONSOLE_H
 
 #include "agent/log/file.h"
-#include "agent/log/recorder.h"
+#include "base/bytes.h"
 
 #include <bruit/trace.h>
 
@@ -44,8 +44,10 @@ struct br_log {
     size_t held;      /* how many of the kept lines wait */
     size_t first;     /* of the kept lines, the place of the oldest */
     size_t count;
-    struct br_log_line **lines;  /* BR_LOG_LINES places, or NULL while there is none */
-    struct br_recorder recorder; /* who was said to be dead, and by whom */
+    struct br_log_line **lines; /* BR_LOG_LINES places, or NULL while there is none */
+    /* Hears each record of the engine's trace, with its sentence; NULL: nobody does. */
+    void (*on_trace)(void *context, const struct bruit_trace_record *record, struct bruit_bytes text);
+    void *on_trace_context;
     /* Hears every line as it is made; NULL: nobody does. */
     void (*listener)(void *context, const struct br_log_line *line);
     void *listener_context;

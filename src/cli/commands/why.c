@@ -6,7 +6,6 @@
  */
 #include "cli/command.h"
 
-#include "agent/log/recorder.h"
 #include "text/date.h"
 
 /* Writes one recorded line. Its time is local, so that people can compare it with the agent's log. */
@@ -50,7 +49,8 @@ static int show_member_history(struct br_cli *cli)
     struct br_reply reply;
     if (cli->word_count == 1 && name[0] == 0)
         return br_cli_usage_error(cli, "The node's name is empty. Leave it out to see all members.");
-    br_pack_map(&cli->request, NULL, 1);
+    br_pack_map(&cli->request, NULL, 2);
+    br_pack_bool(&cli->request, "Earlier", true);
     br_pack_string(&cli->request, "Name", name);
     if (!br_cli_call(cli, "why", &reply))
         return 1;
@@ -68,8 +68,7 @@ static int show_member_history(struct br_cli *cli)
     br_json_close(&cli->json);
     br_json_uint(&cli->json, "forgotten", forgotten);
     if (forgotten > 0)
-        br_cli_line(cli, "The agent keeps %u lines; %" PRIu64 " older ones are gone.", (unsigned)BR_RECORDER_LINES,
-                    forgotten);
+        br_cli_line(cli, "There were older lines. `bruit history` reaches further back.");
     return 0;
 }
 

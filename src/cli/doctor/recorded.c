@@ -1,4 +1,4 @@
-/* bruit doctor: the checks of what the agent knows already: its flight recorder and its key-value store. */
+/* bruit doctor: the checks of what the agent knows already: its journal and its key-value store. */
 #include "agent/core/caveat.h"
 #include "cli/doctor/checks.h"
 

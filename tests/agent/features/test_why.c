@@ -1,4 +1,4 @@
-/* The flight recorder: what it keeps, whom that is about, and what makes room; and the command that asks for it. */
+/* The evidence in the journal: what is kept, whom that is about, and what makes room; and the command `why`. */
 #include "agent/rpc/lab.h"
 
 #include "base/trace.h"
@@ -142,11 +142,17 @@ static void test_oldest_lines_are_dropped(void **state)
     struct client client = open_client(0);
     handshake(&client);
     accuse(&tracer, "first", "ra");
-    for (int i = 0; i < BR_RECORDER_LINES; i++)
+    for (int i = 0; i < 4000; i++)
         accuse(&tracer, "rb", "ra");
-    ask(&client, "first", 1, 0, &r);
-    expect_status(&client, &r, "");
-    ask(&client, "rb", 1, BR_RECORDER_LINES, &r);
+    command(&client, "why", 7, "Name", "first");
+    receive(&client);
+    expect_header(&client, 7, "");
+    br_reader_init(&r, br_blob_bytes(&client.got));
+    assert_int_equal(br_mp_read_map(&r), 6);
+    expect_text(&r, "Forgotten");
+    assert_in_range(br_mp_read_uint(&r, UINT64_MAX), 1, 2000);
+    expect_text(&r, "Lines");
+    assert_int_equal(br_mp_read_array(&r), 0);
     close_client(&client);
 }
 
