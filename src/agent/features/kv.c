@@ -149,10 +149,10 @@ static const char *execute_kv_get(struct br_request *request)
     return doubt != NULL || count > 0 ? doubt : br_rpc_error_text(BR_RPC_NO_SUCH_KEY);
 }
 
-/* The scope "key:*" covers the empty prefix, but must not reveal the services of external nodes. */
+/* The scope "key:*" covers the empty prefix, but must not reveal external services or marks of maintenance. */
 static bool is_beyond_scopes(const struct br_caller *client, struct bruit_bytes key)
 {
-    return br_is_external_key(key) && (client->token == NULL || !client->token->reads_all);
+    return br_kv_is_of_catalog(key) && (client->token == NULL || !client->token->reads_all);
 }
 
 /* A list of a full store fails only at its end. Until then it must not show a value that a read would refuse. */
@@ -259,7 +259,7 @@ static void send_watched_changes(struct br_agent *agent, struct br_call *watch)
             return;
         }
         if (is_beyond_scopes(watch->client, change.key) ||
-            (br_is_external_key(change.key) && !br_is_external_key(br_blob_bytes(&watch->filter))))
+            (br_kv_is_of_catalog(change.key) && !br_kv_is_of_catalog(br_blob_bytes(&watch->filter))))
             continue;
         send_change(agent, watch, &change);
     }

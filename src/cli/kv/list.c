@@ -1,7 +1,7 @@
 /* bruit kv list: prints the keys in the store of the asked agent, which sends them in pages. */
 #include "cli/kv/entry.h"
+#include "codec/kv.h"
 
-#include "agent/catalog/external.h"
 
 struct options {
     bool values;
@@ -44,8 +44,8 @@ static int list_keys(struct br_cli *cli)
         struct br_replies entries = br_reply_list(page, "Entries");
         for (size_t i = 0; i < entries.count; i++) {
             last = br_kv_entry_decode(entries.items[i]);
-            /* A script that deletes or copies all keys does not mean the external services. */
-            if (!br_is_external_key(last.key) || br_is_external_key(prefix))
+            /* A script that deletes or copies all keys does not mean external services or marks. */
+            if (!br_kv_is_of_catalog(last.key) || br_kv_is_of_catalog(prefix))
                 write_listed_entry(cli, &last, options->values);
         }
         if (entries.count == 0 || br_reply_bool(page, "Last"))
