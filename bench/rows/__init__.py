@@ -16,5 +16,6 @@ UNTIMED: dict[str, tuple[tuple[str, ...] | None, str]] = {
     "certificates": (None, SETTING + " tls.py measures it."),
     "limits of state and topics": (None, SETTING),
     "join plain memberlist": (None, SETTING + " memberlist.py measures it."),
+    "mark for maintenance": (None, "It is one write of a key. marks.py measures it."),
     "modules of your own": (None, "The code is the program's own."),
 }
