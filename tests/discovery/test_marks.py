@@ -4,14 +4,16 @@ import json
 import os
 import shutil
 import signal
+import threading
 from typing import Any
 
 from dns_client import resolve
 from harness import Node, becomes, cluster, discovery, folder, same, write_file
-from programs import missing
+from programs import WebServer, missing, program, start
 from rig.agent import skip_if_static
 from rig.rpc import RpcError
-from support import Failure, Skip
+from support import Failure, Skip, enter
+from test_upgrade import HAPROXY, fetch, load
 
 LIVE = ".consul-flags/.consul-flags/live/"
 ROUTE = "bruit/maintenance"
@@ -76,6 +78,184 @@ def start_released(lab: Any, name: str, seed: Node) -> Node:
         return Node(lab, name, join=seed)
     finally:
         lab.binaries["ours"] = today
+
+
+@discovery()
+def test_a_mark_is_set_listed_and_ended_at_any_agent(lab: Any) -> None:
+    alpha, beta, gamma = nodes = serving(lab, dns=True)
+    watch = beta.watch("health/service/web?passing")
+    same(enable(alpha, "-node=GAMMA", "-service=web", "-reason=leaks | memory\n\x1b[2J"),
+         "Service web on GAMMA is marked for maintenance\n")
+    same(len(watch.answer().json), 2)
+    all_see(nodes, "alpha", "beta")
+    same(sorted(resolve(gamma, "web.service.consul").data), [alpha.address, beta.address])
+    check, = beta.read("health/state/critical")
+    same((check["Node"], check["CheckID"], check["Notes"]),
+         ("gamma", "_service_maintenance:web", "leaks | memory\n\x1b[2J"))
+    for text in bruit(beta, "maintenance"), bruit(beta, "service show", "web").splitlines()[-1]:
+        assert "alpha" in text and "leaks" in text and "\x1b" not in text and text.count("\n") <= 1, text
+    mark, = json.loads(bruit(gamma, "maintenance", "-format=json"))["marks"]
+    same([mark[key] for key in ("node", "service_id", "service", "by")], ["gamma", "web", "web", "alpha"])
+    same(bruit(beta, "kv list"), "")
+    gamma.get("agent/health/service/id/web").expect(503, "Marked by alpha")
+
+    same(disable(beta, "-node=gamma", "-service=web"), "Service web on gamma is no longer marked for maintenance\n")
+    all_see(nodes, "alpha", "beta", "gamma")
+    same(disable(beta, "-node=gamma", "-service=web"), "Service web on gamma had no mark\n")
+
+    alpha.put(ROUTE + "?node=beta&for=1h")
+    all_see(nodes, "alpha", "gamma")
+    assert ", ends in " in bruit(gamma, "maintenance")
+    same(enable(gamma, "-node=beta", "-for=300ms"), "Node beta is marked for maintenance, for 300ms\n")
+    all_see(nodes, "alpha", "beta", "gamma")
+    same((marks(gamma), gamma.request("DELETE", ROUTE + "?node=beta").expect(200).json["Missing"]), ([], True))
+
+
+@discovery()
+def test_a_mark_holds_while_its_host_hangs_is_pruned_restarts_and_loses_its_disk(lab: Any) -> None:
+    alpha, beta, gamma = nodes = serving(lab)
+
+    def is_back_and_out() -> None:
+        for node in nodes:
+            becomes(lambda node=node: node.get("health/node/gamma").text.count('"Status":"passing"'), 1)
+            becomes(lambda node=node: node.get("health/service/web").text.count('"Service":{'), 3)
+            same(hosts(node), ["alpha", "beta"])
+
+    gamma.pause()
+    enable(alpha, "-node=gamma", "-reason=hangs")
+    all_see([alpha, beta], "alpha", "beta")
+    becomes(lambda: [node.members()["gamma"].status for node in (alpha, beta)], ["failed"] * 2)
+    bruit(alpha, "force-leave", "-prune", "gamma")
+    becomes(lambda: ["gamma" in node.members() for node in (alpha, beta)], [False] * 2)
+    enable(beta, "-node=gamma", "-reason=pruned")
+    becomes(lambda: [(mark["By"], mark["Reason"]) for mark in alpha.read(ROUTE)["Marks"]], [("beta", "pruned")])
+    gamma.resume()
+    becomes(lambda: marks(gamma), ["gamma/"])
+    is_back_and_out()
+    for loses_disk in False, True:
+        gamma.agent.stop(signal.SIGTERM)
+        if loses_disk:
+            shutil.rmtree(next(flag for flag in gamma.flags if flag.startswith("-data-dir=")).partition("=")[2])
+        gamma.start(alpha)
+        is_back_and_out()
+    disable(gamma, "-node=gamma")
+    all_see(nodes, "alpha", "beta", "gamma")
+    gamma.kill()
+    enable(alpha, "-node=gamma", "-service=web")
+    gamma.start(alpha)
+    same(hosts(gamma), ["alpha", "beta"])
+    disable(alpha, "-node=gamma", "-service=web")
+
+    gamma.leave("rpc")
+    becomes(lambda: alpha.members()["gamma"].status, "left")
+    enable(alpha, "-node=gamma")
+    bruit(alpha, "force-leave", "-prune", "gamma")
+    becomes(lambda: "gamma" in alpha.members(), False)
+    disable(alpha, "-node=gamma")
+    refused(alpha, "nobody has the name 'gamma'", "-enable", "-node=gamma")
+
+
+@discovery()
+def test_a_tag_drains_its_members_and_disable_says_what_still_holds(lab: Any) -> None:
+    alpha, beta, gamma = nodes = serving(lab)
+    enable(gamma, "-tag=zone=b")
+    all_see(nodes, "alpha")
+    beta.get("agent/health/service/name/web?format=text").expect(503, "maintenance")
+    refused(alpha, "add -node=NAME", "-enable", "-service=other")
+    enable(alpha, "-node=gamma", "-service=web")
+    enable(beta, "-service=web")
+    becomes(lambda: (marks(beta), len(alpha.read(ROUTE + "?node=beta")["Holds"])), (["gamma/web", "zone=b"], 2))
+
+    same(disable(beta), "This node is not in maintenance\n"
+         'bruit maintenance: still out: gamma has set a mark, which "bruit maintenance -disable -tag=zone=b" ends\n'
+         'bruit maintenance: still out: beta has its own maintenance: '
+         'run "bruit maintenance -disable -service=web" there\n')
+    assert "-disable -tag=zone=b" in lab.command("ours", "consul", "maint", "-disable", "-http-addr=" + beta.url)[2]
+    same(json.loads(run(alpha, "maintenance", "-disable", "-tag=zone=b", "-format=json")[1])["holds"],
+         ['alpha has set a mark, which "bruit maintenance -disable -node=gamma -service=web" ends',
+          'beta has its own maintenance: run "bruit maintenance -disable -service=web" there'])
+    assert "still out" not in disable(alpha, "-node=gamma", "-service=web")
+    all_see(nodes, "alpha", "gamma")
+    assert "had no mark" in (text := disable(beta, "-node=beta")) and "its own maintenance" in text, text
+    assert "still out" not in disable(beta, "-service=web")
+    all_see(nodes, "alpha", "beta", "gamma")
+
+    enable(alpha, "-tag=zone=a")
+    bruit(gamma, "tags", "-set", "zone=a")
+    all_see(nodes, "beta")
+
+
+@discovery()
+def test_mistakes_and_the_last_healthy_instance_are_refused(lab: Any) -> None:
+    alpha, beta = cluster(lab, 2, tags={"zone": "a"})
+    alpha.register("web", ID="web-1")
+    beta.register("web", ID="web-2", Check={"TTL": "1h", "Status": "warning"})
+    alpha.put("catalog/register", {"Node": "rds", "Address": "10.9.0.7", "Service": {"Service": "db"}})
+    becomes(lambda: (alpha.instances("web"), beta.instances("web"), hosts(beta, "db")),
+            (["web-1", "web-2"], ["web-1", "web-2"], ["rds"]))
+    for words, *flags in (
+            ("did you mean 'alpha'?", "-node=alhpa", "-force"),
+            ("did you mean 'web-1'?", "-node=alpha", "-service=web"),
+            ("on that node with the ID", "-node=beta", "-service=cache"), ("nobody has the tag", "-tag=zone=A"),
+            ("key=value", "-tag=zone"), ("key=value", "-tag=zone="), ("-node is empty", "-node="),
+            ("-tag is empty", "-tag="), ("-service is empty", "-node=alpha", "-service="),
+            ("one -node or one -tag", "-tag=zone=a", "-tag=role=db"), ("only a tag", "-tag=zone=a", "-service=web-1"),
+            ("add -node", "-for=1h"), ("above 0", "-node=beta", "-for=0s"), ("10 years", "-node=beta", "-for=100000h"),
+            ("1024 bytes", "-node=beta", "-reason=" + "x" * 1025), ("too long", "-node=" + "x" * 300),
+            ("last healthy instance of 'web'", "-tag=zone=a"), ("last healthy instance of 'db'", "-node=rds"),
+            ("last healthy instance of 'web'", "-node=alpha", "-service=web-1")):
+        refused(beta, words, "-enable", *flags)
+    refused(beta, "nobody has the name", "-disable", "-node=delta")
+    for query, status in (("node=delta", 404), ("node=rds", 409), ("node=beta&id=", 400), ("", 400), ("node=%00", 400),
+                          ("node=beta&reason=%FF", 400), ("node=beta&service=web-2", 400)):
+        beta.put(ROUTE + "?" + query, status=status)
+    same(marks(beta), [])
+
+    enable(alpha, "-node=beta")
+    enable(alpha, "-node=rds", "-service=db", "-force")
+    becomes(lambda: hosts(beta, "db"), [])
+    enable(beta, "-node=rds", "-service=db", "-reason=it is out already")
+    export = lab.command("ours", "consul", "catalog", "export", "-http-addr=" + beta.url)[1]
+    assert "10.9.0.7" in export and "maintenance" not in export, export
+    for command in "kv-put", "kv-delete":
+        try:
+            alpha.rpc().call(command, {"Key": LIVE + "marks/node/beta/", "Value": "x"}, has_answer=True)
+        except RpcError as error:
+            assert "only agents write" in str(error), error
+    same(marks(alpha), ["beta/", "rds/db"])
+
+
+@discovery()
+def test_a_mark_needs_its_scope_and_spares_a_service_that_takes_the_id(lab: Any) -> None:
+    tokens = "write adm1n\nwrite sh0p service:web\nwrite b4nk service:pay\nread l00k service:web\nwrite k3ys key:*\n"
+    node = Node(lab, flags=["-token-file=" + write_file(lab, "tokens", tokens)], tags={"zone": "a"})
+
+    def ask(token: str, method: str, path: str, body: Any = None) -> Any:
+        return node.request(method, path, body, {"X-Consul-Token": token})
+
+    def in_rotation(service: str) -> int:
+        return len(ask("adm1n", "GET", f"health/service/{service}?passing").expect(200).json)
+
+    ask("sh0p", "PUT", "agent/service/register", {"Name": "web", "ID": "one"}).expect(200)
+    for token, query in ("b4nk", "node=alpha&id=one"), ("l00k", "node=alpha&id=one"), ("sh0p", "node=alpha"), \
+            ("sh0p", "tag=zone=a"), ("k3ys", "node=alpha&id=one"):
+        for method, more in ("PUT", "&force"), ("DELETE", ""):
+            ask(token, method, f"{ROUTE}?{query}{more}").expect(403)
+    ask("k3ys", "GET", ROUTE).expect(403)
+    ask("sh0p", "PUT", ROUTE + "?node=alpha&id=one&force").expect(200)
+    same((in_rotation("web"), len(ask("l00k", "GET", ROUTE).json["Marks"])), (0, 1))
+    same(ask("k3ys", "GET", "bruit/keys").expect(200).json["Entries"], [])
+
+    ask("sh0p", "PUT", "agent/service/deregister/one").expect(200)
+    ask("b4nk", "PUT", "agent/service/register", {"Name": "pay", "ID": "one"}).expect(200)
+    same(in_rotation("pay"), 1)
+    ask("b4nk", "PUT", ROUTE + "?node=alpha&id=one&force").expect(400, "for the service 'web'")
+    ask("b4nk", "DELETE", ROUTE + "?node=alpha&id=one").expect(403)
+    same(ask("b4nk", "GET", ROUTE + "?node=alpha&id=one").json["Holds"], [])
+    ask("adm1n", "PUT", "agent/service/register", {"Name": "web", "ID": "one"}).expect(200)
+    same(in_rotation("web"), 0)
+    ask("sh0p", "DELETE", ROUTE + "?node=alpha&id=one").expect(200)
+    same(in_rotation("web"), 1)
 
 
 @discovery()
@@ -149,3 +329,43 @@ def test_the_doctor_notes_a_mark_that_is_older_than_a_day(lab: Any) -> None:
     same([row["who"] for row in node.read("bruit/doctor")["findings"] if row["id"] == "old-mark"],
          ["-node=alpha (25 h)"])
     assert "older than a day" in bruit(node, "doctor")
+
+
+@discovery(long=True, alone=True)
+def test_no_request_through_haproxy_fails_while_a_zone_is_drained(lab: Any, network: Any) -> None:
+    """The servers of the zone are down in between, and HAProxy retries nothing."""
+    enter(network.sides[0])
+    os.environ["no_proxy"] = os.environ["NO_PROXY"] = "*"
+    nodes: list[Node] = []
+    servers = {f"127.60.0.{number}": WebServer(f"127.60.0.{number}") for number in range(1, 51)}
+    zone = list(servers)[1::3]
+    for host in servers:
+        nodes.append(Node(lab, f"n{len(nodes)}", ["-profile=lan"], dns=True, address=host,
+                          config={"service": {"name": "web", "port": 8080}}, tags={"zone": "ab"[host in zone]},
+                          join=nodes[0] if nodes else None))
+    becomes(lambda: [len(hosts(node)) for node in nodes], [len(nodes)] * len(nodes), 60)
+    start(lab, program("haproxy"), "-db", "-f", write_file(lab, "haproxy.cfg", HAPROXY.replace("web 20", "web 50")))
+
+    def await_rotation(wanted: set[str]) -> None:
+        becomes(lambda: {fetch()[1] for _ in range(3 * len(servers))}, wanted, 60)
+
+    await_rotation(set(servers))
+    faults: list[str] = []
+    done = threading.Event()
+    lab.cleanup.callback(done.set)
+    clients = [threading.Thread(target=load, args=(done, faults)) for _ in range(4)]
+    for client in clients:
+        client.start()
+    enable(nodes[-1], "-tag=zone=b")
+    await_rotation(set(servers) - set(zone))
+    for host in zone:
+        servers[host].shutdown()
+        servers[host].server_close()
+    await_rotation(set(servers) - set(zone))
+    servers |= {host: WebServer(host) for host in zone}
+    disable(nodes[-2], "-tag=zone=b")
+    await_rotation(set(servers))
+    done.set()
+    for client in clients:
+        client.join()
+    same(faults, [])

@@ -16,8 +16,6 @@
 #include "module/kv_hidden.h"
 #include "text/reply.h"
 
-#include <strings.h>
-
 /* As for any key. */
 #define MARK_TTL_MAX (UINT64_C(10) * 365 * 24 * 3600 * BRUIT_SECOND)
 
@@ -105,7 +103,7 @@ static const char *admit_mark(struct br_request *request, struct asked_mark *ask
         mark->service = stored.service;
     if (!allows_mark(request, mark))
         return br_request_deny(request, &request->agent->access);
-    if (is_stored && strcasecmp(mark->service, stored.service) != 0) /* it would end that mark, maybe without a right */
+    if (is_stored && strcmp(mark->service, stored.service) != 0) /* it would end that mark, maybe without a right */
         return br_request_error(request, "%sthis ID still has one for the service '%s': end that first, with -disable",
                                 br_rpc_error_text(BR_RPC_INVALID_MARK), BR_ESCAPED(br_bytes_string(stored.service)));
     return NULL;
@@ -176,8 +174,9 @@ static const char *execute_maintenance_list(struct br_request *request)
         return refusal;
     if (has_target)
         br_marks_write_holds(request->agent, &asked.mark, request->out);
+    else
+        br_marks_write_list(request->agent, request->out);
     br_marks_write_lagging(request->agent, request->out);
-    br_marks_write_list(request->agent, request->out);
     br_rpc_end_map(request->out, 0);
     return NULL;
 }
@@ -211,7 +210,8 @@ static void write_mark_answer(struct br_http_request *request, const char *error
 #define TIMEOUT_FIELD {"timeout", "Timeout", BR_API_DURATION, "5s"}
 
 static const struct br_api_command mark_commands[] = {
-    {"maintenance-list", 503, .fields = (const struct br_api_field[]){TARGET_FIELDS, {0}}},
+    {"maintenance-list", 503, .fields = (const struct br_api_field[]){
+        TARGET_FIELDS, {"self", "Self", BR_API_FLAG, "false"}, {0}}},
     {"maintenance-set", 503, .write_answer = write_mark_answer, .fields = (const struct br_api_field[]){
         TARGET_FIELDS, TIMEOUT_FIELD,
         {"reason", "Reason", BR_API_TEXT, ""},
@@ -235,7 +235,9 @@ static void serve_marks(struct br_http_request *request)
         br_http_fail(request, 400, "The parameter 'id' is empty: name a service, or leave it out for the whole node");
         return;
     }
-    if (!br_gate_http(request) || (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request)))
+    bool is_of_self = br_http_param(request, "self") != NULL; /* see execute_maintenance_list() */
+    if ((!is_of_self && !br_gate_http(request)) ||
+        (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request)))
         return;
     if (request->method != BR_HTTP_GET && br_kv_would_wait(engine, br_bytes_string(is_missing ? key : ""), true) &&
         br_http_retry_within(request, MARK_TIMEOUT))
@@ -245,7 +247,7 @@ static void serve_marks(struct br_http_request *request)
 
 static const struct br_http_route routes[] = {
     {"/v1/bruit/maintenance", serve_marks, BR_HTTP_GET, .variant = 0, .rule.right = BR_READ_SERVICES,
-     .params = "node|id|tag"},
+     .params = "node|id|tag|self"},
     {"/v1/bruit/maintenance", serve_marks, BR_HTTP_PUT, .variant = 1, .rule.right = BR_WRITE_SOME_SERVICE,
      .params = "node|id|tag|reason|for|force|timeout"},
     {"/v1/bruit/maintenance", serve_marks, BR_HTTP_DELETE, .variant = 2, .rule.right = BR_WRITE_SOME_SERVICE,

@@ -4,7 +4,6 @@
 #include "agent/common/host.h"
 
 #include <inttypes.h>
-#include <strings.h>
 
 /* So many members, holds and old marks are named, and the others only counted. */
 #define REPORTED_MAX 10
@@ -77,13 +76,15 @@ static bool overlaps_on(const struct holds *holds, const struct br_mark *mark, c
         !br_target_has_node(holds->engine, mark, node))
         return false;
     const struct br_catalog_instance *instance = br_target_find_instance(node, mark->id);
-    return mark->id[0] == 0 || (instance != NULL && strcasecmp(br_instance_name(instance), mark->service) == 0 &&
+    return mark->id[0] == 0 || (instance != NULL && strcmp(br_instance_name(instance), mark->service) == 0 &&
                                 (holds->target->id[0] == 0 || strcmp(holds->target->id, mark->id) == 0));
 }
 
 static bool overlaps(const struct holds *holds, const struct br_mark *mark, const struct br_catalog *catalog)
 {
     const char *name = mark->node[0] != 0 ? mark->node : holds->target->node;
+    if (holds->target->node[0] != 0 && !br_mark_is_about(holds->target, br_bytes_string(name), br_bytes(NULL, 0)))
+        return false; /* spares the search */
     if (name[0] != 0)
         return overlaps_on(holds, mark, br_catalog_find_node(catalog, name));
     for (size_t i = 0; i < catalog->node_count; i++)
@@ -92,15 +93,14 @@ static bool overlaps(const struct holds *holds, const struct br_mark *mark, cons
     return false;
 }
 
-/* `id` is that of the checks' service, or empty. The check of a mark, which has an output, is told with that mark. */
+/* `id` is that of the checks' service, or empty. The check of a mark is told with that mark. */
 static void add_critical_checks(struct holds *holds, const char *node, const char *id, const struct bruit_check *checks,
                                 size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        bool is_maintenance = strcmp(checks[i].type, "maintenance") == 0;
-        if (checks[i].health != BRUIT_HEALTH_CRITICAL || (is_maintenance && checks[i].output[0] != 0))
+        if (checks[i].health != BRUIT_HEALTH_CRITICAL || br_is_check_of_mark(&checks[i]))
             continue;
-        if (is_maintenance)
+        if (strcmp(checks[i].type, "maintenance") == 0)
             ADD_HOLD(holds, "%.200s has its own maintenance: run \"bruit maintenance -disable%s%.200s\" there",
                      ESCAPED_TEXT(node), id[0] != 0 ? " -service=" : "", ESCAPED_TEXT(id));
         else if (strcmp(checks[i].id, BR_CHECK_SERF) == 0)
@@ -134,11 +134,13 @@ void br_marks_write_holds(struct br_agent *agent, const struct br_mark *target, 
         if (overlaps(&holds, &mark, catalog))
             ADD_HOLD(&holds, "%.200s has set a mark, which \"bruit maintenance -disable %s\" ends",
                      ESCAPED_TEXT(mark.by), BR_TARGET_FLAGS(&mark));
+    size_t mark_count = holds.count;
     for (size_t i = 0; i < catalog->node_count; i++)
         if (br_target_has_node(agent->engine, target, catalog->nodes[i]))
             add_checks_of_node(&holds, catalog->nodes[i]);
     br_rpc_end_array(out, start);
     br_pack_uint(out, "HoldCount", holds.count);
+    br_pack_uint(out, "MarkCount", mark_count);
 }
 
 /* ------------------------------------------------------------------ for the doctor */

@@ -1,7 +1,6 @@
 /* What a mark covers; see target.h. */
 #include "agent/maintenance/target.h"
 
-#include "agent/config/tags.h"
 #include "agent/core/gate.h"
 #include "text/word.h"
 
@@ -35,15 +34,9 @@ bool br_target_has_node(const struct bruit_engine *engine, const struct br_mark 
                         const struct br_catalog_node *node)
 {
     struct bruit_status_member member;
-    struct bruit_bytes key, value;
-    struct br_tag_set tags;
-    if (target->tag[0] == 0)
-        return strcasecmp(target->node, node->name) == 0;
-    if (node->is_external || !br_pair_split(target->tag, &key, &value) ||
-        bruit_status_find(engine, br_bytes_string(node->name), &member) != 0)
-        return false;
-    br_tag_set_read(&tags, member.meta);
-    return br_bytes_equal(br_tag_set_get(&tags, key), value);
+    struct bruit_bytes name = br_bytes_string(node->name);
+    bool has_tags = target->tag[0] != 0 && !node->is_external && bruit_status_find(engine, name, &member) == 0;
+    return br_mark_is_about(target, name, has_tags ? member.meta : br_bytes(NULL, 0));
 }
 
 const struct br_catalog_instance *br_target_find_instance(const struct br_catalog_node *node, const char *id)
@@ -95,7 +88,7 @@ static const char *refuse_unknown_id(struct br_request *request, const struct br
         if (br_word_is_nearer(id, br_instance_id(node->instances[i]), &best) ||
             br_word_is_nearer(id, br_instance_name(node->instances[i]), &best))
             nearest = br_instance_id(node->instances[i]);
-    return refuse_unknown(request, "on that node the service ID", id, nearest, "service show");
+    return refuse_unknown(request, "a service on that node with the ID", id, nearest, "service show NAME");
 }
 
 const char *br_target_resolve(struct br_request *request, struct br_mark *target)

@@ -39,7 +39,10 @@ static void warn_of_no_effect(const struct br_cli *cli, const struct br_members 
     if (br_members_find(members, br_bytes_string(name), NULL) == NULL)
         br_cli_warn(cli, "the agent knows no member \"%s\": \"bruit members\" lists them.", name);
     else if (br_members_find(members, br_bytes_string(name), "alive") != NULL)
-        br_cli_warn(cli, "\"%s\" is alive, and will come back by itself: stop it or block it first.", name);
+        br_cli_warn(cli,
+                    "\"%s\" is alive, and will come back by itself: stop it or block it first. \"bruit maintenance "
+                    "-enable -node=%s\" takes its services out of rotation.",
+                    name, name);
 }
 
 /* Like Serf, it prints no text after success. */

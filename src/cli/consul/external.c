@@ -9,6 +9,7 @@
 #include "agent/log/console.h"
 #include "cli/consul/entries.h"
 #include "cli/print.h"
+#include "codec/catalog/mark.h"
 
 #define MEMBER_LEFT 3 /* as agent/members numbers it */
 #define SERVICE_FIELDS \
@@ -60,7 +61,8 @@ static void add_registration(struct br_blob *out, json_t *node, json_t *service,
     size_t i;
     json_array_foreach(checks, i, check) {
         /* After an import, no -disable would end the check that a mark of maintenance has added. */
-        if (strcmp(br_schema_text(check, "Type"), "maintenance") == 0 && br_schema_text(check, "Output")[0] != 0)
+        struct bruit_check kind = {.type = br_schema_text(check, "Type"), .output = br_schema_text(check, "Output")};
+        if (br_is_check_of_mark(&kind))
             continue;
         if (strcmp(br_schema_text(check, "ServiceID"), br_schema_text(service, "ID")) != 0)
             continue;

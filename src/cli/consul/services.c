@@ -170,6 +170,22 @@ static int list_maintenance(struct br_invocation *call)
     return 0;
 }
 
+/* Names only marks, so that a script without any gets Consul's output. Consul lacks the route: a failure is silent. */
+static void warn_of_marks(struct br_invocation *call)
+{
+    json_t *hold;
+    size_t i;
+    br_invocation_begin(call, "bruit/maintenance", "");
+    br_invocation_param(call, "self", "true");
+    br_invocation_param(call, "id", call->service);
+    if (!br_invocation_try(call, "GET"))
+        return;
+    json_array_foreach(json_object_get(call->reply, "Holds"), i, hold) {
+        if (json_is_string(hold) && (json_int_t)i < json_integer_value(json_object_get(call->reply, "MarkCount")))
+            (void)br_invocation_fail("Warning: still out: %s", BR_SPELLED(json_string_value(hold)));
+    }
+}
+
 int br_invoke_maint(struct br_invocation *call)
 {
     bool is_of_service = call->service[0] != 0;
@@ -190,5 +206,7 @@ int br_invoke_maint(struct br_invocation *call)
         br_print("Service maintenance is now %s for \"%s\"\n", call->enable ? "enabled" : "disabled", call->service);
     else
         br_print("Node maintenance is now %s\n", call->enable ? "enabled" : "disabled");
+    if (call->disable)
+        warn_of_marks(call);
     return 0;
 }

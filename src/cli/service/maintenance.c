@@ -169,7 +169,9 @@ static void tell_holds(struct br_cli *cli, struct br_reply reply)
     struct br_replies holds = br_reply_list(reply, "Holds");
     br_json_array(&cli->json, "holds");
     for (size_t i = 0; i < holds.count; i++) {
-        br_cli_warn(cli, "still out: %.*s", BR_PRINT_BYTES(br_reply_text(holds.items[i], NULL)));
+        char sentence[BR_SPELLED_MAX];
+        (void)snprintf(sentence, sizeof sentence, "%.*s", BR_PRINT_BYTES(br_reply_text(holds.items[i], NULL)));
+        br_cli_warn(cli, "still out: %s", BR_SPELLED(sentence));
         br_json_text(&cli->json, NULL, br_reply_text(holds.items[i], NULL));
     }
     br_json_close(&cli->json);
@@ -196,8 +198,11 @@ static int change_local_maintenance(struct br_cli *cli, const char *id)
     br_pack_bool(&cli->request, "Enable", options->enable);
     br_pack_string(&cli->request, "ID", id);
     br_pack_string(&cli->request, "Reason", options->reason == NULL ? "" : options->reason);
-    if (!br_cli_call(cli, "maintenance", NULL))
+    if (!br_cli_call(cli, "maintenance", NULL)) {
+        if (cli->session.refusal == BR_RPC_UNKNOWN_SERVICE && !cli->is_json)
+            br_cli_warn(cli, "for a service of another host, add -node=NAME");
         return 1;
+    }
     br_cli_line(cli, "%s%s is %sin maintenance", id[0] == 0 ? "This node" : "Service ", id,
                 options->enable ? "" : "not ");
     br_json_string(&cli->json, "service_id", id);
