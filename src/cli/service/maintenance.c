@@ -108,6 +108,8 @@ static void warn_of_lagging_members(struct br_cli *cli, struct br_reply reply)
     struct br_replies names = br_reply_list(reply, "Lagging");
     uint64_t count = br_reply_uint(reply, "LaggingCount");
     struct br_blob text = BR_BLOB_EMPTY;
+    if (count == 0)
+        return;
     br_json_array(&cli->json, "lagging");
     for (size_t i = 0; i < names.count; i++) {
         br_json_text(&cli->json, NULL, br_reply_text(names.items[i], NULL));
@@ -116,11 +118,10 @@ static void warn_of_lagging_members(struct br_cli *cli, struct br_reply reply)
     br_json_close(&cli->json);
     if (count > names.count)
         br_blob_printf(&text, " and %" PRIu64 " more", count - names.count);
-    if (count > 0)
-        br_cli_warn(cli,
-                    "these members do not apply marks yet, so their clients still get the instances: %s. Upgrade them, "
-                    "or also run \"bruit maintenance -enable\" on the host of the instances",
-                    br_blob_string(&text));
+    br_cli_warn(cli,
+                "these members do not apply marks yet, so their clients still get the instances: %s. Upgrade them, "
+                "or also run \"bruit maintenance -enable\" on the host of the instances",
+                br_blob_string(&text));
     br_blob_release(&text);
 }
 
@@ -132,14 +133,13 @@ static int list_maintenance(struct br_cli *cli)
         return 1;
     list_local_maintenance(cli, br_reply_list(reply, "Services"));
     br_pack_map(&cli->request, NULL, 0);
-    if (ask_for_marks(cli, &reply)) {
-        struct br_replies marks = br_reply_list(reply, "Marks");
+    struct br_replies marks = ask_for_marks(cli, &reply) ? br_reply_list(reply, "Marks") : (struct br_replies){0};
+    if (marks.count > 0) {
         br_json_array(&cli->json, "marks");
         for (size_t i = 0; i < marks.count; i++)
             list_mark(cli, marks.items[i]);
         br_json_close(&cli->json);
-        if (marks.count > 0)
-            warn_of_lagging_members(cli, reply);
+        warn_of_lagging_members(cli, reply);
     }
     if (cli->table.rows.size == 0)
         br_cli_line(cli, "Nothing on this node is in maintenance");
@@ -167,6 +167,8 @@ static void pack_target(struct br_cli *cli, size_t more_fields)
 static void tell_holds(struct br_cli *cli, struct br_reply reply)
 {
     struct br_replies holds = br_reply_list(reply, "Holds");
+    if (holds.count == 0)
+        return;
     br_json_array(&cli->json, "holds");
     for (size_t i = 0; i < holds.count; i++) {
         char sentence[BR_SPELLED_MAX];
