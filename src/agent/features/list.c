@@ -13,6 +13,7 @@
 #include "agent/dns/feature.h"
 #include "agent/dropin/feature.h"
 #include "agent/events/feature.h"
+#include "agent/history/ask.h"
 #include "agent/history/journal.h"
 #include "agent/http/feature.h"
 #include "agent/http/renewal.h"
@@ -50,6 +51,7 @@ const struct br_feature *const br_features[] = {
     &br_feature_store,
     &br_feature_history, /* in the data directory, which `store` has locked */
     &br_feature_history_command,
+    &br_feature_history_ask,
     &br_feature_history_members,
     &br_feature_history_evidence,
     &br_feature_trust,  /* after the stored revocations */

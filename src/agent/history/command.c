@@ -107,6 +107,8 @@ static void write_history(struct br_agent *agent, const struct br_history_search
     br_pack_string(out, "Disk", !br_options_has_data(&agent->options) ? "none" : error[0] != 0 ? "failing" : "ok");
     if (search->reads_all)
         write_text(out, "DiskError", br_bytes_string(error));
+    else
+        br_pack_bool(out, "Scoped", true);
     br_rpc_end_map(out, 0);
 }
 
