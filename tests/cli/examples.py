@@ -78,6 +78,7 @@ def try_membership() -> None:
                             f"-tls-cert-file=web-{number}.pem -tls-key-file=web-{number}-key.pem "
                             "-tls-name={name}.bruit.internal -event-handler='query:uptime=echo up'")
     run("join", "wait", "tags", "members", "info", "event", "query", "reachability", "owner", "why", "consul", "reload")
+    run("history")
     shell("until bruit rtt web-2 && bruit doctor && bruit agg mean load; do sleep 0.1; done")
     run("rtt", "agg", "doctor")
     start(example_of("monitor"), "web-2")
