@@ -33,7 +33,9 @@ static enum state state_after(const struct br_history_entry *entry)
 
 static void recall(void *context, const struct br_history_entry *entry)
 {
-    struct br_blob *all = context;
+    struct br_agent *agent = context;
+    struct br_blob *all = &((struct members *)br_feature_state(agent, &br_feature_history_members))->recalled;
+    br_writer_names_note(&agent->writer_names, agent->engine, entry->member); /* its keys may have outlasted it */
     struct recalled one = {br_siphash13_salted(0, entry->member), (uint32_t)all->size, state_after(entry)};
     br_blob_add(all, br_bytes(&one, sizeof one));
 }
@@ -54,7 +56,7 @@ static int compare_recalled(const void *a, const void *b)
 static int recall_members(struct br_agent *agent)
 {
     struct br_blob *all = &((struct members *)br_feature_state(agent, &br_feature_history_members))->recalled;
-    br_history_recall_members(agent, recall, all);
+    br_history_recall_members(agent, recall, agent);
     if (all->failed || all->size == 0) {
         br_blob_release(all);
         return 0;
