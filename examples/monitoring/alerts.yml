@@ -1,14 +1,34 @@
-# Every agent reports the whole cluster, so the rules about the cluster take the median of the agents. One agent that is
+# Every agent reports the whole cluster, so the rules about the cluster ask what half of the agents say. One agent that is
 # cut off then raises no alert about all the others. Test: promtool test rules alerts_test.yml
 groups:
   - name: bruit
     rules:
+      - record: job:bruit_agents:half
+        expr: count by (job) (bruit_agent_info) / 2
       - alert: BruitMemberFailed
-        expr: quantile by (job) (0.5, bruit_members{state="failed"}) > 0
+        expr: count by (job, member) (bruit_member_failed{maintenance="false"}) >= on (job) group_left job:bruit_agents:half
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: A member has failed. Run `bruit doctor`.
+          summary: The member {{ $labels.member }} has failed. Run `bruit history {{ $labels.member }}`.
+      # The instances of a failed member have the reason "member", and that member's alert stands for them.
+      - alert: BruitInstanceCritical
+        expr: count by (job, service, member, id) (bruit_instance_critical{reason="check"}) >= on (job) group_left job:bruit_agents:half
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A check of {{ $labels.id }} on {{ $labels.member }} fails. Run `bruit history {{ $labels.service }}`.
+      - record: job_service:bruit_service_instances:drained
+        expr: >-
+          count by (job, service) (bruit_service_maintenance_instances == sum without (health) (bruit_service_instances))
+          > on (job) group_left job:bruit_agents:half
+      - alert: BruitServiceInMaintenance
+        expr: >-
+          job_service:bruit_service_instances:drained
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: All instances of {{ $labels.service }} are in maintenance. Run `bruit maintenance`.
       - record: job_service:bruit_service_instances:serving
         expr: quantile by (job, service) (0.5, sum without (health) (bruit_service_instances{health!="critical"}))
       - record: job_service:bruit_service_instances:max
@@ -17,7 +37,7 @@ groups:
       # part. For a service that you retire, silence the alert for that day.
       - alert: BruitServiceDown
         expr: >-
-          job_service:bruit_service_instances:serving == 0
+          job_service:bruit_service_instances:serving == 0 unless job_service:bruit_service_instances:drained
           or (max_over_time(job_service:bruit_service_instances:max[1d]) > 0
               unless job_service:bruit_service_instances:serving
               unless on (job) max by (job) (up) == 0)

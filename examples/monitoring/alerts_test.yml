@@ -18,14 +18,17 @@ tests:
   - name: the view of one agent is no majority
     interval: 1m
     input_series:
-      - series: bruit_members{job="bruit", instance="a", state="failed"}
-        values: 0 0 2x8
+      - {series: 'bruit_agent_info{job="bruit", instance="a"}', values: 1x9}
+      - {series: 'bruit_agent_info{job="bruit", instance="b"}', values: 1x9}
+      - {series: 'bruit_agent_info{job="bruit", instance="c"}', values: 1x9}
+      - series: bruit_member_failed{job="bruit", instance="a", member="b", maintenance="false"}
+        values: _ _ 1x8
       - series: bruit_cut_off{job="bruit", instance="a"}
         values: 0 0 1x8
-      - series: bruit_members{job="bruit", instance="b", state="failed"}
-        values: 0x5 1x4
-      - series: bruit_members{job="bruit", instance="c", state="failed"}
-        values: 0x5 1x4
+      - series: bruit_member_failed{job="bruit", instance="b", member="a", maintenance="false"}
+        values: _x6 1x4
+      - series: bruit_member_failed{job="bruit", instance="c", member="a", maintenance="false"}
+        values: _x6 1x4
     alert_rule_test:
       - {alertname: BruitAgentCutOff, eval_time: 2m}
       - alertname: BruitAgentCutOff
@@ -38,9 +41,45 @@ tests:
       - alertname: BruitMemberFailed
         eval_time: 7m
         exp_alerts:
-          - exp_labels: {job: bruit, severity: warning}
+          - exp_labels: {job: bruit, member: a, severity: warning}
             exp_annotations:
-              summary: A member has failed. Run `bruit doctor`.
+              summary: The member a has failed. Run `bruit history a`.
+  - name: a maintenance is no failure, and a dead host is one alert
+    interval: 1m
+    input_series:
+      - {series: 'bruit_agent_info{job="bruit", instance="a"}', values: 1x9}
+      - {series: 'bruit_member_failed{job="bruit", instance="a", member="b", maintenance="true"}', values: 1x9}
+      - {series: 'bruit_instance_critical{job="bruit", instance="a", service="db", member="b", id="db", reason="maintenance"}', values: 1x9}
+      - {series: 'bruit_instance_critical{job="bruit", instance="a", service="web", member="b", id="w1", reason="maintenance"}', values: 1x9}
+      - {series: 'bruit_instance_critical{job="bruit", instance="a", service="web", member="c", id="w2", reason="member"}', values: 1x9}
+      - {series: 'bruit_instance_critical{job="bruit", instance="a", service="web", member="d", id="w3", reason="check"}', values: 1x9}
+      - {series: 'bruit_service_instances{job="bruit", instance="a", service="db", health="passing"}', values: 0x9}
+      - {series: 'bruit_service_instances{job="bruit", instance="a", service="db", health="critical"}', values: 1x9}
+      - {series: 'bruit_service_instances{job="bruit", instance="a", service="web", health="passing"}', values: 0x9}
+      - {series: 'bruit_service_instances{job="bruit", instance="a", service="web", health="critical"}', values: 3x9}
+      - {series: 'bruit_service_maintenance_instances{job="bruit", instance="a", service="db"}', values: 1x9}
+      - {series: 'bruit_service_maintenance_instances{job="bruit", instance="a", service="web"}', values: 1x9}
+    alert_rule_test:
+      - {alertname: BruitMemberFailed, eval_time: 6m}
+      - {alertname: BruitInstanceCritical, eval_time: 4m}
+      - alertname: BruitInstanceCritical
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: bruit, service: web, member: d, id: w3, severity: warning}
+            exp_annotations:
+              summary: A check of w3 on d fails. Run `bruit history web`.
+      - alertname: BruitServiceInMaintenance
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: bruit, service: db, severity: warning}
+            exp_annotations:
+              summary: All instances of db are in maintenance. Run `bruit maintenance`.
+      - alertname: BruitServiceDown
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: bruit, service: web, severity: critical}
+            exp_annotations:
+              summary: All instances of web are critical or gone.
   - name: an instance with a warning still serves
     interval: 1m
     input_series:

@@ -112,10 +112,15 @@ def test_the_manual_has_each_metric_and_all_that_statsd_gets(lab):
 @discovery()
 def test_dashboard_and_alerts_use_real_metrics_and_labels(lab):
     node = Node(lab, config=with_all_certificates(lab))
-    node.register("web")
-    series = scrape(node)
+    node.register("web", Check={"TTL": "1h"})
+    beta = Node(lab, "beta")
+    gamma = Node(lab, "gamma", join=beta)
+    becomes(lambda: scrape(beta)['bruit_links{purpose="watch",state="up"}'], 1)
+    gamma.kill()
+    reaches(beta, 'bruit_member_failed{member="gamma",maintenance="false"}')
+    series = [*scrape(node), *scrape(beta)]
     for query in dashboard_queries() + re.findall(r"expr: (?!up\b|>-)(.*)", (EXAMPLES / "alerts.yml").read_text()):
-        selectors = re.findall(r"\b((?:bruit|process)_\w+)(\{.*?\})?", query)
+        selectors = re.findall(r"(?<![\w:])((?:bruit|process)_\w+)(\{.*?\})?", query)
         grouping = " ".join(re.findall(r"(?:by|without) \((.*?)\)", query))
         assert selectors, query
         for name, matchers in selectors:
@@ -123,6 +128,56 @@ def test_dashboard_and_alerts_use_real_metrics_and_labels(lab):
             parts += [label + "=" for label in re.findall(r"\w+", grouping)]
             parts = [part for part in parts if not part.startswith(("job=", "instance="))]
             assert any(each.split("{")[0] == name and all(part in each for part in parts) for each in series), query
+
+
+def outages(node):
+    return {name: value for name, value in scrape(node).items()
+            if name.startswith(("bruit_member_failed", "bruit_instance_critical", "bruit_service_maintenance"))}
+
+
+def services_down(node):
+    findings = node.read("bruit/doctor")["findings"]
+    return [each["who"] for each in findings if each["id"] == "service-down"]
+
+
+@discovery()
+def test_what_is_down_is_named_and_a_maintenance_is_no_failure(lab):
+    def critical(service, member, reason):
+        return 'bruit_instance_critical{service="%s",member="%s",id="%s",reason="%s"}' % (service, member, service, reason)
+    alpha, beta = cluster(lab, 2)
+    alpha.register("fine")
+    same((outages(alpha), services_down(alpha)), ({}, []))
+    alpha.register("broken", Check={"TTL": "1h"})
+    beta.register("web")
+    beta.register("drained")
+    beta.put("agent/service/maintenance/drained?enable=true")
+    expected = {critical("broken", "alpha", "check"): 1, critical("drained", "beta", "maintenance"): 1,
+                'bruit_service_maintenance_instances{service="drained"}': 1}
+    becomes(lambda: (outages(alpha), len(alpha.read("catalog/service/web"))), (expected, 1))
+    down = "broken (1 critical), drained (1 in maintenance, 0 failed)"
+    same(services_down(alpha), [down])
+    doctor = subprocess.run([alpha.program, "doctor", "-rpc-addr=" + alpha.rpc_text], capture_output=True, text=True)
+    assert doctor.returncode == 0 and down + ": these services have no healthy instance" in doctor.stdout, doctor.stdout
+
+    beta.kill()
+    becomes(lambda: outages(alpha), {**expected, critical("web", "beta", "member"): 1,
+                                     'bruit_member_failed{member="beta",maintenance="false"}': 1})
+    alpha.put("bruit/maintenance?node=beta&force")
+    becomes(lambda: outages(alpha), {**expected, critical("web", "beta", "maintenance"): 1,
+                                     'bruit_service_maintenance_instances{service="web"}': 1,
+                                     'bruit_member_failed{member="beta",maintenance="true"}': 1})
+
+
+@discovery()
+def test_many_instances_in_maintenance_hide_no_failed_one(lab):
+    node = Node(lab)
+    for i in range(130):    # more services than one step of a scrape writes
+        node.register("s%03d" % i)
+        node.put("agent/service/maintenance/s%03d?enable=true" % i)
+    node.register("zulu", Check={"TTL": "1h"})
+    named = [re.findall(r'"(.*?)"', name) for name in outages(node) if name.startswith("bruit_instance_critical")]
+    same([(each[0], each[3]) for each in named], [("s%03d" % i, "maintenance") for i in range(100)] + [("zulu", "check")])
+    same(len(outages(node)), 101 + 130)
 
 
 def find_promtool():
@@ -143,7 +198,8 @@ def test_promtool_accepts_metrics_rules_and_dashboard(lab):
     def promtool(*arguments, text=b""):
         subprocess.run([find_promtool(), *arguments], cwd=EXAMPLES, input=text, check=True)
     node = Node(lab)
-    node.register("web")
+    node.register("web", Check={"TTL": "1h"})
+    node.put("agent/maintenance?enable=true")
     node.put("bruit/event/" + AWKWARD_NAME)
     promtool("check", "metrics", text=node.get("/metrics").body)
     promtool("check", "config", "prometheus.yml")

@@ -269,6 +269,7 @@ void br_api_serve_doctor(struct br_http_request *request)
     if (list_peers(&diagnosis, agent) && diagnose_answer(&diagnosis, agent, "stats", diagnose_stats) &&
         diagnose_answer(&diagnosis, agent, "why", br_diagnose_history) &&
         diagnose_answer(&diagnosis, agent, "kv-stat", br_diagnose_store)) {
+        (void)diagnose_answer(&diagnosis, agent, "service-list", br_diagnose_services); /* refused while in doubt */
         diagnose_failures(&diagnosis);
         br_json_object(&request->json, NULL);
         br_diagnosis_conclude(&diagnosis, &request->json);

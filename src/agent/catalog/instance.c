@@ -1,6 +1,7 @@
 /* Creates, reads and compares instances; see instance.h. */
 #include "agent/catalog/instance.h"
 
+#include "agent/catalog/outage.h"
 #include "base/check.h"
 
 #include <stdlib.h>
@@ -58,6 +59,7 @@ struct br_catalog_instance *br_instance_new(struct br_alloc *alloc, const struct
         .node = node,
         .record = record,
         .own_health = br_checks_health(service->checks, service->check_count, BRUIT_HEALTH_PASSING) & 3,
+        .is_drained = br_checks_have_maintenance(service->checks, service->check_count),
         .tags_offset = (size_t)(tags - (const char *)record->data) & 0xffffff};
     BR_ASSERT(stored == NULL || br_instance_id(instance) == service->id);
     return instance;

@@ -34,6 +34,7 @@ struct br_catalog_instance {
     uint32_t own_health : 2;   /* enum bruit_health: the worst of its own checks */
     uint32_t health : 2;       /* the worst of its checks and its node's */
     uint32_t last_health : 2;  /* the same, if a node that is out of reach counts as alive */
+    uint32_t is_drained : 1;   /* one of its own checks is that of a maintenance */
     uint32_t has_memo : 1;     /* private */
     uint32_t tags_offset : 24; /* private: in the record. A query with a tag reads those of a whole service */
 };

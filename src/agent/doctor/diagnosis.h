@@ -77,6 +77,7 @@ enum br_fault {
     BR_FAULT_SUSPENDED,
     BR_FAULT_TOKENS_UNTRUSTED,
     BR_FAULT_TOKENS_OUTGOING,
+    BR_FAULT_SERVICE_DOWN,
     BR_FAULT_LOOPBACK_ONLY,
     BR_FAULT_NO_RECURSOR,
     BR_FAULT_SILENT_RECURSOR,
@@ -168,6 +169,8 @@ void br_diagnose_topics(struct br_diagnosis *diagnosis, struct br_reply stats);
 void br_diagnose_tls(struct br_diagnosis *diagnosis, struct br_reply stats);
 void br_diagnose_history(struct br_diagnosis *diagnosis, struct br_reply why);
 void br_diagnose_store(struct br_diagnosis *diagnosis, struct br_reply stat);
+/* Evaluates the answer to `service-list`. */
+void br_diagnose_services(struct br_diagnosis *diagnosis, struct br_reply list);
 /* The part of br_diagnose_tls() about the latest refusal. It replaces the result of an earlier call. */
 void br_diagnose_refusal(struct br_diagnosis *diagnosis, struct br_reply stats);
 /* Judges the time until the certificate of another member expires. `notice_seconds` is 0 if it has not told that. */

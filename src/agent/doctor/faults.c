@@ -305,6 +305,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"unapplied", "this file, and perhaps others, changed after the agent read its configuration",
          "The agent runs with what it had before: it may take a removed token, or lack TLS and tokens altogether.",
          "Run `bruit reload`, which names the settings that need a restart. After `init` or `accept`, restart."},
+    [BR_FAULT_SERVICE_DOWN] =
+        {"service-down", "these services have no healthy instance",
+         "DNS has no address for them, and clients that ask for healthy instances get none.",
+         "Run \"bruit service show NAME\" to see the checks, and \"bruit history NAME\" to see when they changed."},
     [BR_FAULT_OLD_MARK] =
         {"old-mark", "these marks of maintenance are older than a day",
          "Their instances stay out of rotation, as does a host that comes with such a name or tag.",

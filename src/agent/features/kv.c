@@ -353,6 +353,8 @@ static void write_usage(struct br_blob *out, struct bruit_engine *engine, const 
     uint64_t reserved = br_kv_count_reserved(engine);
     if (reserved > 0)
         br_pack_uint(out, "service_keys", reserved);
+    if (br_external_exists(engine))
+        br_pack_string(out, "external", "yes");
     uint64_t hidden = br_kv_count_hidden(engine);
     if (hidden > 0)
         br_pack_uint(out, "hidden", hidden);

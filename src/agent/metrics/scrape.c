@@ -3,6 +3,7 @@
 
 #include "agent/catalog/feature.h"
 #include "agent/http/feature.h"
+#include "agent/metrics/outages.h"
 #include "agent/metrics/readings.h"
 #include "agent/metrics/traffic.h"
 
@@ -24,6 +25,7 @@ struct scrape {
     char last_name[BRUIT_SERVICE_ID_MAX + 1];
     size_t gap_offset;   /* where the services begin in the answer */
     struct br_blob rest; /* of the answer, behind the services */
+    struct br_outages outages;
 };
 
 struct prometheus {
@@ -96,19 +98,23 @@ static bool write_next_services(struct br_http_request *request)
     const struct br_vanished *vanished = br_agent_vanished_services(request->agent);
     size_t first = br_catalog_service_after(catalog, scrape->last_name), end = first + STEP_SERVICE_COUNT;
     const char *last_name = end < catalog->service_count ? catalog->services[end - 1]->name : NULL;
-    for (size_t i = first; i < end && i < catalog->service_count; i++)
+    for (size_t i = first; i < end && i < catalog->service_count; i++) {
         write_service(&scrape->prom, catalog->services[i]);
+        br_outages_add_service(&scrape->outages, catalog->services[i]);
+    }
     for (size_t i = 0; i < vanished->count; i++) {
         const char *name = vanished->services[i].name;
         if (strcasecmp(name, scrape->last_name) > 0 && (last_name == NULL || strcasecmp(name, last_name) < 0) &&
             br_catalog_find_service(catalog, name) == NULL)
             write_service(&scrape->prom, &(struct br_catalog_service){.name = name});
     }
-    if (last_name != NULL)
+    if (last_name != NULL) {
         (void)snprintf(scrape->last_name, sizeof scrape->last_name, "%s", last_name);
-    else
-        br_blob_add(&request->json.out, br_blob_bytes(&scrape->rest));
-    return last_name == NULL;
+        return false;
+    }
+    br_outages_write(&scrape->outages, catalog, &request->json.out);
+    br_blob_add(&request->json.out, br_blob_bytes(&scrape->rest));
+    return true;
 }
 
 static void write_agent_info(struct br_prom *prom, const struct br_readings *r)
@@ -222,6 +228,7 @@ static void free_scrape(struct br_http_request *request)
 {
     struct scrape *scrape = request->context;
     br_blob_release(&scrape->rest);
+    br_outages_release(&scrape->outages);
     free(scrape);
 }
 
@@ -240,6 +247,7 @@ void br_serve_prometheus(struct br_http_request *request)
     struct br_prom prom = {.out = &scrape->rest};
     request->on_close = free_scrape;
     request->content_type = BR_PROM_CONTENT_TYPE;
+    br_outages_begin(&scrape->outages);
     br_readings_take(&readings, request->agent);
     write_table(&prom, &readings, state->totals);
     br_prom_write_process(&prom);

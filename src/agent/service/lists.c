@@ -2,6 +2,7 @@
 #include "agent/service/feature.h"
 
 #include "agent/catalog/feature.h"
+#include "agent/catalog/outage.h"
 #include "agent/catalog/snapshot.h"
 #include "agent/core/gate.h"
 #include "agent/rpc/slices.h"
@@ -57,8 +58,11 @@ static const char *execute_service_list(struct br_request *request)
     for (size_t i = 0; i < catalog->service_count; i++) {
         const struct br_catalog_service *service = catalog->services[i];
         const uint32_t *counts = service->health_counts;
-        br_pack_map(request->out, NULL, 4);
+        size_t maintenance = br_count_in_maintenance(service);
+        br_pack_map(request->out, NULL, 4u + (maintenance > 0));
         br_pack_uint(request->out, "Critical", counts[BRUIT_HEALTH_CRITICAL]);
+        if (maintenance > 0)
+            br_pack_uint(request->out, "Maintenance", maintenance);
         br_pack_string(request->out, "Name", service->name);
         br_pack_uint(request->out, "Passing", counts[BRUIT_HEALTH_PASSING]);
         br_pack_uint(request->out, "Warning", counts[BRUIT_HEALTH_WARNING]);

@@ -30,6 +30,19 @@ static int ask_for_store(struct br_doctor *doctor, struct br_reply *stat)
     }
 }
 
+/* The question makes the agent build its catalogue, so only an agent that has services gets it. */
+static bool check_services(struct br_doctor *doctor, struct br_reply stat)
+{
+    struct br_reply list;
+    bool has_services = br_reply_uint(stat, "service_keys") > 0 || br_reply_is(stat, "external", "yes");
+    if (!has_services || br_reply_is(stat, "synced", "no"))
+        return true;
+    int error = br_session_request(doctor->session, "service-list", NULL, &list);
+    if (error == 0)
+        br_diagnose_services(doctor->diagnosis, list);
+    return error == 0 || error == BRUIT_EREMOTE;
+}
+
 bool br_doctor_check_store(struct br_doctor *doctor)
 {
     struct br_reply stat;
@@ -41,6 +54,8 @@ bool br_doctor_check_store(struct br_doctor *doctor)
         return error == BRUIT_EREMOTE &&
                br_doctor_report_check(doctor, "store", BR_CHECK_SKIPPED, "%s", doctor->session->why);
     br_diagnose_store(doctor->diagnosis, stat);
+    if (!check_services(doctor, stat))
+        return false;
     if (br_diagnosis_count(doctor->diagnosis) > faults_before)
         return br_doctor_report_check(doctor, "store", BR_CHECK_WRONG,
                                       "a disk, a limit, a clock or the sync needs attention");
