@@ -143,7 +143,7 @@ def services_down(node):
 @discovery()
 def test_what_is_down_is_named_and_a_maintenance_is_no_failure(lab):
     def critical(service, member, reason):
-        return 'bruit_instance_critical{service="%s",member="%s",id="%s",reason="%s"}' % (service, member, service, reason)
+        return f'bruit_instance_critical{{service="{service}",member="{member}",id="{service}",reason="{reason}"}}'
     alpha, beta = cluster(lab, 2)
     alpha.register("fine")
     same((outages(alpha), services_down(alpha)), ({}, []))
@@ -176,7 +176,8 @@ def test_many_instances_in_maintenance_hide_no_failed_one(lab):
         node.put("agent/service/maintenance/s%03d?enable=true" % i)
     node.register("zulu", Check={"TTL": "1h"})
     named = [re.findall(r'"(.*?)"', name) for name in outages(node) if name.startswith("bruit_instance_critical")]
-    same([(each[0], each[3]) for each in named], [("s%03d" % i, "maintenance") for i in range(100)] + [("zulu", "check")])
+    same([(each[0], each[3]) for each in named],
+         [("s%03d" % i, "maintenance") for i in range(100)] + [("zulu", "check")])
     same(len(outages(node)), 101 + 130)
 
 
