@@ -196,6 +196,8 @@ bool br_service_stem_make(struct br_service_key *stem, const char *node, const c
 bool br_service_stem_next(struct br_services *services, struct bruit_bytes node, struct br_service_key *stem);
 /* The name of the service. Empty for a node, and if the record is malformed or gone. */
 struct bruit_bytes br_service_external_name(const struct br_services *services, struct bruit_bytes stem);
+/* Is there a member of exactly this name that has not left? */
+bool br_service_is_listed(const struct br_services *services, struct bruit_bytes name);
 bool br_service_has_external_node(const struct bruit_engine *engine, struct bruit_bytes node);
 /* Makes the reader's instance from the stem in its `key`. Returns false if that shows none. */
 bool br_service_read_external(struct br_services *services);

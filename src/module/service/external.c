@@ -152,12 +152,19 @@ struct bruit_bytes br_service_external_name(const struct br_services *services, 
 
 /* ------------------------------------------------------------------ instances */
 
+bool br_service_is_listed(const struct br_services *services, struct bruit_bytes name)
+{
+    struct bruit_status_member member;
+    return bruit_status_find(bruit_host_engine(services->host), name, &member) == 0 &&
+           member.status != BRUIT_STATUS_LEFT;
+}
+
 /* A member hides the external node of its name, in any case. `lower` is that name in lower case. */
 static bool is_hidden_by_member(const struct br_services *services, struct bruit_bytes lower)
 {
     const struct bruit_engine *engine = bruit_host_engine(services->host);
     struct bruit_status_member member;
-    if (bruit_status_find(engine, lower, &member) == 0 && member.status != BRUIT_STATUS_LEFT)
+    if (br_service_is_listed(services, lower))
         return true;
     for (size_t position = 0; services->has_met_capitals && bruit_status_next(engine, &position, &member);)
         if (member.status != BRUIT_STATUS_LEFT && br_is_same_node(member.name, lower))

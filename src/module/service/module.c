@@ -124,6 +124,7 @@ static void on_catalog_key(struct br_services *services, struct bruit_bytes key)
         br_service_note_external(services, &path);
 }
 
+/* While all names are in lower case, one lookup tells whether a member hides an external node. */
 static void note_capitals(struct br_services *services, struct bruit_bytes name)
 {
     for (size_t i = 0; i < name.size; i++)
@@ -142,6 +143,7 @@ static void on_service_record(void *self, struct bruit_bytes key)
         return;
     }
     struct bruit_bytes id, name = br_service_key_split(key, &id);
+    note_capitals(services, name); /* a member that had failed before our start never joins */
     br_service_note_record(services, name, id);
     struct br_absence *absence = br_service_find_absence(services, name);
     if (absence != NULL)

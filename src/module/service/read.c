@@ -170,6 +170,7 @@ static void begin_member(struct br_services *services, const struct bruit_status
     enum bruit_presence presence = br_service_presence(services, member);
     if (!is_own_record && find_record_mark(services, member, "", "", &(struct br_mark){0}))
         presence = BRUIT_ABSENT;
+    reader->instance.member = member->name;
     reader->member_health = presence == BRUIT_PRESENT ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_CRITICAL;
     reader->member_last_health = presence == BRUIT_ABSENT ? BRUIT_HEALTH_CRITICAL : BRUIT_HEALTH_PASSING;
 }
@@ -183,16 +184,14 @@ static bool read_current_instance(struct br_services *services)
     struct bruit_bytes id, name = br_service_key_split(br_service_key_bytes(&reader->key), &id);
     if (bruit_status_find(bruit_host_engine(services->host), name, &member) != 0 || member.status == BRUIT_STATUS_LEFT)
         return false;
-    int status = decode_current_record(services, &member, id);
-    reader->has_skipped |= status == BRUIT_ENOMEM;
-    if (status == BRUIT_ENOMEM && id.size == 0) { /* the member's own checks may be critical */
-        reader->instance.member = member.name;
-        reader->member_health = reader->member_last_health = BRUIT_HEALTH_CRITICAL;
-    }
-    if (status != 0)
-        return false;
     if (!br_bytes_equal(reader->instance.member, member.name))
         begin_member(services, &member, id.size == 0);
+    int status = decode_current_record(services, &member, id);
+    reader->has_skipped |= status == BRUIT_ENOMEM;
+    if (status == BRUIT_ENOMEM && id.size == 0) /* the member's own checks may be critical */
+        reader->member_health = reader->member_last_health = BRUIT_HEALTH_CRITICAL;
+    if (status != 0)
+        return false;
     const struct bruit_service *service = &reader->service;
     if (service->flags & BRUIT_SERVICE_TIED && br_service_presence(services, &member) == BRUIT_PRESENT)
         br_service_judge_tie(services, name);
@@ -294,8 +293,8 @@ const struct bruit_instance *bruit_service_find(struct bruit_engine *engine, str
         return NULL;
     struct br_service_key key;
     char node[BRUIT_NAME_MAX + 1];
-    if (br_service_catalog_keys(services) & BR_KEYS_EXTERNAL && br_service_name_text(member, node) &&
-        br_service_stem_make(&key, node, id) && read_instance_at(services, &key))
+    if (br_service_catalog_keys(services) & BR_KEYS_EXTERNAL && !br_service_is_listed(services, member) &&
+        br_service_name_text(member, node) && br_service_stem_make(&key, node, id) && read_instance_at(services, &key))
         return &reader->instance;
     br_service_key_make(&key, member, id);
     return read_instance_at(services, &key) ? &reader->instance : NULL;
