@@ -144,7 +144,7 @@ foreach(source IN LISTS fuzzers)
         set_tests_properties(fuzz/${name} PROPERTIES LABELS "unit;fuzz" TIMEOUT 600)
     endif()
     target_include_directories(${target} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/include ${CMAKE_CURRENT_SOURCE_DIR}/fuzz)
-    if(name MATCHES "^(filter|http|rpc|dns|mdns|config|consul.*|definition_.*|seal|service|snapshot|.*tokens?)$"
+    if(name MATCHES "^(filter|http|rpc|dns|mdns|config|consul.*|definition_.*|seal|service.*|snapshot|.*tokens?)$"
        OR name MATCHES "^(invitation|patch)$")
         target_link_libraries(${target} PRIVATE ${BRUIT_HOSTED} br-agent br-uv)
     endif()
