@@ -53,8 +53,9 @@ type Check struct {
 type Instance struct {
 	Service
 	Member     string
-	Health     Health // the worst of its checks; critical if the member has failed
+	Health     Health // the worst of its checks; critical if the member has failed, or under a mark of maintenance
 	OutOfReach bool   // it is critical because we are cut off, and may be well
+	External   bool   // Member names a node that runs no agent and is in no member list
 }
 
 // HostPort returns the address to dial.
@@ -220,6 +221,7 @@ func newInstance(raw *C.struct_bruit_instance) Instance {
 		service.Checks = append(service.Checks, Check{C.GoString(c.name), Health(c.health), C.GoString(c.output)})
 	}
 	return Instance{Service: service, Member: copyText(raw.member), Health: Health(raw.health),
+		External:   bool(raw.is_external),
 		OutOfReach: raw.health == C.BRUIT_HEALTH_CRITICAL && raw.last_health != C.BRUIT_HEALTH_CRITICAL}
 }
 

@@ -147,6 +147,27 @@ func TestServicesFollowTheirChecksAndTheirMember(t *testing.T) {
 	expect(t, len(must(watcher.Next(ctx))), 0)
 }
 
+// The records are those that agents write: src/codec/catalog has their formats.
+func TestExternalServicesAndMarksAreNoKeys(t *testing.T) {
+	ctx := begin(t)
+	a, b := pair(ctx, t)
+	put := func(key, value string) {
+		expect(t, b.Put(ctx, ".consul-flags/.consul-flags/"+key, []byte(value), nil), nil)
+	}
+	watcher := a.WatchService("db")
+	expect(t, len(must(watcher.Next(ctx))), 0)
+	put("catalog/rds/db/", "\x01\x00\x00\x00\x00db\x00db\x00\x00\x15\x38\x00\x01\x00\x01\x00")
+	put("catalog/rds//", "\x01\x00\x00\x00\x01\x00\x00db.example\x00\x00\x00\x00\x00\x00\x00\x00bruit:node\x00RDS\x00\x00\x00")
+	db := bruit.Service{Name: "db", ID: "db", Address: "db.example", Port: 5432, Weight: 1, Meta: map[string]string{}}
+	expect(t, must(watcher.Next(ctx)), []bruit.Instance{{Service: db, Member: "RDS", External: true}})
+	expect(t, must(a.Lookup(ctx, "db"))[0].HostPort(), "db.example:5432")
+	put("live/marks/node/rds/db", "\x01"+strings.Repeat("\x00", 16)+"RDS\x00db\x00db\x00\x00b\x00upgrade\x00")
+	db.Checks = []bruit.Check{{Name: "Service Maintenance Mode", Health: bruit.Critical, Output: "Marked by b"}}
+	expect(t, must(watcher.Next(ctx)), []bruit.Instance{{Service: db, Member: "RDS", Health: bruit.Critical, External: true}})
+	expect(t, len(must(a.Lookup(ctx, "db"))), 0)
+	expect(t, len(must(a.List(ctx, ""))), 0)
+}
+
 func TestOnlyATiedServiceGoesAtOnceWhenItsMemberCrashes(t *testing.T) {
 	ctx := begin(t)
 	members := cluster(ctx, t, bruit.Config{ServiceGrace: time.Hour}, "a", "b")

@@ -35,7 +35,7 @@ static int set_grace(struct br_py_context *c)
 static void pack_instance(struct br_blob *out, const struct bruit_instance *instance)
 {
     const struct bruit_service *service = instance->service;
-    br_pack_array(out, NULL, 9);
+    br_pack_array(out, NULL, 10);
     br_pack_text(out, NULL, instance->member);
     br_pack_string(out, NULL, service->id);
     br_pack_string(out, NULL, service->name);
@@ -51,6 +51,7 @@ static void pack_instance(struct br_blob *out, const struct bruit_instance *inst
         br_pack_string(out, NULL, service->meta[i].value);
     }
     br_pack_string(out, NULL, bruit_health_text(instance->health));
+    br_pack_bool(out, NULL, instance->is_external);
 }
 
 /* `tag` has its zero byte, because a tag may be empty. Without any byte, it admits all. */

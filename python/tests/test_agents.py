@@ -1,6 +1,7 @@
 """Python members among the agents of bruit and Serf. $BRUIT names the program bruit."""
 import base64
 import contextlib
+import http.client
 import json
 import os
 import shutil
@@ -88,6 +89,32 @@ def test_state_owners_and_aggregates_are_those_of_the_agent():
 
         member.set_number("jobs", 42)
         wait_until(lambda: json.loads(command("agg sum", "-format=json", "jobs") or "{}").get("value") == 42)
+
+
+def test_external_services_and_marks_are_those_of_the_agent():
+    def register(**fields):
+        body = {"Node": "RDS", "Address": "db.example", "Service": {"Service": "db", "Port": 5432}, **fields}
+        with contextlib.closing(http.client.HTTPConnection(HOST, 18500, timeout=PATIENCE)) as connection:
+            connection.request("PUT", "/v1/catalog/register", json.dumps(body))
+            assert connection.getresponse().status == 200
+
+    with joined_with("bruit", f"-http-addr={HOST}:18500") as (member, command):
+        member.services.register("db", 5433)
+        watch, keys = member.services.watch("db", timeout=PATIENCE), member.kv.watch("", PATIENCE)
+        [own] = next(watch)
+        register()
+        external = bruit.Instance("db", "RDS", "db", "db.example", 5432, (), {}, "passing", external=True)
+        assert next(watch) == [external, own]
+        for target, rest in ("-node=rds", own), ("-node=py", external), ("-tag=role=" + "w" * 40, external):
+            command("maintenance -enable -force", target)
+            assert next(watch) == [rest]
+            command("maintenance -disable", target)
+            assert next(watch) == [external, own]
+        register(Check={"CheckID": "up", "ServiceID": "db", "Status": "critical"})
+        assert next(watch) == [own]
+        command("kv put", "size", "large")
+        assert next(keys) == ("size", b"large")
+        assert dict(member.kv.items()) == {"size": b"large"}
 
 
 def test_the_package_brings_the_command():

@@ -20,7 +20,10 @@ COUNT_MAX = 65535  # of the C struct's fields; the engine has lower limits
 
 @dataclass(frozen=True, slots=True)
 class Instance:
-    """A service on one member. `host` is the address of the service, or else that of the member."""
+    """A service on one member. `host` is the address of the service, or else that of the member.
+
+    If it is `external`, `member` names a node that runs no agent and is in no member list.
+    """
 
     name: str
     member: str
@@ -30,6 +33,7 @@ class Instance:
     tags: tuple[str, ...]
     meta: dict[str, str] = field(hash=False)
     health: Health
+    external: bool = False
 
     @property
     def addr(self) -> str:
@@ -90,6 +94,8 @@ class LocalServices:
     def find(self, name: str, *, tag: str | None = None, health: Health = "passing") -> list[Instance]:
         """The instances whose health is `health` or better, by member and ID. An empty list means that there is none.
 
+        It includes external services. An instance under a mark of `bruit maintenance` is critical.
+
         In doubt it raises: Unsynced before the initial sync, Incomplete if instances may have found no room in
         `kv_memory`, Unreachable if a partition hides all that were healthy, ShutOut if we know none and our certificate
         is expired or revoked.
@@ -103,8 +109,8 @@ class LocalServices:
             raise Unreachable(f"we are cut off from all instances of {name!r}; they may be well: keep your last "
                               "list") from None
         rows.sort()  # no two have the same member and ID
-        return [Instance(name, member, id, address or host_of(member_addr), port, tags, meta, health)
-                for member, id, name, member_addr, address, port, tags, meta, health in rows]
+        return [Instance(name, member, id, address or host_of(member_addr), port, tags, meta, health, external)
+                for member, id, name, member_addr, address, port, tags, meta, health, external in rows]
 
     def names(self) -> list[str]:
         """The names of all services, whatever their health. Raises Unsynced as find() does."""
