@@ -156,7 +156,6 @@ void br_history_recall_members(struct br_agent *agent, br_history_entry_fn *fn, 
 {
     struct br_history *history = history_of(agent);
     char why[BR_WHY_MAX];
-    BR_ASSERT(history->job.state == BR_JOB_IDLE);
     if (history->last_run_ms != 0 && !br_history_file_walk(history->folder, BR_HISTORY_MEMBER, fn, context, why))
         note_disk(history, why);
 }

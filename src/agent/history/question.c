@@ -6,7 +6,8 @@
 
 #include <stdlib.h>
 
-#define QUESTIONS_MAX 128
+/* Those that wait for entries may take only half, so that followers leave room for other questions. */
+#define QUESTIONS_MAX 256
 
 /* A waiting question looks at new entries this often, so that a flood does not wake it for each. */
 #define LOOK_PERIOD_MS 50
@@ -187,7 +188,8 @@ void br_history_searched(struct br_history *history, struct br_history_search *s
 
 static const char *open_question(struct br_history *history, struct br_request *request, struct question question)
 {
-    if (!br_calls_have_room(&history->questions, request->client, QUESTIONS_MAX))
+    if (!br_calls_have_room(&history->questions, request->client,
+                            question.asked.wait > 0 ? QUESTIONS_MAX / 2 : QUESTIONS_MAX))
         return "too many questions to the history are under way: try again";
     struct question *copy = malloc(sizeof *copy);
     struct br_call *call = copy == NULL ? NULL : br_call_open(request, &history->questions, BR_CALL_CONCURRENT, 0);
