@@ -18,7 +18,7 @@
     "read reader\n"
 
 /* Each entry of these lists stands between bars. */
-#define COMMANDS_OF_ANYBODY "|kv-confirm|members|members-filtered|readiness|stop|"
+#define COMMANDS_OF_ANYBODY "|history|kv-confirm|members|members-filtered|readiness|stop|"
 #define COMMANDS_OF_CATALOGUE "|maintenance-list|service-list|service-local|service-show|"
 #define COMMANDS_OF_SERVICES \
     "|service-register|service-wrap|service-process|check-update|maintenance-set|maintenance-end|"
@@ -26,12 +26,12 @@
 #define COMMANDS_WRITING_DATA "|kv-put|kv-delete|topic-publish|"
 #define COMMANDS_READING_ALL                                                                                         \
     "|agg-ask|agg-checksum|agg-list|agg-size|agg-top|get-coordinate|heartbeat|heartbeat-state|kv-stat|monitor|owner" \
-    "|owner-shares|stats|stream|tls-note-bytes|tls-notes|token-records|why|"
+    "|owner-shares|stats|stream|tls-note-bytes|tls-notes|token-records|why|history-token|"
 
 #define ROUTES_OF_ANYBODY                                                                            \
     "|GET /v1/agent/members|GET /v1/agent/self|GET /v1/agent/version|GET /v1/bruit/members"          \
     "|GET /v1/catalog/datacenters|GET /v1/status/leader|GET /v1/status/peers|GET /v1/bruit/releases" \
-    "|GET /v1/bruit/token|"
+    "|GET /v1/bruit/token|GET /v1/bruit/history|"
 #define ROUTES_OF_CATALOGUE                                                                                  \
     "|GET /v1/catalog/services|GET /v1/catalog/service/*|GET /v1/catalog/nodes|GET /v1/catalog/node/*"       \
     "|GET /v1/catalog/node-services/*|GET /v1/catalog/connect/*|GET /v1/health/service/*"                    \

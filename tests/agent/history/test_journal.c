@@ -1,0 +1,299 @@
+/* The journal with its file and its thread, in an agent that has no other feature. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "agent/common/host.h"
+#include "agent/history/state.h"
+#include "base/rng.h"
+#include "support/memory.c"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#define T(text) br_bytes_string(text)
+#define ALL_SHARES ((1u << BR_HISTORY_SHARES) - 1)
+
+static struct br_agent agent;
+static struct br_history history;
+static char folder[64], path[96], damaged_path[128];
+
+static struct {
+    bool has_come, has_more;
+    struct br_blob records;
+    size_t count;
+    struct br_history_loss losses[BR_HISTORY_SHARES];
+} answer;
+
+static void ignore_slow_disk(struct br_disk *disk)
+{
+    (void)disk;
+}
+
+static void start(void)
+{
+    static const struct br_feature *const features[] = {&br_feature_history, NULL};
+    history = (struct br_history){.agent = NULL};
+    agent = (struct br_agent){.features = features, .feature_count = 1, .feature_states = {&history}};
+    agent.options.data_dir = folder;
+    agent.disk = (struct br_disk){&agent.loop, &agent.log, ignore_slow_disk};
+    assert_int_equal(uv_loop_init(&agent.loop), 0);
+    br_log_init(&agent.log, -1, BRUIT_TRACE_OFF);
+    assert_int_equal(br_feature_history.prepare(&agent, NULL), 0);
+}
+
+static void await_job(void)
+{
+    while (history.job.state != BR_JOB_IDLE)
+        (void)uv_run(&agent.loop, UV_RUN_ONCE);
+}
+
+static void begin_write(void)
+{
+    history.is_write_due = true;
+    br_history_run_job(&history);
+}
+
+static void stop(void)
+{
+    br_agent_stop(&agent, 0);
+    br_feature_history.driver_closed(&agent);
+    while (uv_run(&agent.loop, UV_RUN_DEFAULT) != 0)
+        continue;
+    assert_int_equal(uv_loop_close(&agent.loop), 0);
+    br_feature_history.fini(&agent);
+    br_log_fini(&agent.log);
+}
+
+static void restart(void)
+{
+    stop();
+    start();
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    (void)snprintf(folder, sizeof folder, "%.30s/bruit-history-XXXXXX", br_getenv_or("TMPDIR", "/tmp"));
+    assert_non_null(mkdtemp(folder));
+    (void)snprintf(path, sizeof path, "%s/history.db", folder);
+    (void)snprintf(damaged_path, sizeof damaged_path, "%s.damaged", path);
+    start();
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    stop();
+    br_blob_release(&answer.records);
+    (void)remove(path);
+    (void)remove(damaged_path);
+    return rmdir(folder);
+}
+
+static void add(enum br_history_kind kind, const char *action, const char *key, size_t detail_size)
+{
+    static const uint8_t detail[BR_HISTORY_TEXT_MAX];
+    br_history_add(&agent, &(struct br_history_entry){
+                               .kind = kind, .action = T(action), .key = T(key), .detail = {detail, detail_size}});
+}
+
+static void take_answer(struct br_agent *asked, const struct br_history_search *search, struct br_blob *out)
+{
+    (void)asked, (void)out;
+    answer.has_come = true;
+    answer.has_more = search->has_more;
+    answer.count = search->count;
+    answer.records.size = 0;
+    memcpy(answer.losses, search->losses, sizeof answer.losses);
+    for (size_t i = 0; i < search->count; i++)
+        br_blob_add(&answer.records, search->found[i]);
+}
+
+static size_t ask(const char *name, struct br_history_query query)
+{
+    struct br_history_question question = {.query = query, .write_answer = take_answer};
+    question.query.shares = ALL_SHARES;
+    question.query.limit = query.limit != 0 ? query.limit : 1000;
+    br_history_query_name(&question.query, T(name));
+    answer.has_come = false;
+    br_history_ask_as_agent(&agent, &question);
+    while (!answer.has_come)
+        (void)uv_run(&agent.loop, UV_RUN_ONCE);
+    return answer.count;
+}
+
+#define ASK(name, ...) ask(name, (struct br_history_query){__VA_ARGS__})
+
+static size_t ask_about(const char *name)
+{
+    return ASK(name, .after = 0);
+}
+
+/* Pages through the journal, and returns the number of changes that its entries stand for. */
+static uint64_t count_changes(const char *name, bool is_forward, size_t limit)
+{
+    uint64_t changes = 0, after = is_forward, before = 0;
+    do {
+        struct bruit_bytes record;
+        struct br_history_entry entry = {.id = after};
+        uint64_t first = 0;
+        (void)ASK(name, .after = after, .before = before, .limit = limit);
+        for (struct bruit_bytes rest = br_blob_bytes(&answer.records); br_history_next_record(&rest, &record);) {
+            assert_true(br_history_record_id(record) > entry.id);
+            assert_true(br_history_decode(record, &entry));
+            assert_true(before == 0 || entry.id < before);
+            changes += entry.count > 0 ? entry.count : 1;
+            first = first != 0 ? first : entry.id;
+        }
+        after = is_forward ? entry.id : 0;
+        before = is_forward ? 0 : first;
+    } while (answer.has_more);
+    return changes;
+}
+
+/* Sums replace entries that are on the disk, or on their way there. No change may get lost or count twice. */
+static void test_each_change_is_counted_once(void **state)
+{
+    (void)state;
+    struct br_rng rng;
+    uint64_t hot_count = 0, count = 0;
+    char key[32];
+    br_rng_init(&rng, test_seed(), "journal");
+    for (int round = 0; round < 60; round++) {
+        for (uint64_t left = br_rng_below(&rng, 400); left > 0; left--, count++) {
+            bool is_hot = br_rng_below(&rng, 3) > 0;
+            hot_count += is_hot;
+            (void)snprintf(key, sizeof key, "%s/%u", is_hot ? "hot" : "cold",
+                           (unsigned)(is_hot ? br_rng_below(&rng, 20) : count));
+            add(BR_HISTORY_KEY, br_rng_below(&rng, 4) == 0 ? "deleted" : "written", key, br_rng_below(&rng, 300));
+        }
+        switch (br_rng_below(&rng, 12)) {
+        case 0: restart(); break;
+        case 1: assert_int_equal(count_changes("hot/", br_rng_below(&rng, 2), 500), hot_count); break;
+        default: await_job(), begin_write(); break;
+        }
+    }
+    for (int i = 0; i < 2; i++, restart()) {
+        assert_int_equal(count_changes("", true, 700), count);
+        assert_int_equal(count_changes("", false, 900), count);
+    }
+    assert_string_equal(history.disk_error, "");
+}
+
+static void test_a_full_share_drops_its_oldest_and_says_so(void **state)
+{
+    (void)state;
+    char key[32];
+    struct stat about;
+    uint64_t begun_ms = history.saved_at_ms;
+    add(BR_HISTORY_KEY, "deleted", "victim", 0);
+    for (int i = 0; i < 2000; i++, await_job()) {
+        (void)snprintf(key, sizeof key, "flood/%d", i);
+        add(BR_HISTORY_SECURITY, "tokens", key, 1000);
+    }
+    restart();
+    assert_int_equal(ask_about("victim"), 1);
+    assert_int_equal(answer.losses[BR_HISTORY_DELETES].until_ms, begun_ms);
+    assert_true(answer.losses[BR_HISTORY_SECURITY].until_ms > begun_ms);
+    uint64_t kept = count_changes("flood/", true, 1000);
+    assert_in_range(kept, 400, 512);
+    assert_int_equal(kept + answer.losses[BR_HISTORY_SECURITY].count, 2000);
+    assert_int_equal(ask_about("flood/1999"), 1);
+    assert_int_equal(stat(path, &about), 0);
+    assert_in_range(about.st_size, 1, 600 * 1024);
+    assert_int_equal(about.st_mode & 0777, 0600);
+}
+
+static void overwrite(off_t offset, const char *bytes, size_t size)
+{
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    assert_int_equal(pwrite(fd, bytes, size, offset), size);
+    assert_int_equal(close(fd), 0);
+}
+
+static void test_a_changed_byte_is_never_shown(void **state)
+{
+    (void)state;
+    static char file[1 << 17];
+    add(BR_HISTORY_KEY, "written", "victim", 0);
+    for (int i = 0; i < 10; i++) /* so that a start does not read the first block */
+        add(BR_HISTORY_KEY, "written", (char[]){(char)('a' + i), 0}, 1000);
+    restart();
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t size = read(fd, file, sizeof file);
+    assert_int_equal(close(fd), 0);
+    for (ssize_t at = 0; at < size - 6; at++) /* free space in a page may have a copy */
+        if (memcmp(file + at, "victim", 6) == 0)
+            overwrite(at + 5, "x", 1);
+    add(BR_HISTORY_KEY, "written", "victor", 0);
+    assert_int_equal(ask_about("vict"), 1);
+    assert_non_null(strstr(history.disk_error, "history.db.damaged"));
+    assert_int_equal(access(damaged_path, F_OK), 0);
+    restart();
+    assert_int_equal(ask_about("vict"), 1);
+    assert_string_equal(history.disk_error, "");
+}
+
+static void test_the_file_of_a_later_release_stays_as_it_is(void **state)
+{
+    (void)state;
+    add(BR_HISTORY_KEY, "written", "old", 0);
+    stop();
+    overwrite(63, "\2", 1); /* user_version */
+    start();
+    add(BR_HISTORY_KEY, "written", "new", 0);
+    assert_int_equal(ask_about(""), 1);
+    assert_non_null(strstr(history.disk_error, "later release"));
+    stop();
+    overwrite(63, "\1", 1);
+    start();
+    assert_int_equal(ask_about("old"), 1);
+}
+
+static void test_a_disk_that_works_again_gets_what_it_has_missed(void **state)
+{
+    (void)state;
+    assert_int_equal(mkdir(path, 0700), 0);
+    add(BR_HISTORY_KEY, "deleted", "meanwhile", 0);
+    begin_write();
+    await_job();
+    assert_string_not_equal(history.disk_error, "");
+    assert_int_equal(ask_about("meanwhile"), 1);
+    assert_int_equal(rmdir(path), 0);
+    begin_write();
+    await_job();
+    assert_string_equal(history.disk_error, "");
+    restart();
+    assert_int_equal(ask_about("meanwhile"), 1);
+}
+
+static void test_ids_rise_although_the_clock_was_set_back(void **state)
+{
+    (void)state;
+    uint64_t id = history.shares.last_id += UINT64_C(86400000000);
+    add(BR_HISTORY_KEY, "written", "before", 0);
+    restart();
+    add(BR_HISTORY_KEY, "written", "after", 0);
+    assert_int_equal(ASK("", .after = id + 1), 1);
+    assert_int_equal(ask_about(""), 2);
+}
+
+#define TEST(function) cmocka_unit_test_setup_teardown(function, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_each_change_is_counted_once),
+        TEST(test_a_full_share_drops_its_oldest_and_says_so),
+        TEST(test_a_changed_byte_is_never_shown),
+        TEST(test_the_file_of_a_later_release_stays_as_it_is),
+        TEST(test_a_disk_that_works_again_gets_what_it_has_missed),
+        TEST(test_ids_rise_although_the_clock_was_set_back),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
