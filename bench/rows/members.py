@@ -218,6 +218,8 @@ ROWS = [
         {"command": command("why host-7", "host-7"), "HTTP": http("GET bruit/why/host-7", "Lines")}),
     Row("conflicts of names", "the whole flight recorder", MEMBERS,
         {"command": command("why", "host-"), "HTTP": http("GET bruit/why", "host-")}),
+    Row("history", "the history of one member", MEMBERS,
+        {"command": command("history host-7", "host-7"), "HTTP": http("GET bruit/history?name=host-7", "Entries")}),
     Row("know of being in the minority", "the reach of a member", SOME_MEMBERS, libraries("reach")),
     Row("know of being in the minority", "the doctor among members", MEMBERS,
         {"command": command("doctor -format=json", "findings", codes=(0, 1, 2)),
