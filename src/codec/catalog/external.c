@@ -30,7 +30,7 @@ size_t br_key_append_part(char key[BR_KV_KEY_MAX + 2], size_t size, const char *
         if (*text == '/' || *text == '%')
             size = br_key_append(key, size, *text == '/' ? "%2F" : "%25");
         else
-            key[size++] = is_node ? (char)node_byte((uint8_t)*text) : *text;
+            key[size++] = (char)(is_node ? node_byte((uint8_t)*text) : (uint8_t)*text);
     }
     key[size] = 0;
     return size;
