@@ -34,6 +34,12 @@ enum br_right {
     BR_WRITE_SERVICE,      /* for a name */
 };
 
+static inline bool br_right_writes(enum br_right right)
+{
+    return right == BR_WRITE_ALL || right == BR_WRITE_KEY || right == BR_WRITE_TOPIC ||
+           right == BR_WRITE_SOME_SERVICE || right == BR_WRITE_SERVICE;
+}
+
 struct br_rule {
     enum br_right right;
     /*
@@ -41,6 +47,17 @@ struct br_rule {
      * the path or, if that is empty, this parameter; NULL: there is no such parameter.
      */
     const char *name;
+};
+
+struct br_agent;
+struct br_http_request;
+struct br_request;
+
+/* The servers call these around each admitted request that may write. A route may execute a command meanwhile. */
+struct br_audit {
+    void (*begin_command)(const struct br_request *request);
+    void (*begin_route)(const struct br_http_request *request);
+    void (*end)(struct br_agent *agent, bool is_taken); /* false: it was refused or postponed */
 };
 
 /* The tokens of an agent, and whom it serves without any. Its servers borrow them. */
@@ -51,6 +68,7 @@ struct br_access {
     struct br_blob removed;       /* the hashes of signed removals, in order. If `failed`, no token counts */
     bool awaits_signed;           /* the agent has started empty, and has not heard from its cluster */
     struct br_log *log;
+    const struct br_audit *audit;     /* or NULL */
     struct br_token_bucket refusals;  /* lines for the log */
     struct br_token_bucket strangers; /* those about unknown tokens, which must not crowd the others out */
 };

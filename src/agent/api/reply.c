@@ -180,7 +180,7 @@ void br_api_call(struct br_http_request *request, const struct br_api_command *c
     br_addr_format(&peer, http->caller.peer);
     http->caller.token = br_http_token(request); /* the rule of the route has admitted it */
     http->caller.only_reads = !br_http_takes_writes(request);
-    const char *error = call.command->execute(&call);
+    const char *error = br_request_execute(&call, &request->agent->access);
     http->caller.token = NULL; /* a reload may free it */
     bool is_sliced = !call.has_call && needs_slices(http, error, &answer);
     if (!call.has_call && !is_sliced)

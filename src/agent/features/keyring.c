@@ -12,6 +12,7 @@
 #include "agent/disk/saved.h"
 #include "agent/dropin/feature.h"
 #include "agent/features/reload.h"
+#include "agent/history/sources/feature.h"
 #include "base/siphash.h"
 #include "driver/disk/key_record.h"
 #include "module/search.h"
@@ -368,6 +369,7 @@ int br_keyring_reload(struct br_agent *agent, const struct br_keyring_file *file
         return br_why(why, BRUIT_EINVAL, "The new '%s' takes effect only after a restart: %s",
                       agent->options.keyring_file != NULL ? "keyring_file" : "encrypt_key", refusal);
     int error = take_keys_of_file(keyring, file, why);
+    br_history_note_gossip_keys(agent);
     if (error != 0)
         return br_why(why, error, "The gossip keys are not those of the files: %s", why);
     keyring->file_digest = digest_of_file(file);
@@ -419,6 +421,7 @@ static int save_keyring(void *context, char *why, size_t size)
 {
     struct br_agent *agent = context;
     struct keyring *keyring = br_feature_state(agent, &br_feature_keyring);
+    br_history_note_gossip_keys(agent);
     br_key_record_note_change(&keyring->record);
     save_record(agent);
     if (agent->options.keyring_file != NULL) {

@@ -15,6 +15,7 @@
 #include "agent/events/feature.h"
 #include "agent/history/ask.h"
 #include "agent/history/journal.h"
+#include "agent/history/sources/feature.h"
 #include "agent/http/feature.h"
 #include "agent/http/renewal.h"
 #include "agent/metrics/feature.h"
@@ -56,6 +57,7 @@ const struct br_feature *const br_features[] = {
     &br_feature_history_evidence,
     &br_feature_trust,  /* after the stored revocations */
     &br_feature_tokens,
+    &br_feature_history_sources,
     &br_feature_memory, /* lowers the limits of the loaded store */
     &br_feature_owner,
     &br_feature_catalog,

@@ -18,6 +18,7 @@
 #include "agent/dns/zone.h"
 #include "agent/dropin/feature.h"
 #include "agent/features/list.h"
+#include "agent/history/sources/feature.h"
 #include "agent/http/feature.h"
 #include "agent/http/server.h"
 #include "agent/service/feature.h"
@@ -293,7 +294,10 @@ static void apply_fresh_tokens(struct br_agent *agent, struct br_reload_attempt 
         attempt->tokens = old;
         br_agent_warn_of_idle_scopes(agent);
         br_access_log_tokens(&agent->access, &old);
+        br_history_note_token_file(agent, &old);
     }
+    if (has_auth && !auth.failed)
+        br_history_note_rpc_auth(agent, attempt->fresh.rpc_auth);
     br_rpc_review_clients(agent->rpc, has_auth && !auth.failed ? &auth : NULL);
     if (br_agent_http(agent) != NULL)
         br_http_review_requests(br_agent_http(agent));

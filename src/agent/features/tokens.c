@@ -10,6 +10,7 @@
 
 #include "agent/core/gate.h"
 #include "agent/disk/snapshot.h"
+#include "agent/history/sources/feature.h"
 #include "agent/http/feature.h"
 #include "agent/http/server.h"
 #include "agent/rpc/caller.h"
@@ -78,11 +79,12 @@ static void on_timer(uv_timer_t *timer);
  */
 static void apply_signed(struct br_agent *agent)
 {
-    struct br_blob fresh = BR_BLOB_EMPTY, old = agent->access.signed_tokens;
+    struct br_blob fresh = BR_BLOB_EMPTY;
+    struct br_access old = agent->access;
     struct br_token_record record;
     enum br_token_state state;
     char why[BR_WHY_MAX];
-    br_blob_release(&agent->access.removed);
+    agent->access.removed = BR_BLOB_EMPTY;
     for (size_t i = 0; (state = next_token(agent, &i, &record)) != BR_TOKEN_UNKNOWN;) {
         struct br_tokens one = {.count = 0};
         if (state == BR_TOKEN_REMOVED)
@@ -99,13 +101,16 @@ static void apply_signed(struct br_agent *agent)
         br_agent_start_timer(agent, br_feature_state(agent, &br_feature_tokens), on_timer, BRUIT_SECOND);
     if (!fresh.failed)
         agent->access.signed_tokens = fresh;
+    br_history_note_signed_tokens(agent, &old);
     review_clients(agent);
-    release_signed(fresh.failed ? &fresh : &old);
+    release_signed(fresh.failed ? &fresh : &old.signed_tokens);
+    br_blob_release(&old.removed);
 }
 
 static void on_timer(uv_timer_t *timer)
 {
     apply_signed(timer->data);
+    br_history_note_revocations(timer->data);
     review_wait(timer->data);
     br_agent_kick(timer->data);
 }

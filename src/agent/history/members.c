@@ -7,6 +7,7 @@
 #include "agent/history/journal.h"
 
 #include "agent/config/tags.h"
+#include "agent/history/instances.h"
 #include "base/siphash.h"
 #include "codec/addr.h"
 #include "engine/tls/view.h"
@@ -120,7 +121,7 @@ static const char *describe(struct br_blob *detail, const struct br_agent *agent
 static void add_member_event(struct br_agent *agent, const struct bruit_event *event)
 {
     struct bruit_status_member member;
-    struct br_blob detail = BR_BLOB_EMPTY;
+    struct br_blob detail = BR_BLOB_EMPTY, instances = BR_BLOB_EMPTY;
     if (bruit_status_event(event, &member) != 0)
         return;
     struct br_history_entry entry = {.kind = BR_HISTORY_MEMBER, .member = member.name};
@@ -129,9 +130,12 @@ static void add_member_event(struct br_agent *agent, const struct bruit_event *e
     enum state before = take_recalled(agent, member.name);
     if (!member.is_self && !bruit_kv_is_synced(agent->engine))
         entry.earliest_ms = br_history_last_ms(agent);
+    if (event->changes != BRUIT_MEMBER_UPDATE && event->changes != BRUIT_MEMBER_REAP)
+        br_history_list_instances(agent->engine, &entry, &instances);
     if (before == UNKNOWN || before != state_after(&entry) || event->changes == BRUIT_MEMBER_UPDATE)
         br_history_add(agent, &entry);
     br_blob_release(&detail);
+    br_blob_release(&instances);
 }
 
 static void fini_members(struct br_agent *agent)

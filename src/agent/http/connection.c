@@ -405,6 +405,19 @@ static int receive_body(struct br_http_connection *connection, struct bruit_byte
     return connection->body.failed || connection->discarded > discarded_max ? BR_MHD_NO : BR_MHD_YES;
 }
 
+static void handle_request(struct br_http_connection *connection)
+{
+    struct br_http_request *request = &connection->request;
+    const struct br_access *access = connection->http->options.access;
+    bool is_audited =
+        request->method != BR_HTTP_GET && request->method != BR_HTTP_HEAD && access != NULL && access->audit != NULL;
+    if (is_audited)
+        access->audit->begin_route(request);
+    request->route->handle(request);
+    if (is_audited)
+        access->audit->end(request->agent, request->status < 300 && !br_http_is_postponed(connection));
+}
+
 static void call_handler(struct br_http_connection *connection)
 {
     struct br_http_request *request = &connection->request;
@@ -414,7 +427,7 @@ static void call_handler(struct br_http_connection *connection)
     request->body = connection->body.size == 0 ? br_bytes_string("") : br_blob_bytes(&connection->body);
     bruit_time start = uv_hrtime();
     if (br_http_check_body(request))
-        request->route->handle(request);
+        handle_request(connection);
     http->turn_spent += uv_hrtime() - start;
     request->body = br_bytes_string("");
     if (connection->state != BR_HTTP_WAITING) /* a postponed request comes to its handler again */

@@ -134,6 +134,9 @@ void br_http_on_completed(void *server, struct MHD_Connection *handle, void **co
 /* stream.c: the library's callback for the next bytes of a stream. */
 br_mhd_reader_fn br_http_on_stream_writable;
 
+/* wait.c: whether the request waits for another call of its handler. */
+bool br_http_is_postponed(const struct br_http_connection *connection);
+
 /* wait.c: the callback of `timer` while the request waits. */
 void br_http_on_timeout(uv_timer_t *timer);
 

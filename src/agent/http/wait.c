@@ -35,6 +35,11 @@ static void resume_request(struct br_http_request *request)
     br_http_unpark(connection);
 }
 
+bool br_http_is_postponed(const struct br_http_connection *connection)
+{
+    return connection->state == BR_HTTP_WAITING && connection->on_timeout == resume_request;
+}
+
 bool br_http_postpone(struct br_http_request *request, bruit_time timeout)
 {
     struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);

@@ -64,6 +64,16 @@ bool br_request_may_use_keyring(struct br_request *request)
     return user == BR_PEER_OWNER;
 }
 
+const char *br_request_execute(struct br_request *request, const struct br_access *access)
+{
+    if (access->audit == NULL || !br_right_writes(request->command->rule.right))
+        return request->command->execute(request);
+    access->audit->begin_command(request);
+    const char *error = request->command->execute(request);
+    access->audit->end(request->agent, error == NULL);
+    return error;
+}
+
 const char *br_request_deny(struct br_request *request, struct br_access *access)
 {
     br_access_log_refusal(access, request->command->name, request->client->peer, request->why);

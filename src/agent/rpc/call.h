@@ -106,6 +106,9 @@ bool br_request_may_use_keyring(struct br_request *request);
 #define BR_KEYRING_DENIED \
     BR_DENIED "the keyring needs a write token without scopes, or a local client that is root or the agent's user. "
 
+/* Executes a client's command that its rule allows, and tells access->audit. Returns what `execute` returns. */
+const char *br_request_execute(struct br_request *request, const struct br_access *access);
+
 /* Logs the refusal that is in request->why, and returns it. */
 const char *br_request_deny(struct br_request *request, struct br_access *access);
 

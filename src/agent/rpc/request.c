@@ -148,16 +148,28 @@ int br_rpc_decode(struct br_rpc_decoder *decoder, struct bruit_bytes unread, siz
     return 0;
 }
 
+static const struct br_mp_field *find_field(const struct br_rpc_command *command, const char *key)
+{
+    for (size_t i = 0; i < command->field_count; i++)
+        if (br_bytes_equal(br_bytes(command->fields[i].key, command->fields[i].key_size), br_bytes_string(key)))
+            return &command->fields[i];
+    return NULL;
+}
+
+const void *br_request_field(const struct br_request *request, const char *key)
+{
+    const struct br_mp_field *field = find_field(request->command, key);
+    return field != NULL ? (const uint8_t *)request->args + field->offset : NULL;
+}
+
 struct bruit_bytes br_request_name(const struct br_request *request)
 {
     const struct br_rpc_command *command = request->command;
     struct bruit_bytes name = br_bytes(NULL, 0);
     if (command->rule.name == NULL)
         return name;
-    const struct br_mp_field *field = command->fields, *end = field + command->field_count;
-    while (field < end && !br_bytes_equal(br_bytes(field->key, field->key_size), br_bytes_string(command->rule.name)))
-        field++;
-    BR_ASSERT(field < end);
+    const struct br_mp_field *field = find_field(command, command->rule.name);
+    BR_ASSERT(field != NULL);
     BR_ASSERT(field->kind == BR_MP_BYTES || field->kind == BR_MP_TEXT);
     memcpy(&name, (const uint8_t *)request->args + field->offset, sizeof name);
     return name;

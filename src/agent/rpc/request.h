@@ -96,6 +96,9 @@ void br_rpc_decoder_init(struct br_rpc_decoder *decoder, const struct br_rpc_tab
  */
 int br_rpc_decode(struct br_rpc_decoder *decoder, struct bruit_bytes unread, size_t *consumed, struct br_request *out);
 
+/* The field of the decoded body with this key, or NULL if the command has none. */
+const void *br_request_field(const struct br_request *request, const char *key);
+
 /* The field of the decoded body that the command's rule names; empty if it names none. */
 struct bruit_bytes br_request_name(const struct br_request *request);
 

@@ -176,8 +176,8 @@ static void dispatch_request(struct br_client *client, struct br_request *reques
         (void)br_access_use(client->rpc->options.access, &client->caller.token->hash); /* for the time alone */
     bool is_allowed = !needs_right || br_token_allows(client->caller.token, request->command->rule.right,
                                                       br_request_name(request), request->why);
-    const char *error =
-        is_allowed ? request->command->execute(request) : br_request_deny(request, client->rpc->options.access);
+    struct br_access *access = client->rpc->options.access;
+    const char *error = is_allowed ? br_request_execute(request, access) : br_request_deny(request, access);
     BR_ASSERT(!request->has_call || error == NULL);
     BR_ASSERT(!request->is_postponed || error != NULL);
     if (error != NULL || request->has_call)

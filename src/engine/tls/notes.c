@@ -370,6 +370,8 @@ void br_notes_settle(struct br_tls *tls, uint32_t arrivals)
     tls->arrived_at = tls->core->now;
     br_keys_after_notes(tls);
     br_bans_shut_out(tls);
+    if (tls->tokens.changed != NULL)
+        tls->tokens.changed(tls->tokens.context);
 }
 
 /* ---- new files ---- */

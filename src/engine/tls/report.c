@@ -353,6 +353,7 @@ bool br_tls_note_at(const struct bruit_engine *engine, size_t index, struct br_t
     *out = (struct br_tls_note_view){.id = note->id,
                                      .parts = &note->parts,
                                      .serial_count = br_buf_bytes(note->serials).size / BRUIT_TLS_MARK_SIZE,
+                                     .arrival = note->arrival,
                                      .is_in_force = note->arrival != 0,
                                      .is_replaced = note->is_replaced,
                                      .is_given = note->is_given,

@@ -18,7 +18,7 @@ enum br_token_state br_tls_token_find(const struct bruit_engine *engine, const u
  * may have more, because removals are never refused. */
 int br_tls_token_add(struct bruit_engine *engine, struct bruit_bytes bytes, bool is_restored, bruit_time now);
 
-/* The engine calls `changed`, which must not call the engine, after each change. TLS must be on. */
+/* The engine calls `changed`, which must not call the engine, after each new token or note. TLS must be on. */
 void br_tls_tokens_listen(struct bruit_engine *engine, void (*changed)(void *context), void *context);
 
 #endif

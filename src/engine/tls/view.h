@@ -9,6 +9,7 @@ struct br_tls_note_view {
     const uint8_t *id;
     const struct br_tls_note *parts;
     size_t serial_count; /* of a CRL */
+    uint32_t arrival;    /* rises with each note that comes into force */
     bool is_in_force;    /* false while its authority is not trusted */
     bool is_replaced;    /* a CRL, by a newer one under another authority */
     bool is_given;       /* by bruit_tls_add_note(), to this process */

@@ -1,0 +1,16 @@
+/* The instances of a node, for an entry that is about all of them. */
+#ifndef BR_AGENT_HISTORY_INSTANCES_H
+#define BR_AGENT_HISTORY_INSTANCES_H
+
+#include "agent/history/entry.h"
+
+#include <bruit/engine.h>
+
+/*
+ * Sets `instances` and `instance_count` of an entry whose `member` is a member or an external node. The list lies in
+ * `space`, which the caller releases. It reads only the store, so an observer of the engine may call it.
+ */
+void br_history_list_instances(const struct bruit_engine *engine, struct br_history_entry *entry,
+                               struct br_blob *space);
+
+#endif
