@@ -1,6 +1,7 @@
 /* Connections of checks; see dial.h. */
 #include "agent/check/dial.h"
 
+#include "agent/check/guard.h"
 #include "agent/check/lookup.h"
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
@@ -22,7 +23,9 @@ struct br_dial {
     struct br_lookup_result found;
     uv_poll_t *connections[BR_LOOKUP_ADDRS_MAX]; /* by address; NULL: not tried yet, or failed */
     unsigned tried_count, failed_count;
-    int error; /* libuv's, of the last failure */
+    int error;          /* libuv's, of the last failure */
+    const char *barred; /* why the guard has barred an address, or NULL */
+    bool is_refused;
     uv_timer_t next_timer;
 };
 
@@ -78,7 +81,10 @@ static void finish_dial(struct br_dial *dial, struct br_dial_result result)
 
 static void fail_dial(struct br_dial *dial, const char *reason)
 {
-    finish_dial(dial, (struct br_dial_result){.fd = -1, .is_lookup_failure = dial->tried_count == 0, .reason = reason});
+    finish_dial(dial, (struct br_dial_result){.fd = -1,
+                                              .is_lookup_failure = dial->tried_count == 0,
+                                              .is_refused = dial->is_refused,
+                                              .reason = reason});
 }
 
 static void on_connect_result(uv_poll_t *poll, int status, int events)
@@ -98,6 +104,7 @@ static void on_connect_result(uv_poll_t *poll, int status, int events)
         finish_dial(dial, (struct br_dial_result){.fd = fd, .addr = dial->found.addrs[index]});
         return;
     }
+    dial->is_refused |= error == ECONNREFUSED && !br_socket_was_rejected(fd);
     close_socket(&dial->connections[index]);
     dial->error = -error;
     dial->failed_count++;
@@ -107,12 +114,18 @@ static void on_connect_result(uv_poll_t *poll, int status, int events)
 static void connect_next_address(uv_timer_t *timer)
 {
     struct br_dial *dial = timer->data;
+    const struct br_runner_config *config = &dial->runner->config;
     BR_ASSERT(dial->found.count <= BR_LOOKUP_ADDRS_MAX);
     while (dial->tried_count < dial->found.count) {
         unsigned index = dial->tried_count++;
         dial->found.addrs[index].port = dial->port;
-        int fd = br_socket_connect(&dial->found.addrs[index], SOCK_STREAM);
-        dial->connections[index] = watch_socket(dial, fd, UV_WRITABLE, on_connect_result);
+        const struct bruit_addr *addr = &dial->found.addrs[index];
+        const char *barred = config->is_guarded ? br_guard_bars(addr, &config->advertised) : NULL;
+        if (barred != NULL)
+            dial->barred = barred;
+        else
+            dial->connections[index] =
+                watch_socket(dial, br_socket_connect(addr, SOCK_STREAM), UV_WRITABLE, on_connect_result);
         if (dial->connections[index] != NULL) {
             (void)uv_timer_start(timer, connect_next_address, NEXT_ADDRESS_MS, 0);
             return;
@@ -120,7 +133,7 @@ static void connect_next_address(uv_timer_t *timer)
         dial->failed_count++;
     }
     if (dial->failed_count == dial->found.count)
-        fail_dial(dial, uv_strerror(dial->error));
+        fail_dial(dial, dial->error == 0 && dial->barred != NULL ? dial->barred : uv_strerror(dial->error));
 }
 
 static void on_lookup_result(uv_poll_t *poll, int status, int events)

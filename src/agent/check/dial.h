@@ -10,6 +10,7 @@ struct br_dial_result {
     int fd; /* connected and non-blocking, now the callee's; or -1 */
     struct bruit_addr addr;
     bool is_lookup_failure;
+    bool is_refused;    /* by a reset from one of the addresses, and not by ICMP, as from a firewall */
     const char *reason; /* of a failure */
 };
 

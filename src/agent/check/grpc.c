@@ -12,6 +12,8 @@
 #include "agent/common/public_url.h"
 #include "text/why.h"
 
+#include <stdlib.h>
+
 #ifdef BR_HAS_CURL
 
 #define URL_MAX 320
@@ -100,6 +102,8 @@ static void judge_grpc(struct br_transfer *transfer, const char *error)
         br_blob_text(&runner->output, "the server does not know this service (NOT_FOUND)");
     else if (br_bytes_equal(code, br_bytes_text("12")))
         br_blob_text(&runner->output, "the server does not offer grpc.health.v1.Health (UNIMPLEMENTED)");
+    else if (code.size > 0 && runner->config.is_guarded)
+        br_blob_printf(&runner->output, "error %ld", strtol((const char *)code.data, NULL, 10));
     else if (code.size > 0)
         br_blob_printf(&runner->output, "error %.*s %.*s", BR_PRINT_BYTES(code), BR_PRINT_BYTES(message));
     else if (error != NULL)

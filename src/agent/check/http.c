@@ -17,6 +17,8 @@ static int validate_http(const struct br_runner_config *config, char why[BR_WHY_
 {
     if (config->method[token_size(config->method)] != 0)
         return br_why(why, BRUIT_EINVAL, "the method must be one word, such as GET or POST");
+    if (config->is_guarded && (!br_word_is_one_of(config->method, "GET|HEAD") || config->body[0] != 0))
+        return br_why(why, BRUIT_EINVAL, "An external check sends only GET or HEAD, without a body");
     for (const char *const *line = config->headers; *line != NULL; line++) {
         size_t size = token_size(*line);
         if (size == 0 || (*line)[size] != ':' || strpbrk(*line, "\r\n") != NULL)
@@ -39,6 +41,12 @@ static void judge_http(struct br_transfer *transfer, const char *error)
     br_url_write_public(&runner->output, runner->config.target);
     if (transfer->code == 0) {
         br_blob_printf(&runner->output, ": %s", error != NULL ? error : "the response ends within its headers");
+        return;
+    }
+    if (runner->config.is_guarded) { /* a redirect says nothing about the health of the service */
+        runner->is_answered = transfer->code / 100 != 3;
+        br_blob_printf(&runner->output, ": %ld%s", transfer->code,
+                       runner->is_answered ? "" : ", and an external check follows no redirect: write the final URL");
         return;
     }
     size_t answer_start = runner->output.size;

@@ -35,6 +35,7 @@ struct br_runner {
     uint64_t hurried_at_ms;               /* 0: no hurry */
     uint64_t successes, successes_wanted; /* in a row; so many end the hurry */
     enum br_runner_status status;
+    bool is_answered; /* see br_runner_was_answered() */
     struct br_blob output;
 
     /*

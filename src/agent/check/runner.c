@@ -72,6 +72,7 @@ static void begin_run(struct br_runner *runner)
     runner->started_at_ms = uv_now(runner->runners->loop);
     runner->time_left = runner->config.timeout;
     runner->late_slices = 0;
+    runner->is_answered = false;
     begin_slice(runner);
     if (runner->attempt == NULL && !methods_of(&runner->config)->begin(runner))
         br_runner_finish(runner, BR_RUNNER_CRITICAL, "The agent has no memory to run the check");
@@ -248,8 +249,8 @@ int br_runner_start(struct br_runner **out, struct br_runners *runners, const st
     br_list_push_back(&runners->list, &runner->link);
     (void)uv_timer_init(runners->loop, &runner->timer);
     runner->timer.data = runner;
-    enter_state(runner, BR_RUNNER_WAITING,
-                br_rng_time_below(&runners->rng, br_time_min(config->interval, FIRST_DELAY_MAX)));
+    bruit_time delay_max = config->starts_late ? config->interval : br_time_min(config->interval, FIRST_DELAY_MAX);
+    enter_state(runner, BR_RUNNER_WAITING, br_rng_time_below(&runners->rng, delay_max));
     *out = runner;
     return 0;
 }
@@ -262,6 +263,11 @@ bruit_time br_runner_period(const struct br_runner *runner)
 bruit_time br_runner_age(const struct br_runner *runner)
 {
     return br_time_since(runner->started_at_ms * BRUIT_MILLISECOND, uv_hrtime());
+}
+
+bool br_runner_was_answered(const struct br_runner *runner)
+{
+    return runner->is_answered;
 }
 
 void br_runner_report_within(struct br_runner *runner, bruit_time time)

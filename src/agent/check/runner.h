@@ -37,6 +37,14 @@ struct br_runner_config {
     bool use_tls;                /* gRPC, TCP */
     bool tls_skip_verify;        /* with TLS */
     const char *tls_server_name; /* with TLS, optional: the name for SNI and in the certificate */
+
+    bool starts_late; /* the first run starts anywhere in the interval, however long that is */
+    /*
+     * For a check that a client has registered for another host. It connects to no address that guard.h bars, sends
+     * only GET or HEAD without a body, follows no redirect, and quotes no text of the answer.
+     */
+    bool is_guarded;
+    struct bruit_addr advertised; /* with `is_guarded`: the agent's address, which NAT may give its host */
 };
 
 /* What the runners of one loop share. */
@@ -77,6 +85,9 @@ bruit_time br_runner_period(const struct br_runner *runner);
 
 /* The time since the latest run began. */
 bruit_time br_runner_age(const struct br_runner *runner);
+
+/* Did the failure that is being reported come from the target, as a refusal or an error? A firewall's does not. */
+bool br_runner_was_answered(const struct br_runner *runner);
 
 /* Moves the next run forward, so that its result comes within `time`, or as soon as possible. */
 void br_runner_report_within(struct br_runner *runner, bruit_time time);

@@ -23,6 +23,7 @@ static void on_tcp_dialed(void *context, const struct br_dial_result *result)
         (void)close(result->fd);
         br_runner_finish(runner, BR_RUNNER_PASSING, "TCP connect %s: Success", runner->config.target);
     } else if (runner->state == BR_RUNNER_RUNNING) {
+        runner->is_answered = result->is_refused;
         fail_tcp(runner, result->is_lookup_failure ? "lookup" : "connect", result->reason);
     }
 }

@@ -69,7 +69,8 @@ static void finish_transfer(struct br_transfer *transfer, const char *error)
 static bool is_redirect(struct br_transfer *transfer)
 {
     long code = transfer->code;
-    return transfer->kind->follows_redirects && !transfer->runner->config.disable_redirects &&
+    const struct br_runner_config *config = &transfer->runner->config;
+    return transfer->kind->follows_redirects && !config->disable_redirects && !config->is_guarded &&
            ((code >= 301 && code <= 303) || code == 307 || code == 308) &&
            br_transfer_head_line(transfer, "Location:").size > 0;
 }
@@ -152,6 +153,7 @@ static void on_request_done(void *context, CURLcode result)
     char why[BR_WHY_MAX];
     if (!is_redirect(transfer)) {
         const char *error = transfer->error[0] != 0 ? transfer->error : br_curl.easy_strerror(result);
+        transfer->runner->is_answered = true;
         finish_transfer(transfer, result == CURLE_OK ? NULL : error);
         return;
     }
@@ -334,6 +336,7 @@ static void on_dialed(void *context, const struct br_dial_result *result)
     char error[400];
     transfer->dial = NULL;
     transfer->fd = result->fd;
+    transfer->runner->is_answered = result->is_refused;
     if (transfer->runner->state != BR_RUNNER_RUNNING) {
         br_transfer_cancel(transfer->runner);
     } else if (result->is_lookup_failure) {
@@ -355,7 +358,7 @@ static bool dial_origin(struct br_transfer *transfer)
 {
     char bare[sizeof transfer->origin.host];
     const char *host = transfer->origin.host;
-    if (has_zone(transfer))
+    if (has_zone(transfer) && !transfer->runner->config.is_guarded)
         return start_request(transfer, NULL);
     if (strcasecmp(host, transfer->runner->config.tls_server_name) == 0)
         host = transfer->first_origin.host;
@@ -390,6 +393,7 @@ void br_transfer_time_out(struct br_runner *runner, const char *timeout)
     bool is_resolving = br_dial_is_resolving(transfer->dial);
     char error[80];
     (void)snprintf(error, sizeof error, "%stimed out after %s", is_resolving ? "the name lookup " : "", timeout);
+    runner->is_answered = transfer->code != 0;
     transfer->kind->judge(transfer, error);
     if (!is_resolving)
         br_transfer_cancel(runner);

@@ -14,9 +14,10 @@
  */
 #include "agent/service/state.h"
 
+#include "agent/check/definition.h"
+
 #include <stdlib.h>
 
-#define INTERVAL_MIN BRUIT_SECOND
 #define TTL_EXPIRED "TTL expired"
 
 /* While a check has a deadline, the timer fires this often. Only a timer that is late shows a pause. */
@@ -187,64 +188,24 @@ static void on_runner_result(void *context, enum br_runner_status status, struct
         br_local_set_health(check, BRUIT_HEALTH_WARNING, output);
 }
 
-/* The arguments of a script, or the header lines of a request. NULL without memory. */
-static json_t *list_runner_texts(json_t *definition)
-{
-    const char *name;
-    json_t *values, *texts = json_object_get(definition, "args");
-    if (texts != NULL)
-        return json_incref(texts);
-    texts = json_array();
-    json_object_foreach(json_object_get(definition, "header"), name, values) {
-        for (size_t i = 0; i < json_array_size(values); i++) {
-            if (json_array_append_new(
-                    texts, json_sprintf("%s: %s", name, json_string_value(json_array_get(values, i)))) != 0) {
-                json_decref(texts);
-                return NULL;
-            }
-        }
-    }
-    return texts;
-}
-
 /* Starts the runner of `check`, or with NULL only validates it. Does nothing for the types that need no runner. */
 static int prepare_runner(json_t *definition, struct br_local_check *check, char *why)
 {
     const struct br_check_kind *kind = br_check_definition_kind(definition);
     if (kind == NULL || !kind->has_runner)
         return 0;
-    json_t *texts = list_runner_texts(definition);
-    const char **list = texts == NULL ? NULL : calloc(json_array_size(texts) + 1, sizeof *list);
-    for (size_t i = 0; list != NULL && i < json_array_size(texts); i++)
-        list[i] = json_string_value(json_array_get(texts, i));
     struct br_runner_config config = {
-        .kind = kind->runner,
-        .interval = br_time_max(br_schema_duration(definition, "interval"), INTERVAL_MIN),
-        .timeout = br_schema_duration(definition, "timeout"),
+        .interval = br_time_max(br_schema_duration(definition, "interval"), BR_CHECK_INTERVAL_MIN),
         .output_max = check == NULL ? 0 : output_max_of(check),
-        .target = br_schema_text(definition, kind->key),
-        .args = kind->runner == BR_RUNNER_SCRIPT ? list : NULL,
-        .method = br_schema_text(definition, "method"),
-        .headers = kind->runner == BR_RUNNER_HTTP ? list : NULL,
-        .body = br_schema_text(definition, "body"),
-        .disable_redirects = br_schema_has(definition, "disable_redirects"),
-        .use_tls = br_schema_has(definition, kind->runner == BR_RUNNER_TCP ? "tcp_use_tls" : "grpc_use_tls"),
-        .tls_skip_verify = br_schema_has(definition, "tls_skip_verify"),
-        .tls_server_name = br_schema_text(definition, "tls_server_name"),
     };
-    struct br_local *local = check == NULL ? NULL : check->local;
-    if (local != NULL && local->runners == NULL)
+    if (check == NULL)
+        return br_runner_start_defined(NULL, NULL, definition, config, NULL, NULL, why);
+    struct br_local *local = check->local;
+    if (local->runners == NULL)
         local->runners = br_runners_new(&local->agent->loop, local->agent->shell_prelude, uv_hrtime());
-    int error;
-    if (list == NULL || (local != NULL && local->runners == NULL))
-        error = br_why(why, BRUIT_ENOMEM, "out of memory");
-    else if (local == NULL)
-        error = br_runner_validate(&config, why);
-    else
-        error = br_runner_start(&check->runner, local->runners, &config, on_runner_result, check, why);
-    free(list);
-    json_decref(texts);
-    return error;
+    if (local->runners == NULL)
+        return br_why(why, BRUIT_ENOMEM, "out of memory");
+    return br_runner_start_defined(&check->runner, local->runners, definition, config, on_runner_result, check, why);
 }
 
 int br_local_validate_check(json_t *definition, enum br_origin origin, const struct br_options *options,
