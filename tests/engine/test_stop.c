@@ -1,4 +1,5 @@
 /* The graceful shutdown (docs/spec/shutdown.md): what a member holds reaches one that stays, or its log says so. */
+#include "codec/catalog/result.h"
 #include "module/direct/state.h"
 #include "module/kv/core.h"
 #include "module/partition/remembered.h"
@@ -526,6 +527,19 @@ static void test_member_that_is_cut_off_with_old_data_reports_nothing(void **sta
     begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
     assert_int_equal(await_end(w, 2, 600 * MS), 0);
     assert_int_equal(world_traced(w, 2, HOLDS "keys, which it has only in memory: 1"), 1);
+}
+
+/* Another agent finds the same result again, so a stop that named it would only frighten the operator. */
+static void test_member_that_is_cut_off_reports_no_result_of_an_external_check(void **state)
+{
+    struct world *w = *state;
+    world_run(w, 90 * S);
+    world_partition(w, 2, true);
+    struct bruit_bytes key = bruit_text(BR_RESULT_PREFIX "rds//up");
+    assert_int_equal(bruit_kv_put(ENGINE(2), key, bruit_text(""), NULL, NULL, w->now), 0);
+    world_run(w, 40 * S);
+    begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    assert_int_equal(await_end(w, 2, 600 * MS), 0);
 }
 
 /* The newcomer no longer counts as alive once it has left. Its catch-up must not take that for being alone. */
@@ -1193,6 +1207,7 @@ int main(void)
         TEST(test_last_holder_waits_for_a_newcomer),
         TEST(test_last_holder_waits_for_a_silent_newcomer),
         TEST(test_member_that_is_cut_off_with_old_data_reports_nothing),
+        TEST(test_member_that_is_cut_off_reports_no_result_of_an_external_check),
         TEST(test_last_member_of_a_minority_reports_what_was_left_to_it),
         TEST(test_member_that_is_cut_off_reports_its_events_and_nothing_else),
         TEST(test_event_reaches_a_member_that_stays_with_either_detector),

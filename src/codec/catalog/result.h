@@ -20,6 +20,13 @@
 #define BR_RESULT_PREFIX BR_KV_LIVE "rs/"
 _Static_assert(sizeof BR_RESULT_PREFIX == sizeof BR_EXTERNAL_PREFIX, "each check has room for the key of its result");
 
+/* Is it a result or an announcement? Agents write those again by themselves, so no stop waits for them. */
+static inline bool br_is_key_of_checkers(struct bruit_bytes key)
+{
+    return br_bytes_has_prefix(key, br_bytes_text(BR_RESULT_PREFIX)) ||
+           br_bytes_has_prefix(key, br_bytes_text(BR_CHECKER_PREFIX));
+}
+
 /* Twice the candidates of a check, so that agents which are away for a while are remembered. */
 #define BR_RESULT_REPORTS_MAX 64
 #define BR_RESULT_OUTPUT_MAX 700

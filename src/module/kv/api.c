@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "codec/catalog/mark.h"
+#include "codec/catalog/result.h"
 #include "module/kv/core.h"
 #include "module/kv_hidden.h"
 #include "module/kv_observer.h"
@@ -478,7 +479,7 @@ static int write_local(struct bruit_engine *engine, struct bruit_bytes key, stru
             is_delete && key.size > 0 && key.size <= BRUIT_KV_KEY_MAX ? 0 : br_kv_check_limits(kv, key, value, NULL, 0);
     if (status != 0)
         return status;
-    bool is_ephemeral = is_ephemeral_write(kv, key, is_delete, how);
+    bool is_ephemeral = is_ephemeral_write(kv, key, is_delete, how), is_owed = !br_is_key_of_checkers(key);
     struct br_kv_awaited awaited = {.ack = how->ack, .timeout = how->ack_timeout};
     struct br_kv_waiter waiter;
     if (how->policy != BRUIT_KV_AT_ONCE)
@@ -501,7 +502,8 @@ static int write_local(struct bruit_engine *engine, struct bruit_bytes key, stru
         return status;
     }
     kv->writes++;
-    br_kv_flush_on_write(kv, is_ephemeral);
+    if (is_owed)
+        br_kv_flush_on_write(kv, is_ephemeral);
     return 0;
 }
 

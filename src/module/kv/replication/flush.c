@@ -21,6 +21,7 @@
  */
 #include "base/array.h"
 #include "base/check.h"
+#include "codec/catalog/result.h"
 #include "module/kv/replication/unseen.h"
 
 #include <bruit/status.h>
@@ -125,7 +126,7 @@ static void unsettle_store(struct br_kv *kv)
 
 void br_kv_flush_on_change(struct br_kv *kv, struct bruit_bytes key)
 {
-    if (!br_kv_is_reserved(key))
+    if (!br_kv_is_reserved(key) && !br_is_key_of_checkers(key))
         unsettle_store(kv);
 }
 
