@@ -53,7 +53,7 @@ def test_external_service_is_found_changed_and_removed_at_any_agent(lab: Any) ->
     assert "db (db.example.com)" in str(beta.read("bruit/doctor")["findings"])
     assert "db.example.com." in str(resolve(beta, "db.service.consul", "SRV").data)
 
-    definition = {"HTTP": "https://db.example.com", "Header": {"a": ["b"]}, "Interval": "5s"}
+    definition = {"HTTP": "https://localhost", "Header": {"a": ["b"]}, "Interval": "5s"}
     register(beta, Checks=[{"Name": "ping", "Status": "passing"},
                            {"CheckID": "sql", "ServiceID": "db", "Definition": definition}])
     becomes(lambda: checks(alpha), [("", "ping", "passing"), ("db", "sql", "critical")])
@@ -186,7 +186,7 @@ def test_external_service_is_managed_by_opentofu(lab: Any) -> None:
         assert done.returncode == 0, done.stdout + done.stderr
 
     for port in (5432, 5433):
-        check = {"check_id": "sql", "name": "SQL", "status": "passing", "http": f"https://db.example.com:{port}",
+        check = {"check_id": "sql", "name": "SQL", "status": "passing", "http": f"https://localhost:{port}",
                  "interval": "5s", "timeout": "1s", "header": [{"name": "a", "value": ["b"]}]}
         (home / "main.tf.json").write_text(json.dumps({
             "terraform": {"required_providers": {"consul": {"source": source}}},
@@ -242,23 +242,3 @@ def test_deregister_takes_a_failed_member_which_restores_its_own(lab: Any) -> No
     becomes(lambda: (listed(), alpha.read("catalog/node/w1")), ([[], []], None))
     worker.start()
     becomes(listed, [["db", "web"]] * 2)
-
-
-@discovery()
-def test_external_check_with_a_definition_is_named(lab: Any) -> None:
-    alpha, beta = cluster(lab, 2)
-
-    def named() -> Any:
-        return [row["who"] for row in beta.read("bruit/doctor")["findings"] if row["id"] == "unrun-check"]
-
-    empty = {"HTTP": "", "TCP": "", "Header": None, "Interval": "0s", "Timeout": "0s"}
-    for status in ("passing", "warning"):
-        register(alpha, Service=DB, Checks=[
-            {"Name": "sql", "ServiceID": "db", "Status": status, "Definition": {"TCP": "10.9.0.7:5432"}},
-            {"Name": "h2", "Definition": {"H2PING": "10.9.0.7:443", "Interval": "5s"}},
-            {"Name": "pushed"}, {"Name": "from-go", "Definition": empty}])
-    becomes(named, ["h2 on rds, sql on rds"])
-    assert "Warning: h2 on rds, sql on rds: nobody runs" in bruit(beta, "doctor")
-    becomes(lambda: [line.split('"')[1] for line in alpha.log_since(0, "Nobody runs .* node rds")], ["sql", "h2"])
-    alpha.put("catalog/deregister", {"Node": "rds"})
-    becomes(named, [])

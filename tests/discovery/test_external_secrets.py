@@ -17,10 +17,10 @@ write all service:*
 write web service:web service:DB key:*
 read web service:db
 """
-WHOLE = {"HTTP": "https://me:tulip@db/up?key=tulip", "Header": {"X-Key": ["tulip"]}, "Method": "POST", "Body": "tulip",
-         "Interval": "5s"}
-HIDDEN = {"HTTP": "https://db/up", "Method": "POST", "Interval": "5s", "CredentialsHidden": True}
-PLAIN = {"HTTP": "https://db/up", "Header": {}, "Body": ""}
+WHOLE = {"HTTP": "https://me:tulip@localhost/up?key=tulip", "Header": {"X-Key": ["tulip"]}, "Method": "POST",
+         "Body": "tulip", "Interval": "5s"}
+HIDDEN = {"HTTP": "https://localhost/up", "Method": "POST", "Interval": "5s", "CredentialsHidden": True}
+PLAIN = {"HTTP": "https://localhost/up", "Header": {}, "Body": ""}
 CHECKS = [{"Name": "sql", "ServiceID": "db", "Status": "passing", "Definition": WHOLE},
           {"Name": "plain", "ServiceID": "db", "Status": "passing", "Definition": PLAIN},
           {"Name": "host", "Status": "passing", "Definition": WHOLE}]

@@ -496,7 +496,6 @@ void br_catalog_fini(struct br_catalog *catalog)
     br_addresses_fini(catalog);
     br_external_clear_checks(catalog);
     free(catalog->check_keys);
-    free(catalog->unrun_keys);
     free(catalog->nodes);
     free(catalog->services);
 }

@@ -71,8 +71,7 @@ struct br_catalog {
     const struct br_catalog_node *self;   /* NULL once this agent has left */
     struct br_catalog_node **nodes;       /* sorted by name, without regard to case */
     struct br_catalog_service **services; /* likewise */
-    char **unrun_keys;                    /* sorted: the keys of the external checks that ask to be run */
-    size_t node_count, service_count, check_key_count, unrun_count;
+    size_t node_count, service_count, check_key_count;
     uint64_t *counter;            /* borrowed; at first `index`. Others may take numbers from it too */
     uint64_t index;               /* the newest of all */
     uint64_t nodes_index;         /* catalog/nodes */

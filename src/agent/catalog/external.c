@@ -3,9 +3,7 @@
 
 #include "agent/catalog/sorted.h"
 #include "base/check.h"
-#include "text/value.h"
 
-#include <jansson.h>
 #include <stdlib.h>
 
 bool br_external_next(const struct bruit_engine *engine, const char *prefix, struct bruit_kv_entry *entry,
@@ -15,21 +13,6 @@ bool br_external_next(const struct bruit_engine *engine, const char *prefix, str
         if (br_external_parse_key(entry->key, path))
             return true;
     return false;
-}
-
-/* Go's client sends a definition of empty texts and zero times with each check. */
-bool br_external_asks_for_runs(struct bruit_bytes value)
-{
-    char why[BR_WHY_MAX];
-    bruit_time interval;
-    const char *text = br_external_definition(value);
-    json_t *definition = text[0] == 0 ? NULL : json_loads(text, 0, NULL);
-    const char *every = json_string_value(json_object_get(definition, "Interval"));
-    bool asks = every != NULL && br_duration_parse(&interval, every, why) == 0 && interval > 0;
-    for (const char *const *key = (const char *const[]){"HTTP", "TCP", "GRPC", NULL}; *key != NULL; key++)
-        asks = asks || json_string_length(json_object_get(definition, *key)) > 0;
-    json_decref(definition);
-    return asks;
 }
 
 static int order_check_key(const void *key, const void *entry)
@@ -60,17 +43,13 @@ bool br_external_index_check(struct br_catalog *catalog, const struct bruit_engi
     const char *key = BR_EXTERNAL_KEY(path->node, path->service, path->check);
     const char *swapped = BR_EXTERNAL_KEY(path->node, path->check, path->service);
     bool exists = bruit_kv_get(engine, br_bytes_string(key), 0, &entry) == 0;
-    return index_check_key(&catalog->check_keys, &catalog->check_key_count, swapped, exists) &&
-           index_check_key(&catalog->unrun_keys, &catalog->unrun_count, key,
-                           exists && br_external_asks_for_runs(entry.value));
+    return index_check_key(&catalog->check_keys, &catalog->check_key_count, swapped, exists);
 }
 
 void br_external_clear_checks(struct br_catalog *catalog)
 {
     while (catalog->check_key_count > 0)
         free(catalog->check_keys[--catalog->check_key_count]);
-    while (catalog->unrun_count > 0)
-        free(catalog->unrun_keys[--catalog->unrun_count]);
 }
 
 const char *br_external_find_check(const struct br_catalog *catalog, const char *node, const char *check, size_t n,

@@ -27,9 +27,6 @@ const char *br_external_find_check(const struct br_catalog *catalog, const char 
 
 void br_external_encode(struct br_blob *out, const struct bruit_service *record);
 
-/* Whether the definition in the record of a check has a target or an interval. */
-bool br_external_asks_for_runs(struct bruit_bytes value);
-
 /* Encodes the record `value`, which has a definition, with another one. */
 void br_external_redefine(struct br_blob *out, struct bruit_bytes value, const char *definition);
 

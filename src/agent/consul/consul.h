@@ -163,10 +163,6 @@ void br_consul_wake_hash_queries(struct br_consul *consul);
 /* external.c; its variant is BR_REGISTER_SERVICE or BR_DEREGISTER_SERVICE */
 br_http_fn br_consul_change_external;
 
-/* unrun.c: warn of the new ones among the `changes` of registration.h; write the map "unrun" of `stats`. */
-void br_consul_log_unrun_checks(struct br_agent *agent, json_t *changes);
-void br_consul_write_unrun_checks(struct br_agent *agent, struct br_blob *out);
-
 /* kv.c */
 br_http_fn br_consul_get_kv, br_consul_write_kv;
 

@@ -182,7 +182,6 @@ static void fini_consul(struct br_agent *agent)
 
 void br_consul_write_stats(struct br_agent *agent, struct br_blob *out)
 {
-    br_consul_write_unrun_checks(agent, out);
     br_consul_write_refusals(br_feature_state(agent, &br_feature_consul), br_agent_now(agent), out);
 }
 

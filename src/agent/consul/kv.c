@@ -545,7 +545,6 @@ void br_consul_write_records(struct br_http_request *request, json_t *changes, b
     }
     request->on_close = free_kv_write;
     *write = (struct kv_write){.ack = 1, .began_at = BRUIT_NEVER, .may_miss = may_miss}; /* these are services */
-    br_consul_log_unrun_checks(request->agent, changes);
     br_json_bool(&request->json, NULL, true);
     br_http_suspend(request, &consul->kv_writes, 0, NULL);
     json_object_foreach(changes, key, change) {

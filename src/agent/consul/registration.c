@@ -187,7 +187,7 @@ static void plan_service(struct br_registration *plan, json_t *service)
     plan_definition(plan, definition);
 }
 
-/* Nobody runs it, but Terraform compares it with its own, and a monitor may read it. */
+/* Terraform compares it with its own, so it gets no defaults. agent/external runs it. */
 static void print_check_definition(struct br_registration *plan, json_t *given, struct br_blob *out)
 {
     /* clang-format off */

@@ -322,10 +322,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "For sharding it counts as 1, or as 65535 if it is a larger whole number. So such a member is not drained.",
          "Run \"bruit tags -set weight=NUMBER\" on that member, and mend its configuration."},
     [BR_FAULT_UNRUN_CHECK] =
-        {"unrun-check", "nobody runs these checks of external nodes",
-         "Each keeps the status of its last catalog/register, also if its target is down. consul-esm does not work.",
-         "Define the service at an agent, with its address and check. Or let a monitor register each new status, and "
-         "leave the Definition out."},
+        {"unrun-check", "nobody can run these checks of external nodes",
+         "Each keeps its last status, also if its target is down.",
+         "The check's output says why. Let an agent reach the target, or mend the Definition. Or let a monitor "
+         "register each new status, and leave the Definition out."},
     [BR_FAULT_PUBLIC_SOURCE] =
         {"public-source", "this agent has refused this public address in the last two minutes",
          "Without a secret, a listener serves only private addresses, and gossip dials no others.",

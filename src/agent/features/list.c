@@ -16,6 +16,7 @@
 #include "agent/history/ask.h"
 #include "agent/history/journal.h"
 #include "agent/history/sources/feature.h"
+#include "agent/external/feature.h"
 #include "agent/http/feature.h"
 #include "agent/http/renewal.h"
 #include "agent/metrics/feature.h"
@@ -65,6 +66,7 @@ const struct br_feature *const br_features[] = {
     &br_feature_services,
     &br_feature_service_lists,
     &br_feature_maintenance,
+    &br_feature_external_checks,
     &br_feature_consul,
     &br_feature_topics,
     &br_feature_subscribers,

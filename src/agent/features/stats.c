@@ -2,7 +2,6 @@
  * The command `stats`, behind `bruit info`: maps of texts. Five maps are Serf's. bruit's own appear only when they
  * have something to report, so a healthy agent answers as Serf does.
  */
-#include "agent/catalog/external.h"
 #include "agent/catalog/feature.h"
 #include "agent/config/cautions.h"
 #include "agent/consul/feature.h"
@@ -10,6 +9,7 @@
 #include "agent/dns/feature.h"
 #include "agent/events/feature.h"
 #include "agent/events/handler.h"
+#include "agent/external/feature.h"
 #include "agent/features/list.h"
 #include "agent/features/reload.h"
 #include "agent/http/feature.h"
@@ -206,8 +206,8 @@ static const char *execute_stats(struct br_request *request)
     struct br_blob *out = request->out;
     struct bruit_stats stats;
     BR_ASSERT(out->size == 0);
-    /* The catalogue has the external checks that nobody runs, and the host names that DNS cannot resolve. */
-    if ((br_external_exists(agent->engine) || br_agent_dns_stats(agent) != NULL) && !br_catalog_gate_command(request))
+    /* The catalogue has the host names that DNS cannot resolve. */
+    if (br_agent_dns_stats(agent) != NULL && !br_catalog_gate_command(request))
         return BR_GATE_UNSYNCED;
     bruit_stats_get(agent->engine, &stats);
     write_address_fault(out, agent->uv);
@@ -234,6 +234,7 @@ static const char *execute_stats(struct br_request *request)
     br_trust_write_stats(agent, out);
     br_topics_write_stats(agent, out);
     br_unapplied_write_stats(agent, out);
+    br_external_checks_write_stats(agent, out);
     br_consul_write_stats(request->agent, out);
     br_rpc_end_map(out, 0);
     return NULL;

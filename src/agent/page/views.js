@@ -43,7 +43,7 @@ function membersView() {
 /** @param {ReturnType<typeof externalNodes>[0]} node */
 function externalView(node) {
   return [
-    heading(node.Name, "An external node at ", h("code", "", node.Addr), ". It has no agent that runs its checks."),
+    heading(node.Name, "An external node at ", h("code", "", node.Addr), ". It has no agent of its own."),
     servicesCard(node.Name, node.Services),
   ];
 }

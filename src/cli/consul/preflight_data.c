@@ -323,7 +323,7 @@ static void check_health_checks(struct br_preflight *preflight, const json_t *ex
             preflight->uses[BR_USES_RABBITMQ] = true;
             br_preflight_block(preflight, "%s on the node %s is of RabbitMQ's peer discovery", id, node);
         } else if (br_schema_has(external, node)) {
-            br_preflight_note(preflight, "nobody will run %s on the external node %s: it keeps its status", id, node);
+            br_preflight_note(preflight, "agents will run %s on the external node %s, if it has a target", id, node);
         } else if (br_word_is_one_of(br_schema_text(check, "Type"), BR_CHECK_LACKING_TYPES)) {
             br_preflight_block(preflight, "%s on the node %s has the type %s", id, node, br_schema_text(check, "Type"));
         }

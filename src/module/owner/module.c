@@ -265,6 +265,17 @@ int bruit_owner_find_among(struct bruit_engine *engine, struct bruit_bytes key, 
     return (int)found;
 }
 
+int br_owner_find_if(struct bruit_engine *engine, struct bruit_bytes key,
+                     bool (*admits)(const void *engine, bruit_node node), bruit_node *owners, size_t count)
+{
+    struct owner *o = bruit_engine_module(engine, &bruit_owner_module);
+    BR_ASSERT(o != NULL);
+    int error = bruit_gate(engine, BRUIT_READ_MEMBERS, key, 0);
+    if (error != 0 || (error = refresh(o)) != 0)
+        return error;
+    return (int)br_owner_map_find(&o->map, key, &(struct br_owner_subset){admits, engine}, owners, count);
+}
+
 uint64_t br_owner_view_checksum(const struct bruit_engine *engine)
 {
     static const uint8_t leaving_key[16] = "leaving members";

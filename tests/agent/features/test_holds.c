@@ -232,15 +232,16 @@ static struct br_reply await_answer(struct client *client, struct br_decoder *de
     return (struct br_reply){.decoder = decoder, .encoded = br_blob_bytes(&client->got)};
 }
 
-static void expect_unrun_checks(const char *names)
+static bool has_unrun_checks(const char *names)
 {
     struct br_decoder decoder = {.lists = NULL};
     struct client client = open_client(0);
     handshake(&client);
     command(&client, "stats", 1, NULL, NULL);
     struct bruit_bytes text = br_reply_text(br_reply_field(await_answer(&client, &decoder), "unrun"), "checks");
-    assert_true(br_bytes_equal(text, br_bytes_string(names)));
+    bool has_them = br_bytes_equal(text, br_bytes_string(names));
     close_client(&client);
+    return has_them;
 }
 
 /* Returns the number of answers, or the negative rcode. */
@@ -370,7 +371,8 @@ static void test_external_records_are_read_in_slices(void **state)
     put_check(node_name(COUNT - 2), BRUIT_HEALTH_WARNING, "{}");
     put_node("first", "10.1.0.2");
     put_instance("first", "", NULL);
-    expect_unrun_checks("up on host0000, up on host0100, up on host0200, up on host0300, up on host0400 and 5 more");
+    for (uint64_t began = __real_uv_hrtime(); !br_agent_prepare_catalog(&f.agent);)
+        turn_once(began);
     const struct br_catalog *catalog = br_agent_catalog(&f.agent);
     assert_int_equal(catalog->node_count, COUNT + 1);
     assert_int_equal(catalog->services[0]->instance_count, COUNT - 1);
@@ -419,16 +421,21 @@ static void test_a_large_catalogue_is_built_after_the_sync(void **state)
 
 static void test_stats_and_the_doctor_read_no_instance(void **state)
 {
+    const char *names = "up on host0001, up on host0200, up on host0300, up on host0400, up on host0500 and 4 more";
     bool was_sliced;
     (void)state;
     start_serving(true);
     (void)br_agent_catalog(&f.agent);
     put_catalogue();
     put_check(node_name(0), BRUIT_HEALTH_PASSING, "{\"HTTP\":\"\"}");
-    put_check(node_name(1), BRUIT_HEALTH_PASSING, "{\"TCP\":\"db:1\"}");
+    put_check(node_name(1), BRUIT_HEALTH_PASSING, "{\"TCP\":\"no port\"}");
     delete_record(node_name(100), "", "up");
+    for (uint64_t began = __real_uv_hrtime(); !has_unrun_checks(names); turn_once(began)) {
+        f.now += BRUIT_SECOND; /* the agent waits for other candidates, and then finds that it can run none of them */
+        take_events();
+    }
     key_reads = address_reads = 0;
-    expect_unrun_checks("up on host0001, up on host0200, up on host0300, up on host0400, up on host0500 and 4 more");
+    assert_true(has_unrun_checks(names));
     json_decref(get("bruit/doctor", &was_sliced));
     assert_int_equal(key_reads, 0);
     assert_true(address_reads < 10);
