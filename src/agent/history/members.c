@@ -15,14 +15,16 @@
 
 enum state { UNKNOWN, ALIVE, FAILED, LEFT };
 
+static const char *const state_words[] = {"", "alive", "failed", "left"};
+
 struct recalled {
-    uint64_t name; /* a hash */
-    uint32_t order;
-    enum state state; /* UNKNOWN once this run has heard of the member */
+    uint64_t name;  /* a hash */
+    uint32_t order; /* from 1, among the entries of earlier runs; 0 if this run has seen the state */
+    enum state state;
 };
 
 struct members {
-    struct br_blob recalled; /* the last state of each member in earlier runs, by the hashes of their names */
+    struct br_blob recalled; /* the members that have failed or left, and those of which only earlier runs have heard */
 };
 
 static enum state state_after(const struct br_history_entry *entry)
@@ -37,20 +39,15 @@ static void recall(void *context, const struct br_history_entry *entry)
     struct br_agent *agent = context;
     struct br_blob *all = &((struct members *)br_feature_state(agent, &br_feature_history_members))->recalled;
     br_writer_names_note(&agent->writer_names, agent->engine, entry->member); /* its keys may have outlasted it */
-    struct recalled one = {br_siphash13_salted(0, entry->member), (uint32_t)all->size, state_after(entry)};
+    struct recalled one = {br_siphash13_salted(0, entry->member), (uint32_t)all->size + 1, state_after(entry)};
     br_blob_add(all, br_bytes(&one, sizeof one));
-}
-
-static int compare_names(const void *a, const void *b)
-{
-    const struct recalled *x = a, *y = b;
-    return (x->name > y->name) - (x->name < y->name);
 }
 
 static int compare_recalled(const void *a, const void *b)
 {
     const struct recalled *x = a, *y = b;
-    return x->name != y->name ? compare_names(a, b) : (x->order > y->order) - (x->order < y->order);
+    return x->name != y->name ? (x->name > y->name) - (x->name < y->name)
+                              : (x->order > y->order) - (x->order < y->order);
 }
 
 /* Without memory the journal only repeats itself. */
@@ -73,18 +70,26 @@ static int recall_members(struct br_agent *agent)
     return 0;
 }
 
-/* The member's state in earlier runs, but only for its first event of this run. */
-static enum state take_recalled(struct br_agent *agent, struct bruit_bytes name)
+/* Notes the new state of a member, and returns what was known. Without memory a later entry only lacks `was`. */
+static struct recalled swap_state(struct br_agent *agent, struct bruit_bytes name, enum state state)
 {
     struct br_blob *all = &((struct members *)br_feature_state(agent, &br_feature_history_members))->recalled;
-    struct recalled wanted = {.name = br_siphash13_salted(0, name)};
-    struct recalled *found =
-        all->size == 0 ? NULL : bsearch(&wanted, all->data, all->size / sizeof wanted, sizeof wanted, compare_names);
-    if (found == NULL)
-        return UNKNOWN;
-    enum state state = found->state;
-    found->state = UNKNOWN;
-    return state;
+    struct recalled fresh = {.name = br_siphash13_salted(0, name), .state = state}, old = {.state = UNKNOWN};
+    bool is_kept = (state == FAILED || state == LEFT) && br_blob_reserve(all, sizeof fresh) != NULL;
+    struct recalled *items = (void *)all->data;
+    size_t count = all->size / sizeof fresh, at = 0;
+    while (at < count && items[at].name != fresh.name)
+        at++;
+    if (at < count) {
+        old = items[at];
+        items[at] = items[--count];
+    }
+    if (is_kept)
+        items[count++] = fresh;
+    all->size = count * sizeof fresh;
+    if (count == 0)
+        br_blob_release(all);
+    return old;
 }
 
 static void describe_tags(struct br_blob *out, struct bruit_bytes meta)
@@ -127,13 +132,18 @@ static void add_member_event(struct br_agent *agent, const struct bruit_event *e
     struct br_history_entry entry = {.kind = BR_HISTORY_MEMBER, .member = member.name};
     entry.action = br_bytes_string(describe(&detail, agent, event->changes, &member));
     entry.detail = br_blob_bytes(&detail);
-    enum state before = take_recalled(agent, member.name);
+    struct recalled before = swap_state(agent, member.name, state_after(&entry));
+    if (before.order != 0 && before.state == state_after(&entry) && event->changes != BRUIT_MEMBER_UPDATE) {
+        br_blob_release(&detail);
+        return;
+    }
+    bool was_listed = before.state == UNKNOWN && event->changes != BRUIT_MEMBER_JOIN;
+    entry.was = br_bytes_string(state_words[was_listed ? ALIVE : before.state]);
     if (!member.is_self && !bruit_kv_is_synced(agent->engine))
         entry.earliest_ms = br_history_last_ms(agent);
     if (event->changes != BRUIT_MEMBER_UPDATE && event->changes != BRUIT_MEMBER_REAP)
         br_history_list_instances(agent->engine, &entry, &instances);
-    if (before == UNKNOWN || before != state_after(&entry) || event->changes == BRUIT_MEMBER_UPDATE)
-        br_history_add(agent, &entry);
+    br_history_add(agent, &entry);
     br_blob_release(&detail);
     br_blob_release(&instances);
 }
