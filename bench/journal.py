@@ -24,7 +24,7 @@ from rig.agent import Agent
 
 IP, DNS_PORT = "127.113.0.1", 8600
 REST_SECONDS = 5
-QUESTIONS = {"a name that it lacks": "absent", "an old key": "victim", "the writer of all keys": "journal-host",
+QUESTIONS = {"a name that it lacks": "absent", "an old key": "victim", "a name that is part of most keys": "lood",
              "a prefix of most keys": "flood/"}
 
 # Asks DNS in a process of its own until its input ends, and prints the longest wait in milliseconds.
