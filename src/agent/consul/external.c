@@ -111,7 +111,7 @@ void br_consul_change_external(struct br_http_request *request)
         br_http_fail(request, 400, "The node \"%s\" is a member, and owns its services. Use %s",
                      BR_ESCAPED(br_bytes_string(node->name)),
                      is_removal ? "/v1/agent/service/deregister/ID at its agent. Once it has failed, repeat this, "
-                                  "or use force-leave"
+                                  "or use force-leave. PUT /v1/bruit/maintenance?node=NAME takes it out of rotation now"
                                 : "/v1/agent/service/register at its agent, or another name");
     else if (error != 0)
         br_http_fail(request, error == BRUIT_ENOMEM ? 500 : 400, "%s", why);
