@@ -269,20 +269,27 @@ def test_a_mark_waits_for_a_second_member(lab: Any) -> None:
 
 
 @discovery()
-def test_backups_and_restores_leave_marks_alone(lab: Any) -> None:
+def test_backups_and_restores_leave_marks_and_results_alone(lab: Any) -> None:
     node, file = Node(lab, tags={"zone": "a"}), folder(lab) + "/backup"
+
+    def results() -> list[str]:
+        return [key for key in bruit(node, "kv list", LIVE).split() if key.endswith("/sql")]
+
     bruit(node, "kv put", "a", "1")
+    check = {"Name": "sql", "Definition": {"TCP": node.rpc_text, "Interval": "1s"}}
+    node.put("catalog/register", {"Node": "rds", "Address": node.address, "Check": check})
+    becomes(lambda: len(results()), 1)
     enable(node, "-tag=zone=a")
-    assert "Saved 1 key " in bruit(node, "backup", file)
+    bruit(node, "backup", file)
     snapshot = node.get("snapshot").expect(200).body
-    assert LIVE.encode() not in snapshot
+    assert node.rpc_text.encode() in snapshot and LIVE.encode() not in snapshot
     disable(node, "-tag=zone=a")
     enable(node, "-node=alpha")
     assert "0 keys written, 0 deleted" in bruit(node, "restore", "-prune", "-prefix=", file)
     node.put("snapshot", snapshot)
     bruit(node, "kv delete", "-recurse", ".")
     node.request("DELETE", "kv/?recurse")
-    same(marks(node), ["alpha/"])
+    same((marks(node), len(results())), (["alpha/"], 1))
 
 
 @discovery()
