@@ -18,7 +18,7 @@ from typing import Any
 from harness import Node, becomes, discovery, folder, same
 from programs import WebServer, program, python_with, start
 from rig.linux import inside
-from support import Network, hold, until
+from support import Network, Skip, hold, until
 from test_check_kinds import GRPC_SERVER, make_certificate
 
 TARGET = "10.81.1.254"
@@ -297,6 +297,20 @@ def test_a_token_gains_no_reach_by_an_external_check(lab: Any, nonlocal_bind: st
            script=("warning", "no target"), file=("warning", "not a URL"),
            echo=("passing", rf"^HTTP GET {URL}/echo: 200 \(checked by n1\)$"))
     same((own.requests, link_local.requests, sorted(web.requests)), ({}, {}, ["/echo", "/to?/there"]))
+
+
+@discovery()
+def test_an_external_check_reaches_other_hosts_by_ipv6_and_not_its_own(lab: Any) -> None:
+    site = Site(lab, [1])
+    network, (node,) = site.network, site.nodes
+    if not Path("/proc/net/if_inet6").exists():
+        raise Skip("this host has no IPv6")
+    for namespace, address, device in ((network.router, "fd81::2", "side1"), (node.namespace, "fd81::1", "net")):
+        network.ip(namespace, f"addr add {address}/64 dev {device} nodad")
+        with inside(namespace):
+            lab.cleanup.enter_context(socket.create_server((address, 5432), family=socket.AF_INET6))
+    register(node, {"other": {"TCP": "[fd81::2]:5432"}, "own": {"TCP": "[fd81::1]:5432"}}, "warning")
+    expect(node, other=("passing", "Success"), own=("warning", BARRED))
 
 
 @discovery()

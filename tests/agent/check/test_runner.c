@@ -205,6 +205,15 @@ static void test_failed_requests_name_the_reason_but_no_password(void **state)
     EXPECT(CRITICAL, "resolve", HTTP, .target = with_port("http://unknown.test"));
 }
 
+/* The name looks like any other, and only the resolver says that it means this host. */
+static void test_the_guard_judges_the_addresses_of_a_name(void **state)
+{
+    (void)state;
+    EXPECT(PASSING, "Success", TCP, .target = with_port("db.test"));
+    EXPECT(CRITICAL, "may not connect", TCP, .target = with_port("db.test"), .is_guarded = true);
+    EXPECT(CRITICAL, "may not connect", HTTP, .target = with_port("http://db.test"), .is_guarded = true);
+}
+
 static void test_only_the_public_part_of_a_url_is_shown(void **state)
 {
     static const char *const cases[][2] = {
@@ -370,6 +379,7 @@ int main(void)
         TEST(test_http_tries_the_next_address_beside_a_silent_one),
         TEST(test_urls_that_go_accepts_are_valid),
         TEST(test_failed_requests_name_the_reason_but_no_password),
+        TEST(test_the_guard_judges_the_addresses_of_a_name),
         TEST(test_only_the_public_part_of_a_url_is_shown),
         TEST(test_an_answer_shows_no_value_of_the_query),
         TEST(test_script_gets_its_arguments_unchanged),
