@@ -33,13 +33,13 @@ static bool read_result(struct br_reader *r, struct br_result *out)
 {
     bool is_valid = br_read_u8(r) == RESULT_VERSION && br_read_u64(r) == out->definition;
     uint8_t verdict = br_read_u8(r);
-    out->verdict = (enum br_verdict)verdict;
+    out->verdict = (enum br_result_verdict)verdict;
     out->is_unrun = br_read_u8(r) & 1;
     out->output = (const char *)br_reader_rest(r).data;
     for (size_t size = 0; is_valid && br_read_u8(r) != 0;)
         is_valid = ++size <= BR_RESULT_OUTPUT_MAX;
     out->report_count = br_read_u8(r);
-    is_valid = is_valid && verdict <= BR_VERDICT_NONE && out->report_count <= BR_RESULT_REPORTS_MAX;
+    is_valid = is_valid && verdict <= BR_RESULT_NONE && out->report_count <= BR_RESULT_REPORTS_MAX;
     for (size_t i = 0; is_valid && i < out->report_count; i++) {
         out->reports[i].agent = br_read_u64(r);
         uint8_t outcome = br_read_u8(r);
@@ -57,7 +57,7 @@ bool br_result_decode(struct bruit_bytes value, const char *definition, struct b
     out->definition = br_result_hash(br_bytes_string(definition));
     if (read_result(&r, out))
         return true;
-    *out = (struct br_result){.definition = out->definition, .verdict = BR_VERDICT_NONE, .output = ""};
+    *out = (struct br_result){.definition = out->definition, .verdict = BR_RESULT_NONE, .output = ""};
     return false;
 }
 
@@ -66,7 +66,7 @@ void br_result_apply(struct bruit_bytes value, struct br_external_check *check)
     struct br_result result;
     if (!br_result_decode(value, check->definition.address, &result))
         return;
-    if (result.verdict != BR_VERDICT_NONE)
+    if (result.verdict != BR_RESULT_NONE)
         check->check.health = (enum bruit_health)result.verdict;
     if (result.output[0] != 0)
         check->check.output = result.output;

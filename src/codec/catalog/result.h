@@ -32,8 +32,8 @@ static inline bool br_is_key_of_checkers(struct bruit_bytes key)
 #define BR_RESULT_OUTPUT_MAX 700
 #define BR_RESULT_SIZE_MAX (13 + BR_RESULT_OUTPUT_MAX + 10 * BR_RESULT_REPORTS_MAX)
 
-/* Those before BR_VERDICT_NONE are the values of enum bruit_health. Without a verdict, the registered status counts. */
-enum br_verdict { BR_VERDICT_PASSING, BR_VERDICT_WARNING, BR_VERDICT_CRITICAL, BR_VERDICT_NONE };
+/* Those before BR_RESULT_NONE are the values of enum bruit_health. Without a verdict, the registered status counts. */
+enum br_result_verdict { BR_RESULT_PASSING, BR_RESULT_WARNING, BR_RESULT_CRITICAL, BR_RESULT_NONE };
 
 /* What one run has found. The last two are failures. */
 enum br_outcome {
@@ -52,7 +52,7 @@ struct br_result_report {
 
 struct br_result {
     uint64_t definition; /* br_result_hash() of its JSON */
-    enum br_verdict verdict;
+    enum br_result_verdict verdict;
     bool is_unrun; /* all candidates have tried, and none has reached the target */
     const char *output;
     size_t report_count;

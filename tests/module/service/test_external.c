@@ -111,7 +111,7 @@ static void test_a_result_counts_for_the_definition_that_it_names(void **state)
     expect_changes("db", "*");
     br_writer_init(&writer, value, sizeof value);
     br_result_encode(&writer, &(struct br_result){.definition = br_result_hash(bruit_text(DEFINITION)),
-                                                  .verdict = BR_VERDICT_CRITICAL,
+                                                  .verdict = BR_RESULT_CRITICAL,
                                                   .output = "refused"});
     put_key(BR_RESULT_PREFIX "rds/db/c", br_writer_bytes(&writer), 0);
     expect_changes("db", "*");
