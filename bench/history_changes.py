@@ -3,8 +3,8 @@
 
     bench/history_changes.py build/release/bruit OLD/bruit
 
-The second program is a build without a journal. Prints a Markdown table of medians in µs, of all threads. Each change
-is about another key or instance, so that none is summed up. Needs a network namespace, which it makes itself.
+The second program is the last build without a journal. Prints a Markdown table of medians in µs, of all threads. Each
+change is about another key or instance, so that none is summed up. Needs a network namespace, which it makes itself.
 """
 import argparse
 import json

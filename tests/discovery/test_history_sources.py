@@ -1,6 +1,6 @@
 """What the journal hears of: instances, keys, requests, secrets, and the agent's own gaps."""
 import base64
-import json
+import pathlib
 import re
 import signal
 import time
@@ -8,6 +8,7 @@ from typing import Any
 
 from harness import SECONDS, Node, becomes, cluster, discovery, folder, same, write_file
 from support import Network, until
+from test_external_checks import URL, Site, Target, register
 from test_signed_tokens import Host
 from test_tokens import error_of, login
 from trust import Pair, replace
@@ -94,19 +95,32 @@ def test_external_services_are_told_as_readers_see_them(lab: Any) -> None:
     alpha, beta = synced_cluster(lab, 2)
     fields = "Action Member Instance Was Health By"
 
-    def register(status: str) -> None:
+    def report(status: str) -> None:
         beta.put("catalog/register", {"Node": "RDS", "Address": "10.0.0.9", "Service": {"ID": "db-1", "Service": "db"},
                                       "Check": {"CheckID": "up", "ServiceID": "db-1", "Status": status, "Output": "x"}})
-    register("critical")
+    report("critical")
     last(alpha, "service", fields, "registered", "RDS", "db-1", None, "critical", "beta")
-    register("passing")
+    report("passing")
     last(alpha, "service", fields, "health", "RDS", "db-1", "critical", "passing", "beta")
-    register("critical")
+    report("critical")
     beta.put("catalog/deregister", {"Node": "RDS"})
     same(told(beta, "service", "Action", "Health", name="db"),
          [("registered", "critical"), ("health", "passing"), ("health", "critical"), ("deregistered", None)])
     same(told(beta, "request", "Action", "Instance")[-1], ("PUT /v1/catalog/deregister", "db-1"))
     same(entries(alpha, "key"), [])
+
+
+@discovery()
+def test_the_results_of_an_external_check_are_told_without_its_credentials(lab: Any) -> None:
+    site = Site(lab, [1, 2])
+    first, second = site.nodes
+    target = Target(site.network)
+    register(first, {"http": {"HTTP": URL + "/?secret=rose", "Header": {"X-Key": ["rose"]}}}, "critical")
+    last(second, "service", "Action Member Service Was Health", "health", "rds", "db", "critical", "passing")
+    target.status = 500
+    assert "500" in last(second, "service", "Action Was Health", "health", "passing", "critical")["Detail"]
+    same(len(entries(second, "service")), 3)
+    assert "rose" not in first.get("bruit/history").text + second.get("bruit/history").text
 
 
 @discovery()
@@ -172,7 +186,11 @@ def test_a_request_names_its_token_and_client_and_no_secret(lab: Any) -> None:
           "removed a gossip key; the keyring has 1",
           "removed the token of line 3, changed the rights of the token of line 2, added the token 'page' in this "
           "agent's file"])
-    same([secret for secret in ("s3cret", old[:8], new[:8]) if secret in json.dumps(answer.json)], [])
+    node.stop(signal.SIGTERM)
+    stored = pathlib.Path(data, "history.db").read_bytes()
+    assert b"shop/a" in stored
+    same([secret for secret in (b"s3cret", old[:8].encode(), new[:8].encode(), b"o" * 8, b"n" * 8)
+          if secret in answer.body + stored], [])
 
 
 @discovery()
@@ -211,25 +229,31 @@ def test_the_first_sync_is_one_line(lab: Any, is_alone_first: bool) -> None:
 
 @discovery()
 def test_after_a_restart_the_journal_has_what_the_sync_changed(lab: Any) -> None:
-    alpha = Node(lab)
+    alpha = Node(lab, flags=["-data-dir=" + folder(lab)])
     beta = Node(lab, "beta", ["-data-dir=" + folder(lab)], join=alpha)
     lab.meet()
     alpha.put("kv/doomed", "1")
-    tells(beta, "key", "Key", ("doomed",))
+    alpha.put("kv/forgotten", "1")
+    tells(beta, "key", "Key", ("doomed",), ("forgotten",))
     beta.stop(signal.SIGTERM)
     stopped_ms = now_ms()
+    alpha.request("DELETE", "kv/forgotten?ack=1").expect(200)
+    alpha.stop(signal.SIGTERM)  # a disk keeps no tombstones
+    alpha.start()
     alpha.request("DELETE", "kv/doomed?ack=1").expect(200)
     alpha.put("kv/missed?ack=1", "1")
     alpha.register("web")
     written_ms = now_ms()
     until(lambda: now_ms() > written_ms + 1100, SECONDS, "the changes are old")
     beta.start(join=alpha)
-    last(beta, "agent", "Action Detail", "synced", "it had missed 3 writes")
+    last(beta, "agent", "Action Detail", "synced", "it had missed 4 changes")
     stop, start = entries(beta, "agent")[-3:-1]
-    same((stop["Action"], start["Action"], start["Earliest"]), ("stopped", "started", stop["Time"]))
+    same((stop["Action"], stop.get("Detail")), ("stopped", None))
+    same((start["Action"], start["Earliest"]), ("started", stop["Time"]))
     news = {entry["Key"]: entry for entry in entries(beta, "key")}
-    same([news[key]["Action"] for key in ("doomed", "missed")], ["deleted", "written"])
-    same(news["missed"]["By"], "alpha")
+    same([(news[key]["Action"], news[key].get("By")) for key in ("forgotten", "doomed", "missed")],
+         [("deleted", None), ("deleted", "alpha"), ("written", "alpha")])
+    same(news["forgotten"]["Earliest"], stop["Time"])
     assert stopped_ms <= news["missed"]["Earliest"] <= written_ms, news
     assert stop["Time"] <= news["doomed"]["Earliest"] <= written_ms < news["doomed"]["Time"], news
     same(told(beta, "service", "Action", "Service"), [("registered", "web")])

@@ -84,7 +84,7 @@ static void write_verb(struct br_blob *out, const struct br_history_entry *entry
 static void write_service_change(struct br_blob *out, const struct br_history_entry *entry)
 {
     bool is_usual = br_bytes_equal(entry->health, br_bytes_text("passing"));
-    br_blob_text(out, entry->member.size + entry->instance.size == 0 ? "a tag that no member has" : "");
+    br_blob_text(out, entry->member.size + entry->instance.size == 0 ? "a tag" : "");
     write_object(out, entry);
     write_verb(out, entry);
     if (br_history_is(entry, "health"))

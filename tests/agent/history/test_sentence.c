@@ -32,8 +32,8 @@ static void test_instances_and_nodes(void **state)
          .health = T("maintenance"), .by = T("ops"), .detail = T("new disk"));
     SAYS("node w1 was taken out of maintenance, but something else still holds it there", SERVICE, "maintenance-ended",
          .member = T("w1"), .health = T("maintenance"));
-    SAYS("a tag that no member has was put into maintenance: \"(tag zone=x)\"", SERVICE, "maintenance",
-         .detail = T("(tag zone=x)"));
+    SAYS("a tag was put into maintenance: \"0 members have it (tag zone=x)\"", SERVICE, "maintenance",
+         .detail = T("0 members have it (tag zone=x)"));
 }
 
 static void test_keys_and_requests(void **state)

@@ -62,13 +62,18 @@ static int open_sources(struct br_agent *agent)
 
 static void note_leave(struct br_agent *agent)
 {
-    br_sources_of(agent)->gaps.is_leaving = true;
+    br_sources_of(agent)->gaps.why_stopped = "it has left the cluster";
+}
+
+static void note_giving_up(struct br_agent *agent)
+{
+    br_sources_of(agent)->gaps.why_stopped = "it could not go on; its log says why";
 }
 
 static void stop_sources(struct br_agent *agent)
 {
     struct br_sources *sources = br_sources_of(agent);
-    if (sources == NULL || sources->agent == NULL)
+    if (sources->agent == NULL)
         return;
     br_kv_observe(agent->engine, NULL, NULL);
     br_gaps_stop(sources);
@@ -80,5 +85,6 @@ const struct br_feature br_feature_history_sources = {
     .open = open_sources,
     .engine_event = br_gaps_on_event,
     .leave = note_leave,
+    .give_up = note_giving_up,
     .stop = stop_sources,
 };

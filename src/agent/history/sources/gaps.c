@@ -8,6 +8,7 @@
 #include "agent/history/sources/state.h"
 
 #include "agent/history/journal.h"
+#include "base/time.h"
 #include "module/host.h"
 #include "module/kv/reserved.h"
 #include "module/kv_hidden.h"
@@ -38,11 +39,14 @@ static bool is_gap_open(const struct br_sources *sources)
            br_kv_reserved_fresh_since(br_kv_of(sources->agent->engine)) < sources->gaps.ended_at;
 }
 
-static void extend_gap(struct br_sources *sources, uint64_t since_ms)
+/* A partition is noticed only after a while, so the last complete comparison is the last time that is certain. */
+static void extend_gap(struct br_sources *sources)
 {
+    bruit_time now = br_agent_now(sources->agent);
+    bruit_time age = br_time_since(br_kv_reserved_fresh_since(br_kv_of(sources->agent->engine)), now);
     if (!is_gap_open(sources))
-        sources->gaps.since_ms = since_ms;
-    sources->gaps.ended_at = br_agent_now(sources->agent);
+        sources->gaps.since_ms = br_wall_ms() - age / BRUIT_MILLISECOND;
+    sources->gaps.ended_at = now;
 }
 
 uint64_t br_gaps_earliest_ms(const struct br_sources *sources, const struct br_kv_observed *change, uint64_t now_ms)
@@ -93,7 +97,7 @@ static void review_sync(struct br_sources *sources)
     bool is_founder = gaps->was_empty && gaps->was_alone;
     (void)snprintf(detail, sizeof detail, "%s %" PRIu64 " %s%s",
                    gaps->was_empty ? "its first sync brought" : "it had missed", gaps->synced_count,
-                   gaps->was_empty ? "record" : "write", gaps->synced_count == 1 ? "" : "s");
+                   gaps->was_empty ? "record" : "change", gaps->synced_count == 1 ? "" : "s");
     if (!is_founder || gaps->synced_count > 0)
         add_agent_entry(sources->agent, "synced", is_founder ? 0 : gaps->started_ms, detail);
 }
@@ -131,7 +135,7 @@ static void note_minority(struct br_sources *sources, bool is_minority)
         return;
     bruit_reach_get(sources->agent->engine, &reach);
     (void)snprintf(detail, sizeof detail, "it reaches %u of %u members", reach.reached, reach.total);
-    extend_gap(sources, br_wall_ms());
+    extend_gap(sources);
     add_agent_entry(sources->agent, is_minority ? "minority" : "majority", gaps->minority_since_ms, detail);
     gaps->minority_since_ms = is_minority ? br_wall_ms() : 0;
 }
@@ -153,7 +157,7 @@ static void on_stall(void *self, bruit_time gap)
     uint64_t gap_ms = gap / BRUIT_MILLISECOND, since_ms = br_wall_ms() - gap_ms;
     if (sources == NULL || gap_ms < GAP_MIN_MS)
         return;
-    extend_gap(sources, since_ms);
+    extend_gap(sources);
     add_agent_entry(sources->agent, "stalled", since_ms, "");
 }
 
@@ -179,6 +183,7 @@ void br_gaps_open(struct br_sources *sources)
     sources->gaps = (struct br_gaps){.is_syncing = true,
                                      .was_empty = bruit_kv_stat(agent->engine, &stat) == 0 &&
                                                   stat.keys + br_kv_count_reserved(agent->engine) == 0,
+                                     .why_stopped = "",
                                      .started_ms = br_wall_ms(),
                                      .since_ms = br_history_last_ms(agent),
                                      .ended_at = br_agent_now(agent)};
@@ -187,9 +192,10 @@ void br_gaps_open(struct br_sources *sources)
 
 void br_gaps_stop(struct br_sources *sources)
 {
-    char failure[32];
-    (void)snprintf(failure, sizeof failure, "exit code %d", sources->agent->exit_code);
-    const char *detail = sources->gaps.is_leaving ? "it has left the cluster" : "";
-    add_agent_entry(sources->agent, "stopped", 0, sources->agent->exit_code != 0 ? failure : detail);
+    const struct br_agent *agent = sources->agent;
+    const char *detail = agent->rpc == NULL                   ? "its start has failed"
+                         : agent->exit_code == BR_EXIT_UNSENT ? "it could not hand over all that only it had"
+                                                              : sources->gaps.why_stopped;
+    add_agent_entry(sources->agent, "stopped", 0, detail);
     *(struct br_sources **)bruit_engine_module(sources->agent->engine, &br_gaps_module) = NULL;
 }

@@ -11,6 +11,9 @@
 #include "codec/catalog/result.h"
 #include "module/service/core.h"
 
+/* The mark of a tag gets entries for so many members. Thousands would hold the loop, and push out older entries. */
+#define MARKED_MEMBERS_MAX 128
+
 /* One instance or node across one change. */
 struct step {
     struct br_sources *sources;
@@ -95,6 +98,15 @@ static void describe_health(struct step *step)
         br_blob_printf(&step->detail, "%s was removed", step->before.worst->id);
 }
 
+/* An instance that enters the catalogue or ends its maintenance may be failing already. */
+static void append_failure(struct step *step)
+{
+    if (!fails(&step->after) || step->after.worst->output[0] == 0)
+        return;
+    br_blob_text(&step->detail, step->detail.size > 0 ? "; " : "");
+    describe_check(&step->detail, step->after.worst);
+}
+
 /* Metadata stays out: it is long, and people put credentials there. */
 static void describe_service(struct br_blob *out, const struct bruit_service *service)
 {
@@ -137,8 +149,7 @@ static void note_local_maintenance(struct step *step)
         br_blob_text(&step->detail, fresh->notes);
         add_step(step, "maintenance");
     } else if (fresh == NULL && old != NULL) {
-        if (fails(&step->after))
-            describe_health(step);
+        append_failure(step);
         add_step(step, "maintenance-ended");
     }
 }
@@ -157,10 +168,7 @@ static void note_existence(struct step *step)
     if (!will_exist)
         return;
     describe_service(&step->detail, step->after.service);
-    if (fails(&step->after) && step->after.worst->output[0] != 0) {
-        br_blob_text(&step->detail, step->detail.size > 0 ? "; " : "");
-        describe_health(step);
-    }
+    append_failure(step);
     add_step(step, "registered");
     step->before.exists = true;
     step->before.is_marked = step->after.is_marked;
@@ -233,7 +241,8 @@ static void describe_mark(struct step *step, const struct br_mark *mark, bool is
     const struct br_kv_observed *change = step->change;
     struct br_blob *out = &step->detail;
     bool has_expired = change->before.life == BR_KV_EXPIRES && change->writer == 0;
-    br_blob_text(out, is_set ? mark->reason : has_expired ? "its time is over" : "");
+    const char *reason = is_set ? mark->reason : has_expired ? "its time is over" : "";
+    br_blob_printf(out, "%s%s", out->size > 0 && reason[0] != 0 ? ": " : "", reason);
     if (is_set && mark->until_ms > mark->set_ms)
         br_blob_printf(out, "%s(for %s)", out->size > 0 ? " " : "",
                        BR_DURATION_TEXT(br_time_mul(BRUIT_MILLISECOND, mark->until_ms - mark->set_ms)));
@@ -241,7 +250,7 @@ static void describe_mark(struct step *step, const struct br_mark *mark, bool is
         br_blob_printf(out, "%s(tag %s)", out->size > 0 ? " " : "", mark->tag);
 }
 
-/* `node` is empty for a tag that no member has. If the mark's instance is gone, the entry has no health. */
+/* `node` is empty for a tag as a whole. If the mark's instance is gone, the entry has no health. */
 static void note_marked_node(struct step *step, const struct br_mark *mark, bool is_set, const char *node)
 {
     const struct bruit_engine *engine = step->sources->agent->engine;
@@ -256,6 +265,8 @@ static void note_marked_node(struct step *step, const struct br_mark *mark, bool
         if (step->after.exists && (mark->id[0] == 0 || strcmp(step->after.service->name, mark->service) == 0)) {
             entry.health = br_bytes_string(br_standing_health(&step->after));
             entry.was = br_bytes_string(br_standing_health(&step->before));
+            if (!is_set)
+                append_failure(step);
         }
     }
     add_entry(step, &entry);
@@ -267,20 +278,24 @@ static void note_mark(struct step *step)
     const struct br_kv_observed *change = step->change;
     struct bruit_status_member member;
     struct br_mark mark;
-    bool is_set = br_mark_decode(change->key, change->after.value, &mark), is_told = false;
+    bool is_set = br_mark_decode(change->key, change->after.value, &mark);
+    size_t count = 0;
     if (!is_set && !br_mark_decode(change->key, change->before.value, &mark))
         return;
     step->by = br_bytes_string(is_set ? mark.by : "");
     for (size_t at = 0; mark.tag[0] != 0 && bruit_status_next(step->sources->agent->engine, &at, &member);) {
         char node[BRUIT_NAME_MAX + 1];
-        if (member.status == BRUIT_STATUS_LEFT || !br_mark_is_about(&mark, member.name, member.meta))
+        if (member.status == BRUIT_STATUS_LEFT || !br_mark_is_about(&mark, member.name, member.meta) ||
+            ++count > MARKED_MEMBERS_MAX)
             continue;
         copy_name(node, member.name);
         note_marked_node(step, &mark, is_set, node);
-        is_told = true;
     }
-    if (!is_told)
-        note_marked_node(step, &mark, is_set, mark.node);
+    if (count > 0 && count <= MARKED_MEMBERS_MAX)
+        return;
+    if (mark.tag[0] != 0)
+        br_blob_printf(&step->detail, "%zu members have it", count);
+    note_marked_node(step, &mark, is_set, mark.node);
 }
 
 void br_sources_on_record(struct br_sources *sources, const struct br_kv_observed *change)

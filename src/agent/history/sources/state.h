@@ -16,10 +16,10 @@
 #include "codec/kv.h"
 
 struct br_gaps {
-    bool is_syncing;             /* the store has not compared with its cluster since the start */
-    bool was_empty;              /* at the start; its first sync then gets one line */
-    bool was_alone;              /* it was synced without a peer meanwhile */
-    bool is_leaving;             /* the stop is a leave */
+    bool is_syncing; /* the store has not compared with its cluster since the start */
+    bool was_empty;  /* at the start; its first sync then gets one line */
+    bool was_alone;  /* it was synced without a peer meanwhile */
+    const char *why_stopped;
     uint64_t started_ms, met_ms; /* the agent; its first peer, or 0 */
     uint64_t synced_count;       /* changes that the sync has brought */
     uint64_t since_ms;           /* the start of the gaps since the last complete comparison; 0: unknown */
