@@ -1,7 +1,7 @@
 /*
  * The sentences of the journal; see sentence.h. Each has the same parts in the same order, of which most may be absent:
  *
- *     SUBJECT VERB by MEMBER, N times, with N instances of SERVICES: DETAIL (token NAME, client ADDRESS)
+ *     SUBJECT (N instances of SERVICES) VERB by MEMBER, N times: DETAIL (token NAME, client ADDRESS)
  */
 #include "agent/history/sentence.h"
 
@@ -70,6 +70,29 @@ static void write_object(struct br_blob *out, const struct br_history_entry *ent
     write_part(out, has_own_id || entry->service.size > 0 ? " on " : "node ", entry->member);
 }
 
+/* Names the first services of the list. An instance's ID adds little here, and the entry has them all. */
+static void write_instances(struct br_blob *out, const struct br_history_entry *entry)
+{
+    struct bruit_bytes list = entry->instances, named[SERVICES_MAX], service, instance;
+    size_t count = 0;
+    uint64_t covered = 0;
+    if (entry->instance_count == 0)
+        return;
+    br_blob_printf(out, " (%" PRIu64 " instance%s", entry->instance_count, entry->instance_count == 1 ? "" : "s");
+    while (br_history_next_instance(&list, &service, &instance)) {
+        size_t at = 0;
+        while (at < count && !br_bytes_equal(named[at], service))
+            at++;
+        if (at == SERVICES_MAX)
+            break;
+        covered++;
+        if (at == count)
+            write_part(out, count == 0 ? " of " : ", ", named[at] = service);
+        count += at == count;
+    }
+    br_blob_text(out, count > 0 && covered < entry->instance_count ? " and others)" : ")");
+}
+
 static void write_verb(struct br_blob *out, const struct br_history_entry *entry)
 {
     for (size_t i = 0; i < sizeof verbs / sizeof verbs[0]; i++) {
@@ -86,6 +109,7 @@ static void write_service_change(struct br_blob *out, const struct br_history_en
     bool is_usual = br_bytes_equal(entry->health, br_bytes_text("passing"));
     br_blob_text(out, entry->member.size + entry->instance.size == 0 ? "a tag" : "");
     write_object(out, entry);
+    write_instances(out, entry);
     write_verb(out, entry);
     if (br_history_is(entry, "health"))
         write_part(out, " ", entry->health);
@@ -109,27 +133,6 @@ static void write_request(struct br_blob *out, const struct br_history_entry *en
     write_object(out, entry);
 }
 
-/* Names the first services of the list. An instance's ID adds little here, and the entry has them all. */
-static void write_instances(struct br_blob *out, const struct br_history_entry *entry)
-{
-    struct bruit_bytes list = entry->instances, named[SERVICES_MAX], service, instance;
-    size_t count = 0;
-    uint64_t covered = 0;
-    br_blob_printf(out, ", with %" PRIu64 " instance%s", entry->instance_count, entry->instance_count == 1 ? "" : "s");
-    while (br_history_next_instance(&list, &service, &instance)) {
-        size_t at = 0;
-        while (at < count && !br_bytes_equal(named[at], service))
-            at++;
-        if (at == SERVICES_MAX)
-            break;
-        covered++;
-        if (at == count)
-            write_part(out, count == 0 ? " of " : ", ", named[at] = service);
-        count += at == count;
-    }
-    br_blob_text(out, count > 0 && covered < entry->instance_count ? " and others" : "");
-}
-
 static void write_quoted_detail(struct br_blob *out, struct bruit_bytes text)
 {
     while (text.size > 0 && text.data[text.size - 1] <= ' ')
@@ -146,7 +149,9 @@ void br_history_sentence(const struct br_history_entry *entry, struct br_blob *o
     switch (entry->kind) {
     case BR_HISTORY_MEMBER:
         write_part(out, "member ", entry->member);
+        write_instances(out, entry);
         write_verb(out, entry);
+        br_blob_text(out, br_history_is(entry, "joined") && entry->was.size > 0 ? " again" : "");
         break;
     case BR_HISTORY_SERVICE: write_service_change(out, entry); break;
     case BR_HISTORY_KEY:
@@ -159,15 +164,14 @@ void br_history_sentence(const struct br_history_entry *entry, struct br_blob *o
     case BR_HISTORY_AGENT:
         br_blob_text(out, "this agent");
         write_verb(out, entry);
-        br_blob_text(out, entry->earliest_ms != 0 ? ", and may have missed changes" : "");
+        br_blob_text(out,
+                     entry->earliest_ms != 0 && !br_history_is(entry, "synced") ? ", and may have missed changes" : "");
         break;
     case BR_HISTORY_SECURITY: br_blob_text(out, "security: "); break;
     default: break; /* the detail of evidence is a sentence */
     }
     if (entry->count > 1)
         br_blob_printf(out, ", %" PRIu64 " times", entry->count);
-    if (entry->instance_count > 0)
-        write_instances(out, entry);
     bool is_clause = entry->kind == BR_HISTORY_SECURITY || entry->kind == BR_HISTORY_EVIDENCE;
     br_blob_text(out, entry->detail.size > 0 && !is_clause ? ": " : "");
     if (entry->detail.size > 0 && (entry->kind == BR_HISTORY_SERVICE || entry->kind == BR_HISTORY_REQUEST))

@@ -92,9 +92,13 @@ static struct br_replies take_answer(struct story *story, struct br_reply answer
     struct br_replies entries = br_reply_list(answer, "Entries"), shares = br_reply_pairs(answer, "Complete");
     struct bruit_bytes self = br_reply_text(answer, "Self"), error = br_reply_text(answer, "DiskError");
     for (size_t i = 0; i < entries.count; i++) {
-        br_lines_add(&story->lines, entries.items[i]);
-        story->has_subject |= story->name[0] == 0 || !br_reply_is(entries.items[i], "Kind", "agent") ||
-                              br_reply_is(entries.items[i], "Member", story->name);
+        struct br_reply entry = entries.items[i];
+        bool is_subject =
+            story->name[0] == 0 || !br_reply_is(entry, "Kind", "agent") || br_reply_is(entry, "Member", story->name);
+        story->has_subject |= is_subject;
+        /* Beside another name, the agent's own entries only mark gaps. That of a start has the whole gap. */
+        if (is_subject || !(br_reply_is(entry, "Action", "stopped") || br_reply_is(entry, "Action", "synced")))
+            br_lines_add(&story->lines, entry);
     }
     for (size_t i = 0; i < shares.count; i++)
         note_completeness(story, shares.items[i]);

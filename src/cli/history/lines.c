@@ -13,9 +13,12 @@
 /* No further question begins after this time. A member that does not answer takes a second. */
 #define ASKING_TIME (2500 * BRUIT_MILLISECOND)
 
-#define EACH_LINE(line, lines)                               \
-    for (struct br_line *line = (void *)(lines)->items.data; \
-         line != NULL && (uint8_t *)line < (lines)->items.data + (lines)->items.size; line++)
+/* NULL behind the last line. */
+static struct br_line *line_at(const struct br_lines *lines, size_t index)
+{
+    struct br_line *items = (void *)lines->items.data;
+    return index < lines->items.size / sizeof *items ? &items[index] : NULL;
+}
 
 static struct br_reply reply_of(struct br_cli *cli, const struct br_blob *encoded)
 {
@@ -34,11 +37,12 @@ void br_lines_add(struct br_lines *lines, struct br_reply entry)
 
 /* ------------------------------------------------------------------ tokens and clients */
 
-/* A check changes the health of an instance, and no request does. */
+/* No request changes a health. The agent's own entries have their tokens, except in a long recursive delete. */
 static bool may_have_request(struct br_reply entry, const char *self)
 {
-    return br_reply_uint(entry, "Written") != 0 && !br_reply_is(entry, "By", "") && !br_reply_is(entry, "By", self) &&
-           !br_reply_is(entry, "Action", "health");
+    return br_reply_uint(entry, "Written") != 0 && !br_reply_is(entry, "By", "") && br_reply_is(entry, "Client", "") &&
+           (br_reply_is(entry, "By", self) ? br_reply_is(entry, "Action", "deleted")
+                                           : !br_reply_is(entry, "Action", "health"));
 }
 
 static void ask_for_token(struct br_cli *cli, struct br_line *line)
@@ -60,8 +64,8 @@ static void ask_for_token(struct br_cli *cli, struct br_line *line)
 static void share_silence(struct br_lines *lines, struct br_cli *cli, const struct br_line *asked, const char *self)
 {
     struct bruit_bytes member = br_reply_text(reply_of(cli, &asked->entry), "By");
-    EACH_LINE(line, lines)
-    {
+    struct br_line *line;
+    for (size_t i = 0; (line = line_at(lines, i)) != NULL; i++) {
         struct br_reply entry = reply_of(cli, &line->entry);
         if (line->answer.size == 0 && br_bytes_equal(br_reply_text(entry, "By"), member) &&
             may_have_request(entry, self))
@@ -188,16 +192,16 @@ bool br_lines_write(struct br_lines *lines, struct br_cli *cli, bool is_stream)
 {
     bool is_written = true;
     cli->text.failed |= lines->items.failed;
-    EACH_LINE(line, lines)
-    is_written = is_written && write_line(cli, line, is_stream);
+    for (size_t i = 0; is_written && line_at(lines, i) != NULL; i++)
+        is_written = write_line(cli, line_at(lines, i), is_stream);
     br_lines_release(lines);
     return is_written;
 }
 
 void br_lines_release(struct br_lines *lines)
 {
-    EACH_LINE(line, lines)
-    {
+    struct br_line *line;
+    for (size_t i = 0; (line = line_at(lines, i)) != NULL; i++) {
         br_blob_release(&line->entry);
         br_blob_release(&line->answer);
     }

@@ -54,12 +54,12 @@ static void test_a_members_instances_are_counted_and_its_first_services_named(vo
     (void)state;
     for (size_t i = 0; i < 6; i++) {
         if (i == 3)
-            SAYS("member w1 failed, with 3 instances of a, b: crashed", MEMBER, "failed", .member = T("w1"),
+            SAYS("member w1 (3 instances of a, b) failed: crashed", MEMBER, "failed", .member = T("w1"),
                  .instances = br_blob_bytes(&list), .instance_count = 3, .detail = T("crashed"));
         br_history_list_instance(&list, T(services[i]), T("id"));
     }
-    SAYS("member w1 left, with 6 instances of a, b, c, d and others", MEMBER, "left", .member = T("w1"),
-         .instances = br_blob_bytes(&list), .instance_count = 6);
+    SAYS("member w1 (6 instances of a, b, c, d and others) joined again", MEMBER, "joined", .was = T("failed"),
+         .member = T("w1"), .instances = br_blob_bytes(&list), .instance_count = 6);
     br_blob_release(&list);
 }
 
