@@ -148,7 +148,7 @@ foreach(source IN LISTS fuzzers)
        OR name MATCHES "^(history|invitation|patch)$")
         target_link_libraries(${target} PRIVATE ${BRUIT_HOSTED} br-agent br-uv)
     endif()
-    if(name STREQUAL "backup") # the command line's
+    if(name MATCHES "^(backup|times)$") # the command line's
         target_link_libraries(${target} PRIVATE ${BRUIT_HOSTED} br-cli br-agent br-uv)
     endif()
     if(name STREQUAL "scenario") # the simulator's
