@@ -1,0 +1,148 @@
+"""`bruit history` among real agents: what it prints, whom it asks for tokens, and what it says that it lacks."""
+import json
+import re
+import signal
+import subprocess
+from typing import Any
+
+from harness import SECONDS, Node, becomes, discovery, same
+from night import Host, secret_of, service
+from processes import next_line
+from programs import start
+from support import Failure, until
+from test_marks import start_released
+
+CLIENT = r"client 127\.\d+\.\d+\.\d+:\d+"
+
+
+def pair(lab: Any) -> tuple[Host, Host]:
+    alpha = Host(lab, "alpha")
+    beta = Host(lab, "beta", join=alpha)
+    becomes(lambda: (alpha.alive(), beta.alive()), (2, 2))
+    beta.await_ready()
+    return alpha, beta
+
+
+def lacks(text: str, pattern: str) -> None:
+    if re.search(pattern, text):
+        raise Failure(f"{pattern!r} is in:\n{text}")
+
+
+@discovery()
+def test_the_agent_that_took_a_request_names_its_token(lab: Any) -> None:
+    alpha, beta = pair(lab)
+    beta.change("deploy", "PUT", "kv/app/web/colour", "red")
+    beta.change("cleanup-cron", "DELETE", "kv/app/web/colour")
+    beta.change("deploy", "PUT", "agent/service/register", service("web", "blue"))
+    beta.change("admin", "PUT", "bruit/maintenance?node=alpha&reason=new+disk")
+    story = [rf"key app/web/colour was written by beta \(token deploy, {CLIENT}\)",
+             rf"key app/web/colour was deleted by beta \(token cleanup-cron, {CLIENT}\)",
+             rf"instance blue of web on beta was registered.* \(token deploy, {CLIENT}\)",
+             rf'node alpha was put into maintenance by beta: "new disk" \(token admin, {CLIENT}\)']
+    alpha.tells((), *story)
+    beta.tells((), *story)
+
+    entry, = json.loads(alpha.history("-kind=delete", "-format=json"))["entries"]
+    same([entry[key] for key in ("key", "by", "token")], ["app/web/colour", "beta", "cleanup-cron"])
+    entry, = alpha.read("bruit/history?kind=delete")["Entries"]
+    path = f"bruit/history/token?by=beta&kind=key&name=app/web/colour&written={entry['Written']}"
+    same(alpha.read(path)["Token"], "cleanup-cron")
+    same(alpha.read(path + "0"), {"Remark": "beta has no record of the request", "Silent": False})
+
+    alpha.get(path, {"X-Consul-Token": secret_of("web-team")}).expect(403)
+    told = alpha.history("app/", token="web-team")
+    same(told.count("by beta"), 2)
+    lacks(told, "token|client")
+
+
+@discovery()
+def test_tokens_of_sums_and_of_a_recursive_delete(lab: Any) -> None:
+    """The writer sums a key's changes for each token, and deletes a large tree in parts after the request."""
+    alpha, beta = pair(lab)
+    for number in range(20):
+        beta.change("deploy", "PUT", "kv/app/web/counter", str(number))
+    beta.change("cleanup-cron", "PUT", "kv/app/web/counter", "0")
+    told = alpha.tells(("app/web/counter",), r"by beta, \d+ times.*, the last time \(token cleanup-cron, ")
+    same(told.count("(token deploy, "), 5)
+
+    beta.write_rows("import/row-", 1500)
+    until(lambda: alpha.has("import/row-999"), SECONDS, "alpha has the rows")
+    beta.change("importer", "DELETE", "kv/import/?recurse")
+    for host in alpha, beta:
+        host.tells(("import/row-999",), r"import/row-999 was deleted by beta \(token importer, ")
+    entry, = beta.read("bruit/history?kind=delete&name=import/row-999")["Entries"]
+    same(entry.get("Token"), None)      # so the request has told it
+
+
+@discovery()
+def test_a_member_that_cannot_be_asked_gets_a_remark(lab: Any) -> None:
+    alpha, beta = pair(lab)
+    for key in "a", "b", "c", "d":
+        beta.change("cleanup-cron", "PUT", "kv/app/" + key, "x")
+    alpha.tells(("app/d",), "token cleanup-cron")
+    beta.pause()
+    told = alpha.history("app/")    # four waits would exceed the time for asking
+    same(len(re.findall(r"\(token unknown: beta (does not answer|has failed)\)", told)), 4)
+    beta.kill()
+    alpha.tells(("app/d",), r"written by beta \(token unknown: beta has failed\)")
+    beta.start()
+    alpha.tells(("beta",), "member beta failed", r"failed.*\n(.*\n)*.*member beta joined")
+
+
+@discovery()
+def test_a_member_of_the_last_release_only_acknowledges(lab: Any) -> None:
+    """So does a library member. Neither may log a complaint."""
+    alpha = Node(lab)
+    old = start_released(lab, "old", alpha)
+    lab.meet()
+    answer = alpha.read("bruit/history/token?by=old&kind=key&name=k&written=1")
+    same((answer["Remark"].partition(";")[0], answer["Silent"]), ("old does not say", True))
+    same(old.log_since(0, "Unhandled"), [])
+    code, _, errors = lab.command("ours", "history", "-rpc-addr=" + old.rpc_text)
+    same((code, "an older bruit" in errors or errors), (1, True))
+
+
+@discovery()
+def test_a_flood_neither_fills_the_overview_nor_is_cut_short(lab: Any) -> None:
+    alpha = Host(lab, "alpha")
+    alpha.await_ready()
+    alpha.put("kv/old", "x")
+    alpha.change("admin", "DELETE", "kv/old")
+    alpha.write_rows("import/row-", 2500)
+    overview = alpha.tells((), "key old was deleted by alpha", "row-2499 ", "older writes of keys are left out")
+    same(overview.count("was written"), 10)
+    same(alpha.tells(("import/",), "older entries are left out").count("was written"), 200)
+    same(re.findall(r"row-(\d+) was written", alpha.history("-since=1h", "import/")), [str(n) for n in range(2500)])
+
+
+@discovery()
+def test_following_prints_each_new_entry(lab: Any) -> None:
+    node = Node(lab)
+    node.put("kv/app/before", "x")
+    follower = start(lab, node.program, "history", "-rpc-addr=" + node.rpc_text, "app/", "-follow",
+                     "-kind=write,delete", "-format=json", stdout=subprocess.PIPE)
+    same(json.loads(next_line(follower.stdout))["key"], "app/before")
+    node.put("kv/other", "x")
+    node.put("kv/app/after", "x")
+    node.request("DELETE", "kv/app/before").expect(200)
+    entries = [json.loads(next_line(follower.stdout)) for _ in range(2)]
+    same([(entry["action"], entry["key"]) for entry in entries], [("written", "app/after"), ("deleted", "app/before")])
+    node.agent.stop(signal.SIGTERM)
+    same((list(json.loads(next_line(follower.stdout))), follower.wait(SECONDS)), (["error"], 1))
+
+
+@discovery()
+def test_mistakes_and_empty_answers_say_what_to_do(lab: Any) -> None:
+    node = Node(lab)
+    for words, code, remark in (
+            (["-since=3"], 1, 'Invalid time "3" for -since: write how long ago'),
+            (["-since", "2027-01-01", "03:00", "web"], 1, "Put a time with a blank in quotes"),
+            (["-kind=keys"], 1, 'unknown kind "keys": use member, service, key'),
+            (["-follow", "-until=1h"], 1, "cannot be used with -until"),
+            ([""], 1, "The name is empty"),
+            (["wbe"], 0, "alpha has no entry about wbe"),
+            (["-since=2d"], 0, "reaches back only to"),
+            (["-until=2d"], 0, "it has no data directory, and forgets at each restart")):
+        got, _, errors = lab.command("ours", "history", "-rpc-addr=" + node.rpc_text, *words)
+        if got != code or remark not in errors:
+            raise Failure(f"{words} gives {got} and {errors!r}, wanted {code} and {remark!r}")
