@@ -391,8 +391,8 @@ static void test_a_small_catalogue_takes_no_memory_until_the_first_query(void **
 {
     (void)state;
     start_serving(true);
-    key_reads = 0;
     put_node("host", "10.1.0.1");
+    key_reads = 0; /* the journal has looked for the node's services */
     take_events();
     assert_int_equal(key_reads, 0);
     assert_int_equal(resolve("host.node.consul", BR_DNS_A), 1);
@@ -405,8 +405,8 @@ static void test_a_large_catalogue_is_built_after_the_sync(void **state)
     f.flags[2] = "-retry-join=127.0.0.9";
     start_serving(true);
     assert_false(bruit_kv_is_synced(f.engine));
-    key_reads = 0;
     put_node("host", "10.1.0.1");
+    key_reads = 0; /* the journal has looked for the node's services */
     take_events();
     assert_int_equal(key_reads, 0);
     assert_int_equal(bruit_kv_expect_join(f.engine, false, f.now), 0);
