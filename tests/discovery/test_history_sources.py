@@ -319,3 +319,20 @@ def test_marks_are_told_with_who_set_them_and_why(lab: Any) -> None:
     same(told(alpha, "request", "Action", "Member", "Service", "Detail")[1:],
          [("maintenance-set", "beta", "web", None), ("maintenance-set", None, None, "zone=b"),
           ("maintenance-set", "beta", None, None)])
+
+
+@discovery()
+def test_a_restore_is_about_all_keys_and_a_reload_about_its_member(lab: Any) -> None:
+    config = write_file(lab, "services.json", {})
+    node = Node(lab, flags=["-config-file=" + config])
+    node.put("kv/app/a", "1")
+    snapshot = node.get("snapshot").expect(200).body
+    node.request("DELETE", "kv/app/a").expect(200)
+    node.put("snapshot", snapshot)
+    assert ("PUT /v1/snapshot",) in told(node, "request", "Action", name="app/a")
+    replace(config, '{"service": {"name": "web"}}')
+    node.put("agent/reload")
+    last(node, "service", "Action Service", "registered", "web")
+    last(node, "request", "Action Member Service", "reload", "alpha", None)
+    node.put("agent/maintenance?enable=true")
+    last(node, "request", "Action Member Detail", "PUT /v1/agent/maintenance", "alpha", "enable")

@@ -20,6 +20,7 @@ enum {
     IS_LOCAL = 4,      /* it is about this member */
     IS_DEFINITION = 8, /* its body defines a service */
     IS_SILENT_WITH_FLAG = 16,
+    IS_OF_ALL_KEYS = 32,
 };
 
 /* A part is a field of a command. For a route it is REST, or for `flag` a parameter. */
@@ -84,6 +85,7 @@ static const struct br_request_kind routes[] = {
     {"/v1/agent/check/deregister/*", IS_LOCAL, .detail = REST},
     {"/v1/agent/force-leave/*", .member = REST, .flag = "prune", .if_set = "prune"},
     {"/v1/agent/leave", .traits = IS_LOCAL},
+    {"/v1/snapshot", .traits = IS_OF_ALL_KEYS}, /* a child process writes them, with a token of its own */
     {"/v1/event/fire/*", .detail = REST},
     {0},
 };
@@ -204,7 +206,7 @@ static void begin_route(const struct br_http_request *request)
                                   .member = read_rest(request, kind->member),
                                   .instance = read_rest(request, kind->instance),
                                   .key = read_rest(request, is_recursive ? REST : NULL),
-                                  .is_prefix = is_recursive,
+                                  .is_prefix = is_recursive || kind->traits & IS_OF_ALL_KEYS,
                                   .detail = read_rest(request, kind->detail),
                                   .token = name_of_token(br_http_token(request)),
                                   .client = br_bytes(served->address, br_addr_format(&peer, served->address))};
@@ -213,11 +215,13 @@ static void begin_route(const struct br_http_request *request)
 
 /* ------------------------------------------------------------------ at its first change, or else at its end */
 
-/* A request about a prefix, a tag or a whole node keeps its subject, and so does one about another instance. */
-static void take_subject(struct br_history_entry *entry, const struct br_history_entry *change)
+/* A leave, a reload or the mark of a tag changes many things, and is about none of them in particular. */
+static void take_subject(struct br_served *served, const struct br_history_entry *change)
 {
-    if (entry->instance.size > 0 ? !br_bytes_equal(entry->instance, change->instance)
-                                 : entry->is_prefix || entry->detail.size > 0)
+    struct br_history_entry *entry = &served->entry;
+    bool has_subject =
+        entry->is_prefix || entry->detail.size > 0 || (entry->member.size > 0 && served->definitions.size == 0);
+    if (entry->instance.size > 0 ? !br_bytes_equal(entry->instance, change->instance) : has_subject)
         return;
     entry->key = change->key;
     entry->member = change->member;
@@ -237,7 +241,7 @@ void br_sources_credit(struct br_sources *sources, struct br_history_entry *chan
     if (served->is_noted)
         return;
     served->is_noted = true;
-    take_subject(&served->entry, change);
+    take_subject(served, change);
     br_history_add(sources->agent, &served->entry);
 }
 

@@ -61,14 +61,14 @@ static void read_external_checks(struct br_standing *out, const struct br_store_
                                  const struct br_subject *subject)
 {
     const char *prefix = BR_EXTERNAL_KEY(subject->node, subject->id, "");
-    char key[BR_KV_KEY_MAX + 1] = "", result_key[BR_KV_KEY_MAX + 1];
+    char key[BR_KV_KEY_MAX + 1] = "", result_key[BR_KV_KEY_MAX + 2];
     struct br_external_check record;
     out->checks = out->external_checks;
     while (out->check_count < BRUIT_SERVICE_ITEMS_MAX && next_in_view(view, prefix, key)) {
         if (strcmp(key, prefix) == 0 || !br_external_decode_check(value_in_view(view, key), &record))
             continue;
-        memcpy(result_key, key, strlen(key) + 1);
-        memcpy(result_key, BR_RESULT_PREFIX, strlen(BR_RESULT_PREFIX)); /* as long as BR_EXTERNAL_PREFIX */
+        (void)br_key_append(result_key, br_key_append(result_key, 0, BR_RESULT_PREFIX),
+                            key + strlen(BR_EXTERNAL_PREFIX));
         br_result_apply(value_in_view(view, result_key), &record);
         out->external_checks[out->check_count++] = record.check;
     }
