@@ -1,15 +1,18 @@
 """`bruit history` among real agents: what it prints, whom it asks for tokens, and what it says that it lacks."""
 import json
+import os
 import re
 import signal
 import subprocess
+from pathlib import Path
 from typing import Any
+from unittest import mock
 
-from harness import SECONDS, Node, becomes, discovery, same
+from harness import SECONDS, Node, becomes, discovery, folder, same
 from night import Host, secret_of, service
 from processes import next_line
 from programs import start
-from support import Failure, until
+from support import Failure, skip_if_static, until
 from test_marks import start_released
 
 CLIENT = r"client 127\.\d+\.\d+\.\d+:\d+"
@@ -72,6 +75,23 @@ def test_tokens_of_sums_and_of_a_recursive_delete(lab: Any) -> None:
         host.tells(("import/row-999",), r"import/row-999 was deleted by beta \(token importer, ")
     entry, = beta.read("bruit/history?kind=delete&name=import/row-999")["Entries"]
     same(entry.get("Token"), None)      # so the request has told it
+
+
+@discovery()
+def test_the_token_of_service_run_at_a_member_whose_clock_differs(lab: Any) -> None:
+    alpha = Host(lab, "alpha")
+    skip_if_static(alpha.program)
+    library = Path(folder(lab), "wall_clock.so")
+    subprocess.run(["cc", "-shared", "-fPIC", Path(__file__).parents[1] / "rig/wall_clock.c", "-o", library],
+                   check=True)
+    with mock.patch.dict(os.environ, LD_PRELOAD=str(library), WALL_CLOCK_SHIFT="-600",
+                         ASAN_OPTIONS="verify_asan_link_order=0"):
+        beta = Host(lab, "beta", join=alpha)
+    beta.await_ready()
+    start(lab, beta.program, *beta.words("service run", "-name=web", "--", "cat", token="deploy"),
+          stdin=subprocess.PIPE)
+    for host in alpha, beta:
+        host.tells(("web",), r"service web on beta was registered.* \(token deploy, ")
 
 
 @discovery()

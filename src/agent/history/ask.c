@@ -33,8 +33,8 @@
 #define SEARCH_AFTER_MS 5000
 #define SEARCH_LIMIT 256
 
-/* A recursive delete goes on for at most so long after its request. */
-#define RECURSION_MS 60000
+/* A request is not taken for the cause of a change that comes later than this. */
+#define DELAY_MAX_MS 60000
 
 enum finding { FOUND, NO_REQUEST, FORGOTTEN, AMBIGUOUS };
 
@@ -76,15 +76,21 @@ static enum finding find_change(const struct br_history_search *search, struct b
     return finding;
 }
 
-/* Only the first deletes of a recursive request happen while it executes, and so have its token. */
-static bool find_recursive_delete(const struct br_history_search *search, struct br_history_entry *found)
+/*
+ * A change has its token only if it happens while the request executes. But a recursive delete goes on in parts, and
+ * the registration of `service run` is published later. The request is then the name's last entry before the change.
+ */
+static bool find_earlier_request(const struct br_history_search *search, struct br_history_entry *found)
 {
-    for (size_t i = search->count; i-- > 0 && br_history_is(found, "deleted");) {
-        struct br_history_entry request = br_history_search_entry(search, i);
-        if (request.is_prefix && request.id < found->id && request.time_ms + RECURSION_MS >= found->time_ms) {
-            *found = request;
-            return true;
-        }
+    for (size_t i = search->count; i-- > 0;) {
+        struct br_history_entry last = br_history_search_entry(search, i);
+        if (last.id >= found->id || !br_bytes_equal(last.instance, found->instance))
+            continue;
+        bool is_cause = br_history_is(found, "deleted") ? last.is_prefix : br_history_is(found, "registered");
+        if (last.kind != BR_HISTORY_REQUEST || !is_cause || last.time_ms + DELAY_MAX_MS < found->time_ms)
+            return false;
+        *found = last;
+        return true;
     }
     return false;
 }
@@ -102,7 +108,7 @@ static void answer_member(struct br_agent *agent, const struct br_history_search
     enum finding finding = find_change(search, self, false, &found);
     if (finding == FORGOTTEN)
         finding = find_change(search, self, true, &found);
-    if (finding == NO_REQUEST && find_recursive_delete(search, &found))
+    if (finding == NO_REQUEST && find_earlier_request(search, &found))
         finding = FOUND;
     if (finding != FOUND || found.client.size > UINT8_MAX)
         found.client = found.token = br_bytes(NULL, 0);
@@ -129,8 +135,8 @@ static void take_question(struct br_agent *agent, const struct bruit_query *aske
     *query = (struct br_history_query){
         .name_size = name.size,
         .is_exact = true,
-        .shares = kind == BR_HISTORY_KEY ? 1u << BR_HISTORY_KEY | 1u << BR_HISTORY_DELETES | 1u << BR_HISTORY_REQUEST
-                                         : 1u << BR_HISTORY_SERVICE,
+        .shares = 1u << BR_HISTORY_REQUEST |
+                  (kind == BR_HISTORY_KEY ? 1u << BR_HISTORY_KEY | 1u << BR_HISTORY_DELETES : 1u << BR_HISTORY_SERVICE),
         .since_ms = written_ms > SEARCH_BEFORE_MS ? written_ms - SEARCH_BEFORE_MS : 0,
         .until_ms = written_ms + SEARCH_AFTER_MS,
         .cookie = asked->handle,

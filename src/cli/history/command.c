@@ -190,7 +190,7 @@ static void write_summary(const struct story *story, struct br_json *json)
 
 static bool write_lines(struct story *story, bool is_stream)
 {
-    br_lines_complete(&story->lines, story->cli, story->is_scoped ? NULL : story->self);
+    br_lines_complete(&story->lines, story->cli, !story->is_scoped);
     return br_lines_write(&story->lines, story->cli, is_stream);
 }
 

@@ -37,12 +37,11 @@ void br_lines_add(struct br_lines *lines, struct br_reply entry)
 
 /* ------------------------------------------------------------------ tokens and clients */
 
-/* No request changes a health. The agent's own entries have their tokens, except in a long recursive delete. */
-static bool may_have_request(struct br_reply entry, const char *self)
+/* No request changes a health. Most of the agent's own entries have their client already. */
+static bool needs_question(struct br_reply entry)
 {
     return br_reply_uint(entry, "Written") != 0 && !br_reply_is(entry, "By", "") && br_reply_is(entry, "Client", "") &&
-           (br_reply_is(entry, "By", self) ? br_reply_is(entry, "Action", "deleted")
-                                           : !br_reply_is(entry, "Action", "health"));
+           !br_reply_is(entry, "Action", "health");
 }
 
 static void ask_for_token(struct br_cli *cli, struct br_line *line)
@@ -61,14 +60,13 @@ static void ask_for_token(struct br_cli *cli, struct br_line *line)
 }
 
 /* A member that is gone or silent is asked only once. */
-static void share_silence(struct br_lines *lines, struct br_cli *cli, const struct br_line *asked, const char *self)
+static void share_silence(struct br_lines *lines, struct br_cli *cli, const struct br_line *asked)
 {
     struct bruit_bytes member = br_reply_text(reply_of(cli, &asked->entry), "By");
     struct br_line *line;
     for (size_t i = 0; (line = line_at(lines, i)) != NULL; i++) {
         struct br_reply entry = reply_of(cli, &line->entry);
-        if (line->answer.size == 0 && br_bytes_equal(br_reply_text(entry, "By"), member) &&
-            may_have_request(entry, self))
+        if (line->answer.size == 0 && br_bytes_equal(br_reply_text(entry, "By"), member) && needs_question(entry))
             br_blob_add(&line->answer, br_blob_bytes(&asked->answer));
     }
 }
@@ -80,7 +78,7 @@ static int compare_lines(const void *a, const void *b)
 }
 
 /* The newest changes are asked about first, but deletes before all others. */
-void br_lines_complete(struct br_lines *lines, struct br_cli *cli, const char *self)
+void br_lines_complete(struct br_lines *lines, struct br_cli *cli, bool may_ask)
 {
     struct br_line *items = (void *)lines->items.data;
     size_t count = lines->items.size / sizeof *items;
@@ -91,11 +89,10 @@ void br_lines_complete(struct br_lines *lines, struct br_cli *cli, const char *s
         br_token_bucket_init(&lines->budget, QUESTIONS_PER_SECOND, QUESTIONS_MAX, start);
     br_token_bucket_fill(&lines->budget, start);
     lines->unasked = 0;
-    for (size_t i = 0; self != NULL && i < 2 * count; i++) {
+    for (size_t i = 0; may_ask && i < 2 * count; i++) {
         struct br_line *line = &items[count - 1 - i % count];
         struct br_reply entry = reply_of(cli, &line->entry);
-        if (line->answer.size > 0 || br_reply_is(entry, "Action", "deleted") != (i < count) ||
-            !may_have_request(entry, self))
+        if (line->answer.size > 0 || br_reply_is(entry, "Action", "deleted") != (i < count) || !needs_question(entry))
             continue;
         if (lines->budget.level > 0 && br_clock_now() - start < ASKING_TIME) {
             br_token_bucket_take(&lines->budget, 1);
@@ -104,7 +101,7 @@ void br_lines_complete(struct br_lines *lines, struct br_cli *cli, const char *s
         if (line->answer.size == 0)
             lines->unasked++;
         else if (br_reply_bool(reply_of(cli, &line->answer), "Silent"))
-            share_silence(lines, cli, line, self);
+            share_silence(lines, cli, line);
     }
 }
 

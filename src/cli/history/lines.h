@@ -23,8 +23,8 @@ struct br_lines {
 /* Copies an entry. Without memory, `items` has failed. */
 void br_lines_add(struct br_lines *lines, struct br_reply entry);
 
-/* Sorts the lines by time. With `self`, the agent's name, it asks other members for tokens and clients. */
-void br_lines_complete(struct br_lines *lines, struct br_cli *cli, const char *self);
+/* Sorts the lines by time. With `may_ask`, it asks the members that made the changes for tokens and clients. */
+void br_lines_complete(struct br_lines *lines, struct br_cli *cli, bool may_ask);
 
 /* Writes the lines into the result, or prints each at once in a stream. Empties the list. False: the output failed. */
 bool br_lines_write(struct br_lines *lines, struct br_cli *cli, bool is_stream);
