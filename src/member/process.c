@@ -93,6 +93,8 @@ enum br_process_step br_process_step(const struct br_core *core, uint32_t slot, 
 static void hold_life(struct br_core *core, uint32_t slot, uint32_t word, uint32_t more)
 {
     BR_ASSERT(slot != core->self);
+    if (word & ~core->view.life[slot] & BR_TRAIT_RESTARTING && br_view_is_live(&core->view, slot))
+        BR_TRACE(&core->tracer, restart_announced, .node = br_core_name(core, slot));
     br_view_set_life(&core->view, slot, word);
     core->view.more[slot] = (uint16_t)(more & BR_MORE_KEPT);
     core->more_heard |= core->view.more[slot];

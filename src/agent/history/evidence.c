@@ -127,6 +127,16 @@ static bool is_leave_of_revoked(const struct br_agent *agent, const struct bruit
            br_tls_has_revoked(agent->engine, declared->node);
 }
 
+/* A member that is back within its grace changes no status, so members.c never hears of its restart. */
+static void add_restart(struct br_agent *agent, const struct br_trace_restart_announced *restart)
+{
+    br_history_add(agent, &(struct br_history_entry){.kind = BR_HISTORY_MEMBER,
+                                                     .action = br_bytes_text("changed"),
+                                                     .member = restart->node,
+                                                     .was = br_bytes_text("alive"),
+                                                     .detail = br_bytes_text("it has announced a restart")});
+}
+
 static void hear_record(void *context, const struct bruit_trace_record *record, struct bruit_bytes text)
 {
     struct br_agent *agent = context;
@@ -134,6 +144,8 @@ static void hear_record(void *context, const struct bruit_trace_record *record, 
     struct bruit_bytes self = br_bytes_string(agent->options.name);
     if (record->id == br_trace_id_member_failed) /* the doctor counts only calls with TLS that come after it */
         evidence->refused_ms[BRUIT_DROP_FOREIGN_TLS] = 0;
+    if (record->id == br_trace_id_restart_announced)
+        add_restart(agent, record->fields);
     if (is_news_of_refusal(evidence, record))
         add_line(agent, bruit_trace_name(record), self, text);
     for (size_t i = 0; i < sizeof kept_records / sizeof kept_records[0]; i++) {
