@@ -38,6 +38,9 @@ def test_a_failure_and_its_evidence_outlast_a_crash_and_are_told_once(lab: Any) 
     assert "beta has failed: crashed" in lab.command("ours", "why", "-rpc-addr=" + alpha.rpc_text, "beta")[1]
     assert "cause" not in [line["Kind"] for line in alpha.read("bruit/why/beta?earlier=false")["Lines"]]
 
+    gamma.stop(signal.SIGTERM)
+    becomes(lambda: entries(alpha, "name=gamma&kind=member", "Detail")[1:2], [("it has announced a restart",)])
+
 
 @discovery()
 def test_a_follower_gets_what_its_token_may_read_now(lab: Any) -> None:
@@ -59,6 +62,11 @@ def test_a_follower_gets_what_its_token_may_read_now(lab: Any) -> None:
     team.answer().expect(403)
     for query, words in ("kind=keys", "use member, service"), ("wait=1s", "After"), ("since=2&until=1", "before"):
         node.get("bruit/history?" + query).expect(400, words)
+
+    followers = [node.send("GET", path + "&wait=5m") for _ in range(128)]
+    becomes(lambda: node.get(path + "&wait=1ms").status, 503)
+    node.put("kv/nothing", "x")
+    same({follower.answer().status for follower in followers} - {503}, {200})
 
 
 @discovery()

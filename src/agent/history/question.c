@@ -190,7 +190,7 @@ static const char *open_question(struct br_history *history, struct br_request *
 {
     if (!br_calls_have_room(&history->questions, request->client,
                             question.asked.wait > 0 ? QUESTIONS_MAX / 2 : QUESTIONS_MAX))
-        return "too many questions to the history are under way: try again";
+        return br_rpc_error_text(BR_RPC_HISTORY_BUSY);
     struct question *copy = malloc(sizeof *copy);
     struct br_call *call = copy == NULL ? NULL : br_call_open(request, &history->questions, BR_CALL_CONCURRENT, 0);
     if (call == NULL) {

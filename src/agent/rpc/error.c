@@ -34,6 +34,8 @@ static const struct {
     [BR_RPC_NOBODY_HAS] = {404, "nobody has "},
     [BR_RPC_LAST_INSTANCE] = {409, "this would take out the last healthy instance of "},
 
+    [BR_RPC_HISTORY_BUSY] = {503, "too many questions to the history are under way: try again"},
+
     [BR_RPC_INVALID_TOPIC] = {400, "the name of a topic must have 1 to 255 bytes"},
     [BR_RPC_DIRECT_UNREACHABLE] = {404, "Not delivered: no live member has this name, or it cannot be reached"},
     [BR_RPC_DIRECT_REFUSED] = {503, "Not delivered: that member does not listen for direct messages"},

@@ -272,6 +272,33 @@ static void test_a_disk_that_works_again_gets_what_it_has_missed(void **state)
     assert_int_equal(ask_about("meanwhile"), 1);
 }
 
+static uv_sem_t disk_wakes;
+
+static void hang(void *context)
+{
+    (void)context;
+    uv_sem_wait(&disk_wakes);
+}
+
+static void test_a_disk_that_hangs_holds_no_question_for_ever(void **state)
+{
+    (void)state;
+    add(BR_HISTORY_KEY, "written", "on disk", 0);
+    restart();
+    add(BR_HISTORY_KEY, "written", "in memory", 0);
+    void (*work)(void *) = history.job.work;
+    assert_int_equal(uv_sem_init(&disk_wakes, 0), 0);
+    history.job.work = hang;
+    assert_int_equal(ask_about(""), 1);
+    assert_int_equal(answer.losses[BR_HISTORY_KEY].until_ms, history.saved_at_ms);
+    assert_string_not_equal(br_history_disk_error(&agent), "");
+    history.job.work = work;
+    uv_sem_post(&disk_wakes);
+    await_job();
+    uv_sem_destroy(&disk_wakes);
+    assert_int_equal(ask_about(""), 2);
+}
+
 static void test_ids_rise_although_the_clock_was_set_back(void **state)
 {
     (void)state;
@@ -293,6 +320,7 @@ int main(void)
         TEST(test_a_changed_byte_is_never_shown),
         TEST(test_the_file_of_a_later_release_stays_as_it_is),
         TEST(test_a_disk_that_works_again_gets_what_it_has_missed),
+        TEST(test_a_disk_that_hangs_holds_no_question_for_ever),
         TEST(test_ids_rise_although_the_clock_was_set_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
