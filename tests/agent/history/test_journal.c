@@ -9,7 +9,7 @@
 #include "agent/common/host.h"
 #include "agent/history/state.h"
 #include "base/rng.h"
-#include "support/memory.c"
+#include "support/memory.h"
 
 #include <fcntl.h>
 #include <unistd.h>
