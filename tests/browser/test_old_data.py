@@ -64,7 +64,7 @@ def test_a_failed_read_drops_the_old_answer_and_is_repeated(lab: Any, browser: A
         proxy.faults = {"/health/": reply(502, "text/html", "<h1>Bad Gateway</h1>")}
         expect(page.locator("main")).to_contain_text("A proxy answers in place of the agent, with status 502")
         proxy.faults = {}
-        expect(page.locator("main tbody")).to_contain_text("critical")
+        expect(page.locator("main tbody")).to_contain_text("Local maintenance")
         has_state(page, "live")
 
 
@@ -207,7 +207,7 @@ def test_a_store_that_is_too_small_denies_no_service_or_key(lab: Any, browser: A
         cannot_tell(page, "(room|full)", "services", "keys/huge")
         go(page, "keys")
         expect(page.locator("main h1")).to_have_text("Keys")
-        expect(page.locator("main .card")).to_contain_text(re.compile("room|full"))
+        expect(page.locator("main div.card")).to_contain_text(re.compile("room|full"))
         assert not re.search(CERTAINTIES, page.locator("main").inner_text())
 
 
@@ -225,6 +225,8 @@ def test_a_minority_says_so_in_each_view_and_to_each_token(lab: Any, browser: An
         has_state(page, "in a minority")
         expect(page.get_by_role("alert")).to_contain_text("what it shows may be old")
         shoot(page, "minority")
+        go(page, "members/alpha")
+        expect(page.locator(".band .run").last).to_contain_text("not seen (the agent was in a minority)")
         for node in others:
             node.resume()
         has_state(page, "live")
@@ -261,19 +263,16 @@ def test_events_outlive_a_restart_and_a_line_marks_the_gap(lab: Any, browser: An
         def lines(text: str) -> Any:
             return page.locator("main li:visible", has_text=text)
 
-        page.goto(alpha.url + "/#/events")
+        page.goto(alpha.url + "/#/timeline")
         has_state(page, "live")
         gamma.kill()
         expect(lines("gamma failed")).to_have_count(1)
         alpha.kill()
         has_state(page, "offline")
         alpha.start(join=beta)
-        expect(page.locator("main li", has_text="beta was found again")).to_have_count(1)
-        Node(lab, "delta", join=alpha)
-        expect(page.locator("main li:visible")).to_contain_text(
-            ["delta joined", "alpha started", "Gap", "gamma failed", "beta joined", "alpha joined"])
-        for text, count in ("beta joined", 1), ("gamma failed", 1), ("registered", 0):
-            expect(lines(text)).to_have_count(count)
+        expect(lines("this agent started")).to_have_count(2)
+        expect(page.locator("main li:visible")).to_contain_text(["agent started", "gamma failed", "agent started"])
+        expect(page.locator("main")).to_contain_text("Without -data-dir, it is lost at each restart")
         shoot(page, "gap")
 
 

@@ -31,6 +31,13 @@ def submit(page):
     expect(page.locator("dialog")).to_be_hidden()
 
 
+def force(page):
+    """Submits a maintenance that takes out the last healthy instance of a service."""
+    page.locator("#submit:enabled").press("Enter")
+    press(page, "Go on anyway")
+    submit(page)
+
+
 def visit(page, section, name):
     page.evaluate("(hash) => location.hash = hash", f"#/{section}/{quote(name, safe='')}")
     expect(page.locator("main h1")).to_have_text(name)
@@ -51,7 +58,7 @@ def test_a_member_is_found_by_keyboard_and_seen_to_fail(lab, browser):
         gamma.register("web", Port=80, Check={"TTL": "1h", "Status": "passing"})
         expect(card(page, "Services")).to_contain_text("1 passing")
         gamma.put("bruit/event/deploy", "v2")
-        expect(card(page, "Events")).to_contain_text("Event deploy")
+        expect(card(page, "Latest changes")).to_contain_text("Event deploy")
 
         page.keyboard.type("/GAM")
         expect(card(page, "Members").locator("a")).to_have_text(["gamma"])
@@ -62,7 +69,7 @@ def test_a_member_is_found_by_keyboard_and_seen_to_fail(lab, browser):
         expect(card(page, "Services")).to_contain_text("slow disk")
 
         expect(card(page, "Member")).to_contain_text("Release0.7+")
-        expect(page.locator("main button")).to_have_count(0)
+        expect(page.get_by_role("button", name="Start maintenance")).to_have_count(2)
 
         gamma.kill()
         expect(page.locator(".heading")).to_contain_text("failed since")
@@ -113,9 +120,9 @@ def test_user_text_stays_text_on_a_dark_phone(lab, browser):
         expect(page.locator("body")).to_have_css("background-color", "rgb(15, 18, 24)")
         node.put("bruit/event/" + quote(text), text.encode())
         node.put("bruit/topic/" + quote(text), b"")
-        for section, in_list, in_detail in [("Members", "__proto__=" + text, text + " joined"),
+        for section, in_list, in_detail in [("Members", "__proto__=" + text, " joined"),
                                             ("Services", text, "output " + text),
-                                            ("Events", "Event " + text, "output " + text),
+                                            ("Timeline", "Event " + text, "output " + text),
                                             ("Topics", text, "0 members"),
                                             ("Keys", "<img/folder", text[5:] + "old")]:
             page.locator("nav a", has_text=section).press("Enter")
@@ -132,7 +139,7 @@ def test_user_text_stays_text_on_a_dark_phone(lab, browser):
         press(page, "Cancel")
         expect(page.locator("dialog")).to_be_hidden()
         page.get_by_role("searchbox").fill(text)
-        expect(page.locator("h2")).to_have_text(["Services", "Members", "Instances", "Keys", "Events"])
+        expect(page.locator("h2")).to_have_text(["Services", "Members", "Instances", "Keys", "Timeline"])
         shows(text)
 
 
@@ -201,11 +208,12 @@ def test_keys_and_maintenance_change_without_tokens(lab, browser):
     with tab(browser, allowed="status of 40[49]") as page:
         page.goto(node.url)
         expect(card(page, "This agent")).to_contain_text(re.compile("51 % full.*certificateends in 4[01] days"))
-        press(page, "Start maintenance")
+        visit(page, "members", "alpha")
+        press(card(page, "Member"), "Start maintenance")
         page.get_by_label("Reason").fill("<b>disk & fan")
-        submit(page)
+        force(page)
         assert node.instances("web?passing") == []
-        expect(card(page, "This agent")).to_contain_text("<b>disk & fan")
+        expect(card(page, "Member")).to_contain_text("<b>disk & fan")
         press(page, "End maintenance")
         submit(page)
         assert node.instances("web?passing") == ["web"]
@@ -277,7 +285,7 @@ def test_the_page_offers_what_the_token_allows(lab, browser):
         put_key(node, key, "old")
     attempt = """(key) => fetch(`/v1/bruit/key/${key}?version=0`,
         {method: "PUT", headers: {Authorization: `Bearer ${sessionStorage.token}`}}).then((answer) => answer.status)"""
-    with tab(browser, allowed="status of 403") as page:
+    with tab(browser, allowed="status of 40[39]") as page:
         def sign_in(token):
             page.get_by_label("Token").fill(token)
             page.keyboard.press("Enter")
@@ -296,8 +304,8 @@ def test_the_page_offers_what_the_token_allows(lab, browser):
         offers("keys", "app/db/a", "do not cover", [])
         offers("members", "alpha", "web2", ["Start maintenance"])
         press(page, "Start maintenance")
-        submit(page)
-        assert list(node.read("agent/checks?token=look")) == ["_service_maintenance:web"]
+        force(page)
+        assert [mark["ID"] for mark in node.read("bruit/maintenance?token=look")["Marks"]] == ["web"]
         offers("keys", "app/web/a", "old", ["Edit", "Delete"])
         edit(page, "new")
         assert len(node.log_since(0, "Refused")) == 1 == len(node.log_since(0, "unknown token"))    # the first attempt
@@ -379,6 +387,9 @@ def test_a_thousand_members_need_few_elements(lab, browser):
         expect(page.locator(":focus")).to_have_text("node-3")
         page.get_by_role("searchbox").fill("rack=r1")
         expect(page.locator("td a")).to_have_count(25)
+        page.locator("nav a", has_text="Timeline").press("Enter")
+        expect(page.locator(".lane", has_text="node-777").locator(".summary")).to_contain_text("failed")
+        assert page.locator(".lane").count() < 12
 
 
 def test_an_external_service_comes_changes_and_goes(lab, browser):

@@ -82,7 +82,7 @@ step("" "build web" "sh tools/web")
 step("all +web" "lessons and links" "node --test tests/web/*.test.mjs" NEEDS "build web")
 step("all +web" "simulator in a browser" "python3 tests/browser/test_simulator.py" NEEDS "build web")
 step(all "site" "tools/site --keep-web" NEEDS "build web")
-foreach(name page old_data details)
+foreach(name page old_data details timeline)
     each("ci all +page" python3 "tests/browser/test_${name}.py ${bruit}" LOCK left)
 endforeach()
 

@@ -15,16 +15,39 @@
 #define STEP_NODE_COUNT 32
 #define FOUND_INSTANCES_MAX 1000
 
+/* The health of an instance or a node by its own checks alone, in the words of the journal. */
+static const char *own_health_of(const struct bruit_check *checks, size_t count)
+{
+    enum bruit_health worst = BRUIT_HEALTH_PASSING;
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(checks[i].type, "maintenance") == 0)
+            return "maintenance";
+        if (checks[i].health > worst && strcmp(checks[i].id, BR_CHECK_SERF) != 0)
+            worst = checks[i].health;
+    }
+    return bruit_health_text(worst);
+}
+
 static void write_instance_fields(struct br_json *json, const struct br_catalog_instance *instance)
 {
+    struct br_decoded_service space;
+    const char *own = bruit_health_text(instance->own_health);
+    if (instance->own_health == BRUIT_HEALTH_CRITICAL) {
+        const struct bruit_service *service = br_instance_decode(instance, &space);
+        own = own_health_of(service->checks, service->check_count);
+    }
     br_json_string(json, "ID", br_instance_id(instance));
     br_json_string(json, "Name", br_instance_name(instance));
     br_json_string(json, "Health", bruit_health_text(instance->health));
+    if (instance->health != BRUIT_HEALTH_PASSING)
+        br_json_string(json, "OwnHealth", own);
 }
 
 /* NULL has none. */
 static void write_node_services(struct br_json *json, const struct br_catalog_node *node)
 {
+    if (node != NULL && node->health != BRUIT_HEALTH_PASSING)
+        br_json_string(json, "OwnHealth", own_health_of(node->checks, node->check_count));
     br_json_array(json, "Services");
     for (size_t i = 0; node != NULL && i < node->instance_count; i++) {
         br_json_object(json, NULL);

@@ -3,13 +3,14 @@
  * Its fields stand in index.html, so drawing never touches what the user has typed.
  */
 import { agent } from "./agent.js";
-import { element, show } from "./dom.js";
+import { element, h, show } from "./dom.js";
 
 /**
  * @typedef {object} Task
  * @property {string} title
  * @property {string} verb for the button that writes
  * @property {{label: string, value: string}} [line] a field of one line
+ * @property {{label: string, value: string, options: Record<string, string>}} [choice] one of a few values
  * @property {{label: string, value: string}} [text] a field of many lines
  * @property {() => {content: import("./dom.js").Content, isBlocked?: boolean}} draw
  * @property {() => Promise<unknown>} submit if it throws, the form stays open with the error
@@ -17,7 +18,9 @@ import { element, show } from "./dom.js";
 
 const dialog = /** @type {HTMLDialogElement} */ (element("dialog"));
 export const line = /** @type {HTMLInputElement} */ (element("#line"));
+export const choice = /** @type {HTMLSelectElement} */ (element("#choice"));
 export const text = /** @type {HTMLTextAreaElement} */ (element("#text"));
+const FIELDS = /** @type {const} */ ([["line", line], ["choice", choice], ["text", text]]);
 
 /** @type {Task | undefined} */
 let task;
@@ -27,9 +30,10 @@ let isBusy = false, failure = "";
 export function openDialog(next) {
   task = next;
   failure = "";
-  for (const { field, wanted } of [{ field: line, wanted: next.line }, { field: text, wanted: next.text }]) {
-    field.hidden = !wanted;
-    field.value = wanted?.value ?? "";
+  show(choice, Object.entries(next.choice?.options ?? {}).map(([value, label]) => h("option", { value }, label)));
+  for (const [name, field] of FIELDS) {
+    field.hidden = !next[name];
+    field.value = next[name]?.value ?? "";
   }
   text.setSelectionRange(0, 0);
   agent.draw();
@@ -48,8 +52,7 @@ export function drawDialog() {
   }
   const { content, isBlocked } = task.draw(), isLive = agent.state === "live";
   show(element("#task"), task.title);
-  show(element("[for=line]"), task.line?.label);
-  show(element("[for=text]"), task.text?.label);
+  for (const [name] of FIELDS) show(element(`[for=${name}]`), task[name]?.label);
   if (!isBusy) show(element("#about"), content); /* or our own write would show as somebody else's */
   show(element("#failure"), failure || (!isLive && `${agent.problem} Retrying…`));
   show(element("#submit"), task.verb, isBusy && "…");

@@ -55,11 +55,13 @@ function createNode(parent, child) {
 
 /** @param {Element} element @param {Tag} wanted */
 function patchElement(element, wanted) {
+  if (shown.get(element) === wanted) return;
   const before = shown.get(element)?.attributes ?? {};
   for (const name in { ...before, ...wanted.attributes }) {
     const value = wanted.attributes[name];
     if (value === before[name]) continue;
-    if (name.startsWith("on") || name === "value") Object.assign(element, { [name]: value });
+    const isProperty = name.startsWith("on") || (name === "value" && wanted.tag === "input");
+    if (isProperty) Object.assign(element, { [name]: value });
     else if (value === undefined) element.removeAttribute(name);
     else element.setAttribute(name, `${value}`);
   }

@@ -1,8 +1,8 @@
 /* The table of instances, as a member, a service and the search show it. */
 import { cached } from "./agent.js";
-import { LOCAL_PATH, cluster, compareStates } from "./cluster.js";
+import { LOCAL_PATH, cluster, compareStates, localCheck } from "./cluster.js";
 import { h } from "./dom.js";
-import { maintenanceButton } from "./local.js";
+import { isMaintenanceCheck, maintenanceOf } from "./maintenance.js";
 import { ROWS, badge, chips, duration, endpoint, filterBox, link, matcher, note, option, prose, table }
   from "./parts.js";
 
@@ -18,20 +18,22 @@ const CUT_SIZE_MIN = 253; /* members publish 256 bytes of an output, less a char
 /** The catalogue has only the start of an output, and gets a new one late. This agent has its own checks whole.
  * @param {Check} check @returns {{output: string, aside?: Content}} */
 function latestOutput({ Node, CheckID, Output }) {
-  const { data, receivedAt = 0 } = Node === cluster.Self ? cached(LOCAL_PATH) : {};
-  const own = data?.Services.flatMap((/** @type {any} */ service) => service.Checks)
-    .find((/** @type {any} */ check) => check.ID === CheckID);
+  const own = Node === cluster.Self && localCheck(CheckID);
   if (own) {
-    const seconds = own.Age / 1e9 + (Date.now() - receivedAt) / 1000;
-    return { output: own.Output, aside: own.Age > 0 && `${duration(seconds)} ago` };
+    const readMsAgo = Date.now() - (cached(LOCAL_PATH).receivedAt ?? 0);
+    return { output: own.Output, aside: !!own.Age && `${duration(own.Age / 1e9 + readMsAgo / 1000)} ago` };
   }
   const isCut = cluster.members.has(Node) && new Blob([Output]).size >= CUT_SIZE_MIN;
   return isCut ? { output: `${Output}…`, aside: "only its start" } : { output: Output };
 }
 
+/** @param {Check} check */
+const isOrdinary = (check) => check.CheckID !== "serfHealth" && !isMaintenanceCheck(check);
+
 /** @param {Check[]} checks */
-export const checkList = (checks) =>
-  checks.filter((check) => check.CheckID !== "serfHealth" || check.Status !== "passing").map((check) => {
+export const checkList = (checks) => checks
+  .filter((check) => isOrdinary(check) || (check.CheckID === "serfHealth" && check.Status !== "passing"))
+  .map((check) => {
     const { output, aside } = latestOutput(check);
     return h("div", "", badge(check.Status, check.Name), aside && h("span", "muted", " · ", aside),
       (output || check.Notes) && h("pre", "muted", output || check.Notes));
@@ -39,8 +41,7 @@ export const checkList = (checks) =>
 
 /** @param {Check[]} checks */
 export const lateNote = (checks) =>
-  checks.some(({ Node, CheckID, Output }) =>
-    Output && CheckID !== "serfHealth" && Node !== cluster.Self && cluster.members.has(Node)) &&
+  checks.filter(isOrdinary).some(({ Node, Output }) => Output && Node !== cluster.Self && cluster.members.has(Node)) &&
   note(prose("Another member's output may be minutes old, and is cut at 256 bytes. That member's page has the " +
     "latest, as does `bruit check list` there."));
 
@@ -57,7 +58,7 @@ const COLUMNS = {
   ID: ({ ID }) => ID,
   Address: ({ Addr }) => Addr && endpoint(Addr),
   Tags: ({ Tags = [] }) => chips(Tags),
-  Checks: (row) => [checkList(row.Checks ?? []), row.Node === cluster.Self && maintenanceButton(row)],
+  Checks: (row) => maintenanceOf(row, row.Checks ?? [], checkList(row.Checks ?? [])),
 };
 
 /** The least healthy come first, and among equals those of this agent. @param {string[]} titles @param {Row[]} rows */

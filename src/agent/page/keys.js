@@ -6,6 +6,7 @@ import { encodeName, visible } from "./names.js";
 import { address, answer, badge, button, folderOf, heading, keyTable, link, note, option, prose, sheet, toolbar }
   from "./parts.js";
 import { mayRead, mayWrite, readablePrefixes, token } from "./rights.js";
+import { keyTimeline } from "./timeline.js";
 import { valueCard } from "./value.js";
 
 /** Links to the folders above a key or folder. @param {string} name */
@@ -40,7 +41,8 @@ export const folderView = (prefix) => [
   toolbar(
     heading(visible(prefix) || "Keys", prefix ? trail(prefix) : token.ReadsAll ? storeUse() : "This token's scopes."),
     mayWrite("key", prefix) && button("New key", () => createKey(prefix))),
-  sheet(mayRead("key", prefix) ? folderPage(prefix) : scopeTable(prefix)),
+  h("div", "stack", mayRead("key", prefix) ? [sheet(folderPage(prefix)), keyTimeline(prefix, true)]
+    : sheet(scopeTable(prefix))),
 ];
 
 /** @param {string} key */
@@ -54,5 +56,5 @@ export const keyView = (key) => [
     Entries.length > 1 && note(badge("warning",
       "The writers of these values did not see each other. Readers get the first; the next write replaces all.")),
     Entries.map(valueCard),
-  ])),
+  ]), mayRead("key", key) && keyTimeline(key, false)),
 ];

@@ -1,9 +1,8 @@
-/* What the page has only for the agent that serves it: the store, the certificates, and the switch for maintenance. */
-import { cached, write } from "./agent.js";
-import { checksPath, cluster } from "./cluster.js";
-import { line, openDialog } from "./dialog.js";
-import { badge, button, card, duration, factList, note, number, plural, whyUnknown } from "./parts.js";
-import { mayWrite, token } from "./rights.js";
+/* What the page has only for the agent that serves it: the store and the certificates. */
+import { cached } from "./agent.js";
+import { cluster } from "./cluster.js";
+import { badge, card, duration, factList, number, plural, whyUnknown } from "./parts.js";
+import { token } from "./rights.js";
 
 const NEARLY_FULL_PERCENT = 80; /* from here on the log warns too */
 const moment = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "short" });
@@ -27,36 +26,10 @@ function certificateEnd({ SecondsLeft, Due }, askedAt) {
     `ends in ${duration(SecondsLeft)}, on ${moment.format(askedAt + 1000 * SecondsLeft)}${Due ? ": renew it" : ""}`);
 }
 
-/** @returns {import("./cluster.js").Check[] | undefined} */
-const ownChecks = () => cached(checksPath(cluster.Self)).data;
-
-/** The check that stands for a maintenance. @param {string} [id] of an instance; without it, of the node */
-const maintenanceOf = (id) => ownChecks()
-  ?.find(({ CheckID }) => CheckID === (id ? `_service_maintenance:${id}` : "_node_maintenance"));
-
-/** For one of this agent's instances, or without one for its node. @param {{ID: string, Name: string}} [instance] */
-export function maintenanceButton(instance) {
-  if (!(instance ? mayWrite("service", instance.Name) : token.WritesAll) || !ownChecks()) return false;
-  const begins = !maintenanceOf(instance?.ID), verb = begins ? "Start maintenance" : "End maintenance";
-  const path = instance ? `agent/service/maintenance/${encodeURIComponent(instance.ID)}` : "agent/maintenance";
-  const subject = instance ? "This instance" : "Each instance on this member";
-  const effect = begins ? "counts as critical, so DNS and load balancers leave it out. Its process keeps running."
-    : "gets traffic again if its checks pass.";
-  return button(verb, () => openDialog({
-    title: `${verb} of ${instance ? `${instance.ID} on ` : ""}${cluster.Self}?`,
-    verb,
-    line: begins ? { label: "Reason", value: "" } : undefined,
-    draw: () => ({ content: note(`${subject} ${effect}`) }),
-    submit: () => write("PUT", `${path}?enable=${begins}&reason=${encodeURIComponent(line.value)}`),
-  }), path);
-}
-
 export function agentCard() {
-  const { data: certificates, receivedAt = 0 } = cached("bruit/certificates"), maintenance = maintenanceOf();
+  const { data: certificates, receivedAt = 0 } = cached("bruit/certificates");
   const { TLS, HTTPS } = certificates ?? {};
-  return card("This agent", maintenanceButton(), factList({
-    Maintenance: maintenance ? badge("warning", maintenance.Notes || maintenance.Output)
-      : whyUnknown(checksPath(cluster.Self)),
+  return card("This agent", "", factList({
     Program: `bruit ${cluster.Version}`,
     Store: storeUse(),
     "Member certificate": TLS && certificateEnd(TLS, receivedAt),

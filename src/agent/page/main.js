@@ -3,6 +3,7 @@ import { agent, cached, sweepCache } from "./agent.js";
 import { cluster, followCluster, readiness } from "./cluster.js";
 import { discardDialog, drawDialog } from "./dialog.js";
 import { element, h, show } from "./dom.js";
+import { sweepJournals } from "./journal.js";
 import { decodeName } from "./names.js";
 import { verdict } from "./overview.js";
 import { address, badge, button, time } from "./parts.js";
@@ -11,7 +12,7 @@ import { viewOf } from "./views.js";
 /** @import {Content} from "./dom.js" */
 
 const SECTIONS = {
-  "": "Overview", members: "Members", services: "Services", events: "Events", topics: "Topics", keys: "Keys",
+  "": "Overview", members: "Members", services: "Services", timeline: "Timeline", topics: "Topics", keys: "Keys",
 };
 const MARKS = new Map([["failed", "✕ "], ["suspect", "▲ "], ["warning", "▲ "]]); /* for the title */
 const FRAME_MS = 40; /* a flood of changes is drawn this often */
@@ -66,7 +67,7 @@ function drawFrame() {
 }
 
 function selectorOfFocus() {
-  const [kind] = ["href", "name"].filter((name) => document.activeElement?.hasAttribute(name));
+  const [kind] = ["name", "href"].filter((name) => document.activeElement?.hasAttribute(name));
   return kind ? `[${kind}="${CSS.escape(document.activeElement?.getAttribute(kind) ?? "")}"]` : "";
 }
 
@@ -81,6 +82,7 @@ function drawPage() {
   const mark = MARKS.get(verdict()[0]);
   show(element("title"), hasData && [mark, cluster.Self, " · "], "bruit");
   sweepCache();
+  sweepJournals();
   /* Rows move when states change. The focus follows its link or button, or Enter would act on another row. */
   if (focused && !element("dialog[open]") && selectorOfFocus() !== focused)
     (element(`main ${focused}`) ?? main).focus({ preventScroll: true });
@@ -94,6 +96,8 @@ agent.onChange = () => {
 
 agent.draw = drawPage;
 agent.onTokenLost = forgetEverything;
+
+addEventListener("resize", () => agent.onChange());
 
 /* Back may restore a frozen document, which has missed a change of the token. */
 addEventListener("pageshow", (event) => event.persisted && location.reload());

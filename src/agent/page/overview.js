@@ -1,13 +1,15 @@
-/* The first view: one sentence about the cluster, the map, the doctor's findings, services and events. */
+/* The first view: one sentence about the cluster, the map, the doctor's findings, services and the latest changes. */
 import { agent, cached } from "./agent.js";
 import { SERVICES_PATH, cluster, distances, knowsServices, readiness, services, zones } from "./cluster.js";
 import { h } from "./dom.js";
 import { failureReport } from "./failure.js";
 import { agentCard } from "./local.js";
+import { marksCard } from "./maintenance.js";
 import { drawMap } from "./map.js";
 import { answer, badge, card, fold, heading, legend, link, note, number, plural, prose, roundTrip, serviceTable, table,
-  timeline, whyUnknown } from "./parts.js";
+  whyUnknown } from "./parts.js";
 import { token } from "./rights.js";
+import { entryList, latestEntries, whyNoJournal } from "./timeline.js";
 
 /** @import {Member} from "./cluster.js" */
 /**
@@ -33,7 +35,7 @@ export function verdict() {
   const missing = ["bruit/ready", SERVICES_PATH, ...(token.ReadsAll ? ["bruit/doctor"] : [])].filter(whyUnknown);
   const [failed, suspect, alive] = ["failed", "suspect", "alive"]
     .map((state) => members.filter((member) => member.Status === state).map((member) => member.Name));
-  const [down, degraded] = ["critical", "warning"]
+  const [down, degraded, drained] = ["critical", "warning", "maintenance"]
     .map((state) => services().filter((service) => service.health === state).map((service) => service.name));
   /** @type {(names: string[], noun: string, one?: string, many?: string) => string} */
   const subject = (names, noun, one = "is", many = "are") =>
@@ -56,6 +58,7 @@ export function verdict() {
   if (missing.some((path) => cached(path).error))
     return ["warning", `${plural(alive.length, "member")} alive, but this page cannot tell whether all is well`];
   if (missing.length) return ["note", "Loading…"];
+  if (drained.length) return ["maintenance", `${subject(drained, "service")} partly in maintenance`];
   return alive.length > 1 ? ["alive", `All ${number(alive.length)} members are well`] : ["note", "This agent is alone"];
 }
 
@@ -102,6 +105,11 @@ function zoneTable(groups) {
   });
 }
 
+function changesCard() {
+  const { copy, entries } = latestEntries(), why = whyNoJournal(copy);
+  return card("Latest changes", link("timeline", "", "Timeline"), why ? note(why) : entryList(entries, SHOWN));
+}
+
 export function overview() {
   const [state, sentence] = verdict(), groups = zones();
   const size = plural(cluster.members.size, "member") +
@@ -116,9 +124,9 @@ export function overview() {
         agentCard()),
       h("div", "stack",
         failureCard(),
+        marksCard(FAILURES_SHOWN),
         token.ReadsAll && doctorCard(),
         card("Services", link("services", "", "All services"), serviceList(SHOWN)),
-        token.ReadsAll && card("Events", link("events", "", "All events"),
-          timeline(cluster.events.filter((entry) => !(entry.isStep || (entry.line && entry.detail))).slice(0, SHOWN))))),
+        changesCard())),
   ];
 }

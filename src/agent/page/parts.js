@@ -1,15 +1,15 @@
 /* Formats, and the pieces that several views share. */
 import { agent, cached } from "./agent.js";
-import { STATES, cluster, compareNames, compareStates, distances, isProtocolStep, knowsServices, releases }
+import { STATES, cluster, compareNames, compareStates, distances, knowsServices, releases, stateOf }
   from "./cluster.js";
 import { h } from "./dom.js";
 import { encodeName, nameOf, visible } from "./names.js";
 
 /** @import {Content, Item} from "./dom.js" */
-/** @import {Entry, Member, Service} from "./cluster.js" */
+/** @import {Member, Service} from "./cluster.js" */
 
 export const ROWS = 50;
-const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+const withSeconds = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 const calendar = new Intl.DateTimeFormat("en-GB", { month: "short", day: "numeric" });
 export const number = new Intl.NumberFormat("en").format;
 
@@ -19,14 +19,26 @@ export const plural = (count, noun) => `${number(count)} ${noun}${count === 1 ? 
 /** @param {number | undefined} ms */
 export const roundTrip = (ms) => (ms === undefined ? "–" : `${number(+ms.toPrecision(2))} ms`);
 
+/** The date; empty for today. @param {number} ms */
+export const dayOf = (ms) => (new Date(ms).toDateString() === new Date().toDateString() ? "" : calendar.format(ms));
+
 /** @param {number} ms */
-export const time = (ms) => h("time", "", Date.now() - ms > 864e5 && `${calendar.format(ms)} `, clock.format(ms));
+export const moment = (ms) => `${dayOf(ms)} ${withSeconds.format(ms)}`.trim();
+
+/** @param {number} ms */
+export const time = (ms, text = moment(ms)) => h("time", "", text);
+
+/** The time of day. Without seconds, midnight is its date. @param {number} ms */
+export const clock = (ms, hasSeconds = true) =>
+  (hasSeconds ? withSeconds.format(ms) : withSeconds.format(ms).slice(0, 5).replace("00:00", calendar.format(ms)));
 
 /** @param {number} seconds */
-export function duration(seconds) {
-  const [unit, size] = Object.entries({ day: 86400, hour: 3600, minute: 60 }).find((pair) => seconds >= 2 * pair[1]) ??
-    ["second", 1];
-  return plural(Math.floor(seconds / size), unit);
+export function duration(seconds, isShort = false) {
+  /** @type {[number, string, string][]} */
+  const units = [[86400, "day", "days"], [3600, "hour", "h"], [60, "minute", "min"]];
+  const [size, unit, short] = units.find(([each]) => seconds >= 2 * each) ?? [1, "second", "s"];
+  const count = seconds / size;
+  return isShort ? `${Math.max(1, Math.round(count))}\u00a0${short}` : plural(Math.floor(count), unit);
 }
 
 /** @param {string} key */
@@ -152,7 +164,7 @@ export function bar(states) {
 export const rowLimit = () => Number(option("rows")) || ROWS;
 
 /** @param {number} count */
-const moreLink = (count, limit = rowLimit()) => count > limit &&
+export const moreLink = (count, limit = rowLimit()) => count > limit &&
   h("a", { class: "more", href: addressWith({ rows: rowLimit() * 4 }) }, "Show more");
 
 /** @template T @param {string[]} columns @param {T[]} items @param {(item: T) => Content[]} cellsOf */
@@ -174,7 +186,7 @@ export function memberTable(members) {
     endpoint(member.Addr),
     releaseOf(member),
     member.Name === cluster.Self ? "this agent" : roundTrip(distanceOf(member)),
-    knowsServices() ? legend(member.Services.map((instance) => instance.Health)) : h("span", "muted", "unknown"),
+    knowsServices() ? legend(member.Services.map((each) => stateOf(member, each))) : h("span", "muted", "unknown"),
     chips(pairTexts(member.Tags)),
   ]);
 }
@@ -204,20 +216,3 @@ export const keyTable = (entries, folder = "", limit = rowLimit()) =>
     plural(entry.Size, "byte"),
     time(entry.Stamp / 1e6),
   ], limit);
-
-/** @param {Entry[]} entries */
-export const timeline = (entries) => entries.length > 0 && [
-  h("ol", "timeline", entries.slice(0, rowLimit()).map((entry) =>
-    h("li", "", time(entry.time), badge(entry.state, ""), h("div", "",
-      entry.member && [link("members", entry.member), " "], entry.title, entry.detail && note(entry.detail))))),
-  moreLink(entries.length),
-];
-
-/** A timeline with the protocol's steps folded away. @param {Entry[]} entries @param {Content} [evidence] */
-export function story(entries, evidence) {
-  const steps = entries.filter(isProtocolStep);
-  return [
-    h("div", "", timeline(entries.filter((entry) => !isProtocolStep(entry))) || note("Nothing has happened lately.")),
-    (steps.length > 0 || !!evidence) && fold("Protocol details", evidence, timeline(steps)),
-  ];
-}

@@ -26,6 +26,7 @@ export function mayGet(path) {
   const params = new URLSearchParams(path.split("?")[1]), name = params.get("key") ?? params.get("prefix") ?? "";
   if (/^bruit\/(key|folder)/.test(path)) return mayRead("key", name);
   if (path.startsWith("bruit/topics")) return mayRead("topic", name);
-  if (/^(health|bruit\/(external|instances|local))/.test(path)) return readablePrefixes("service").length > 0;
+  if (/^(health|bruit\/(external|instances|local|maintenance))/.test(path))
+    return readablePrefixes("service").length > 0;
   return token.ReadsAll || path === "bruit/releases" || path === "bruit/ready";
 }

@@ -4,7 +4,7 @@ import { h } from "./dom.js";
 import { card, duration, fold, link, note, plural, time } from "./parts.js";
 
 /** @typedef {{Value?: string, Value_base64?: string, Version: string, Flags: string, Size: number, Stamp: number,
- *             Lifetime: string, TTL: number, Owner?: string}} Value */
+ *             Lifetime: string, TTL: number, Owner?: string, WriterName?: string}} Value */
 /** @typedef {"text" | "crlf" | "base64"} Encoding */
 
 const JSON_PART = /"[^"\\]*(?:\\.[^"\\]*)*"|[{[]\s*[}\]]|[{}[\],:]|\s+/g;
@@ -82,6 +82,7 @@ export function valueCard(value, rank) {
   formatted.set(value, shown);
   return card(rank ? "Concurrent value" : "Value",
     note(`${plural(value.Size, "byte")}, written at `, time(value.Stamp / 1e6),
+      value.WriterName && [" by ", link("members", value.WriterName)],
       value.Flags !== "0" && `, flags ${value.Flags}`,
       value.Lifetime === "expires" && `, expires in ${duration(value.TTL / 1e9)}`,
       value.Owner && [", ephemeral, owned by ", link("members", value.Owner)]),

@@ -1,36 +1,44 @@
-/* The lists of members, services, events and topics, their details, and the search. */
+/* The lists of members, services and topics, their details, and the search. */
 import { cached } from "./agent.js";
-import { SERVICES_PATH, bytesOf, checksPath, cluster, compareStates, distances, entryOf, externalNodes, knowsServices,
-  releases, serviceKey, services } from "./cluster.js";
+import { SERVICES_PATH, bytesOf, checksPath, cluster, compareStates, distances, externalNodes, knowsServices, releases,
+  serviceKey, services, stateOf } from "./cluster.js";
 import { h } from "./dom.js";
 import { failureReport } from "./failure.js";
 import { checkList, filteredInstances, instanceTable, lateNote } from "./instances.js";
+import { journal } from "./journal.js";
 import { folderView, keyView } from "./keys.js";
 import { agentCard } from "./local.js";
+import { isMaintenanceCheck, maintenanceOf, marksCard } from "./maintenance.js";
 import { encodeName, nameOf } from "./names.js";
 import { overview, serviceList } from "./overview.js";
-import { answer, badge, card, chips, endpoint, factList, heading, keyTable, lackNote, legend, link, matcher,
-  memberTable, note, number, pairTexts, plural, prose, roundTrip, rowLimit, serviceTable, sheet, story, table, time,
-  timeline, whyUnknown } from "./parts.js";
+import { answer, badge, card, chips, endpoint, factList, fold, heading, keyTable, lackNote, legend, link, matcher,
+  memberTable, note, number, pairTexts, plural, prose, roundTrip, rowLimit, serviceTable, sheet, table, time,
+  whyUnknown } from "./parts.js";
 import { mayGet, readablePrefixes, token } from "./rights.js";
+import { clusterTimeline, entryList, latestEntries, memberTimeline, serviceTimeline, whyNoJournal }
+  from "./timeline.js";
 
 /** @import {Content} from "./dom.js" */
 /** @import {Check, Instance} from "./cluster.js" */
 
 const FOUND_INSTANCES_MAX = 1000; /* as in api/cluster.c */
-const ELSEWHERE = note(prose("For maintenance, open this member's own page, or run `bruit maintenance` there."));
 
-/** @param {string} name of a node @param {Instance[]} instances @param {Content} [more] */
-function servicesCard(name, instances, more) {
+/** @param {{Name: string, OwnHealth?: string, Services: Instance[]}} node */
+function servicesCard(node) {
+  const name = node.Name;
   if (!knowsServices()) return card("Services", "", note(whyUnknown(SERVICES_PATH)));
   /** @type {Check[]} */
   const checks = cached(checksPath(name)).data ?? [];
   const checksOf = new Map(checks.map((check) => [check.ServiceID, /** @type {Check[]} */ ([])]));
   for (const check of checks) checksOf.get(check.ServiceID)?.push(check);
-  const rows = instances.map((instance) => ({ ...instance, Node: name, Checks: checksOf.get(instance.ID) }));
+  const rows = node.Services.map((instance) =>
+    ({ ...instance, Node: name, Health: stateOf(node, instance), Checks: checksOf.get(instance.ID) }));
   return card("Services", "", h("div", "", lackNote("Checks", checksPath(name)), checkList(checksOf.get("") ?? [])),
-    filteredInstances(["Instance", "Health", "Checks"], rows) || note("None."), lateNote(checks), more);
+    filteredInstances(["Instance", "Health", "Checks"], rows) || note("None."), lateNote(checks));
 }
+
+/** @param {string} name of a node */
+const nodeMaintenance = (name) => h("div", "", maintenanceOf({ Node: name }, cached(checksPath(name)).data ?? []));
 
 function membersView() {
   const members = [...cluster.members.values()];
@@ -44,8 +52,18 @@ function membersView() {
 function externalView(node) {
   return [
     heading(node.Name, "An external node at ", h("code", "", node.Addr), ". It has no agent of its own."),
-    servicesCard(node.Name, node.Services),
+    h("div", "stack", nodeMaintenance(node.Name), servicesCard(node), memberTimeline(node.Name)),
   ];
+}
+
+/** The steps by which members come to declare one failed. An operator needs only the result. @param {string} name */
+function protocolDetails(name) {
+  const { Cause, Evidence, Incarnation } = cluster.members.get(name) ?? {};
+  /** @param {{Lines: {Time: number, Text: string}[]}} why */
+  const lines = ({ Lines }) => h("ol", "timeline",
+    Lines.slice(-rowLimit()).reverse().map((line) => h("li", "", time(line.Time), line.Text)));
+  return fold("Protocol details", factList({ Cause, Evidence, Incarnation: Incarnation || "–" }),
+    answer(`bruit/why?name=${encodeName(name)}`, lines));
 }
 
 /** @param {string} name */
@@ -53,32 +71,30 @@ function memberView(name) {
   const external = externalNodes().find((node) => node.Name === name);
   if (external) return externalView(external);
   const member = cluster.members.get(name), isSelf = name === cluster.Self;
-  const evidence = member &&
-    factList({ Cause: member.Cause, Evidence: member.Evidence, Incarnation: member.Incarnation || "–" });
-  const past = card("Story", note("what this agent heard, the newest first"),
-    h("div", "", member?.Status === "failed" && failureReport(member)),
-    answer(`bruit/why?name=${encodeURIComponent(name)}`, ({ Lines }) => story(Lines.map(entryOf).reverse(), evidence)));
   if (!member) {
-    return [heading(name, "This agent lists no member of this name."), h("div", "stack",
-      lackNote("External nodes", SERVICES_PATH), past)];
+    return [heading(name, "This agent lists no member of this name."),
+      h("div", "stack", lackNote("External nodes", SERVICES_PATH), memberTimeline(name))];
   }
   return [
     heading(name, badge(member.Status), " since ", time(member.Since)),
-    h("div", "columns", past, h("div", "stack",
-      card("Member", "", factList({
-        Address: endpoint(member.Addr),
-        Release: releases()(member),
-        "Round trip": isSelf ? "this agent" : roundTrip(distances()(member)),
-        Tags: chips(pairTexts(member.Tags)),
-      })),
-      isSelf && agentCard(),
-      servicesCard(name, member.Services, !isSelf && member.Status === "alive" && ELSEWHERE))),
+    h("div", "stack",
+      h("div", "columns",
+        h("div", "stack",
+          card("Member", "", h("div", "", member.Status === "failed" && failureReport(member)), factList({
+            Address: endpoint(member.Addr),
+            Release: releases()(member),
+            "Round trip": isSelf ? "this agent" : roundTrip(distances()(member)),
+            Tags: chips(pairTexts(member.Tags)),
+          }), nodeMaintenance(name), protocolDetails(name)),
+          isSelf && agentCard()),
+        servicesCard(member)),
+      memberTimeline(name)),
   ];
 }
 
 const servicesView = () => [
   heading("Services", "The instances on a failed member are critical."),
-  sheet(serviceList()),
+  h("div", "stack", sheet(serviceList()), marksCard(Infinity)),
 ];
 
 /** @param {{Node: any, Service: any, Checks: Check[]}[]} instances */
@@ -87,7 +103,8 @@ function serviceInstances(instances) {
     Node: Node.Node,
     ID: Service.ID,
     Name: Service.Service,
-    Health: Checks.map((check) => check.Status).sort(compareStates)[0] ?? "passing",
+    Health: Checks.some(isMaintenanceCheck) ? "maintenance"
+      : Checks.map((check) => check.Status).sort(compareStates)[0] ?? "passing",
     Addr: `${(Service.Address || Node.Address).replace(/.*:.*/, "[$&]")}:${Service.Port ?? 0}`,
     Tags: [...(Service.Tags ?? []), ...pairTexts(Service.Meta ?? {})],
     Checks,
@@ -102,12 +119,13 @@ function serviceInstances(instances) {
 /** @param {string} name */
 const serviceView = (name) => [
   heading(name, legend(services().find((service) => serviceKey(service.name) === serviceKey(name))?.states ?? [])),
-  sheet(answer(`health/service/${encodeURIComponent(serviceKey(name))}`, serviceInstances)),
+  h("div", "stack", sheet(answer(`health/service/${encodeURIComponent(serviceKey(name))}`, serviceInstances)),
+    serviceTimeline(name)),
 ];
 
-const eventsView = () => [
-  heading("Events", "Changes of members; and since this page was opened, user events, queries and services."),
-  sheet(token.ReadsAll ? story(cluster.events) : note("Events need a token without scopes.")),
+const timelineView = () => [
+  heading("Timeline", "What ", link("members", cluster.Self), " has seen. Another agent may have seen more."),
+  clusterTimeline(),
 ];
 
 /** @param {number} rate @param {string} unit */
@@ -170,6 +188,8 @@ function searchView(query) {
   const loaded = paths.flatMap((path) => cached(path).data?.Entries ?? [])
     .filter(({ Key }) => !Key?.startsWith(".consul-flags/"));
   const keys = [...new Map(loaded.map((entry) => [nameOf(entry, "Key"), entry])).values()];
+  const latest = latestEntries(), deletes = journal({ kinds: ["delete"], name: query, isPrefix: true });
+  const whyNoPast = whyNoJournal(latest.copy) || whyNoJournal(deletes);
   /** The agent has sent no more than so many. @type {Record<string, number>} */
   const caps = { Keys: rowLimit() + 1, Instances: FOUND_INSTANCES_MAX };
   /** @type {<T>(title: string, found: T[], draw: (found: T[]) => Content) => import("./dom.js").Item} */
@@ -185,14 +205,16 @@ function searchView(query) {
       matches(Node, ID, Name, Health, Addr, ...Tags)),
     (found) => instanceTable(["Service", "ID", "Member", "Health", "Address", "Tags"], found)),
     section("Keys", keys.filter(({ Key, Value }) => Key?.startsWith(query) || matches(Key, Value)), keyTable),
-    section("Events", cluster.events.filter(({ member, title, detail }) => matches(member, title, detail)), timeline),
+    section("Timeline", [...latest.entries.filter(({ Text }) => matches(Text)), ...deletes.entries], entryList),
   ];
   /** @type {import("./dom.js").Item[]} */
   const unsearched = [
     lackNote("Services", SERVICES_PATH) || lackNote("Instances", instancesPath),
     paths.map((path) => lackNote("Keys", path)).find(Boolean) ?? (lists.some((path) => !cached(path).data.Last) &&
       note("Only some keys were searched by their value, or by the middle of their name.")),
-    !token.ReadsAll && note("Events, and keys beyond this token's scopes, were not searched."),
+    whyNoPast ? note(h("strong", "", "Timeline"), " – ", whyNoPast)
+      : latest.copy.hasOlder && note("Only the latest changes of the timeline were searched."),
+    !token.ReadsAll && note("What is beyond this token's scopes was not searched."),
   ].filter(Boolean);
   const hint = unsearched.length ? "No match in the rest."
     : "Nothing matches. Try a name, an address, a state such as failed, a tag, or the start of a key.";
@@ -207,7 +229,7 @@ export function viewOf(section, name) {
   switch (section) {
     case "members": return name ? memberView(name) : membersView();
     case "services": return name ? serviceView(name) : servicesView();
-    case "events": return eventsView();
+    case "timeline": return timelineView();
     case "topics": return name ? topicView(name) : topicsView();
     case "keys": return name ? keyView(name) : folderView("");
     case "folder": return folderView(name);
