@@ -41,7 +41,7 @@ class Target:
     def serve(self) -> None:
         while True:
             with self.socket.accept()[0] as client, contextlib.suppress(OSError, IndexError):
-                client.settimeout(1)
+                client.settimeout(10)
                 self.times[client.recv(4096).split()[1].decode()].append(time.monotonic())
                 client.sendall(b"HTTP/1.1 %d tulip\r\nContent-Length: 5\r\n\r\ntulip" % self.status)
 
@@ -316,17 +316,20 @@ def test_an_external_check_reaches_other_hosts_by_ipv6_and_not_its_own(lab: Any)
 @discovery()
 def test_a_thousand_external_checks_spread_over_ten_agents_and_cost_no_message(lab: Any) -> None:
     interval = 2
-    site = Site(lab, [1] * 3, ("-profile=lan", "-log-level=warn"))
+    site = Site(lab, [1] * 9, ("-profile=lan", "-log-level=warn"))
     target, node = Target(site.network), site.nodes[0]
     for part in range(10):
         register(node, {f"c{i}": {"HTTP": f"{URL}/{i}", "Interval": f"{interval}s", "Timeout": "10s"}
                         for i in range(100 * part, 100 * part + 100)}, "critical", f"rds{part}")
-    for _ in range(7):      # these find the checks taken, and must get their shares
-        site.add(1)
+    until(lambda: len(target.times) == 1000, 30, "each check has run")
+    site.add(1)     # it finds the checks taken, and must get its share
     lab.meet()
-    keys = {f"c{i}": f"rds{i // 100}/db/c{i}" for i in range(1000)}
-    wanted = {check: node.rpc().call("owner", {"Keys": [key], "Count": 1}, has_answer=True)["Owners"][0][0]["Name"]
-              for check, key in keys.items()}
+    wanted = {}
+    for part in range(10):
+        checks = [f"c{i}" for i in range(100 * part, 100 * part + 100)]
+        asked = {"Keys": [f"rds{part}/db/{check}" for check in checks], "Count": 1}
+        rows = node.rpc().call("owner", asked, has_answer=True)["Owners"]
+        wanted |= {check: row[0]["Name"] for check, row in zip(checks, rows, strict=True)}
     until(lambda: time.sleep(0.5) or checkers(node) == wanted, 30, "each check is at its owner")
     shares = sorted(collections.Counter(wanted.values()).values())
     assert 70 <= shares[0] and shares[-1] <= 130, shares    # the hash gives a share a standard deviation of 9.5
