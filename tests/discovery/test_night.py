@@ -20,7 +20,8 @@ def test_one_agent_tells_the_night(lab: Any, network: Network) -> None:
         r"member web-3 \(1 instance of web\) failed: unreachable",
         r"key app/api/timeout was deleted by (batch-1|an unknown member)",
         r"key app/api/db_url was deleted by db-2 \(token cleanup-cron, client 127\.",
-        r"this agent started, and may have missed changes")
+        r"this agent started, and may have missed changes",
+        r"member web-1 changed: it has announced a restart")
     print(story)
     if story.count("\n") > 120 or "may hold" in story:
         raise Failure("the story is too long to read, or has a value")
