@@ -80,7 +80,7 @@ static int teardown(void **state)
 /* What a line of shell prints, its errors included. */
 static const char *output_of(const char *line)
 {
-    static char output[65536];
+    static char output[131072];
     FILE *pipe = popen(line, "r");
     assert_non_null(pipe);
     size_t size = fread(output, 1, sizeof output - 1, pipe);
