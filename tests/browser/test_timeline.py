@@ -45,7 +45,8 @@ def test_a_host_with_twenty_instances_is_one_line_and_two_bands(lab: Any, browse
         page.goto(alpha.url + "/#/timeline")
         expect(lines(page, "beta joined")).to_have_count(1)
         beta.kill()
-        expect(lines(page, "beta failed")).to_contain_text(["with 20 instances"])
+        failure = lines(page, "beta").filter(has_text="failed")
+        expect(failure).to_have_text([re.compile("20 instances")])
         expect(lines(page, "critical")).to_have_count(0)
         expect(band(page, "beta").locator(".summary")).to_contain_text("failed")
         expect(page.locator(".lane", has=page.locator(".run.down")).locator("summary")).to_have_text(["20 services"])
@@ -53,14 +54,14 @@ def test_a_host_with_twenty_instances_is_one_line_and_two_bands(lab: Any, browse
         assert page.evaluate("document.documentElement.scrollWidth") <= 400
         shoot(page, "timeline")
 
-        lines(page, "beta failed").get_by_role("link", name="job0").click()
+        failure.get_by_role("link", name="job0").click()
         expect(band(page, "job0").locator(".summary")).to_contain_text("down")
-        expect(lines(page, "beta failed")).to_have_count(1)
+        expect(failure).to_have_count(1)
         band(page, "job0").locator(".band").click(position={"x": 5, "y": 20})
         expect(page.locator("main")).to_contain_text("has recorded nothing in this period")
         expect(page.locator(".run:not(.unseen)")).to_have_count(0)
         page.get_by_role("link", name="Now").click()
-        expect(lines(page, "beta failed")).to_have_count(1)
+        expect(failure).to_have_count(1)
 
 
 def test_time_that_the_journal_has_not_seen_is_not_healthy(lab: Any, browser: Any) -> None:
@@ -121,6 +122,21 @@ def test_a_service_is_down_only_without_any_instance_and_maintenance_is_no_failu
             report(node, name, "critical", "")
         expect(whole.locator(".run.down")).to_have_count(1)
 
+        # The end of this maintenance does not name the service, which has no instance then.
+        node.register("db")
+        becomes(lambda: node.instances("db"), ["db"])
+        node.put("agent/maintenance?enable=true")
+        becomes(lambda: node.instances("db?passing"), [])
+        time.sleep(0.01)
+        node.put("agent/service/deregister/db")
+        becomes(lambda: node.instances("db"), [])
+        node.put("agent/maintenance?enable=false")
+        becomes(lambda: len(entries(node, "kind=service", "maintenance-ended")), 1)
+        node.register("db")
+        visit(page, "services", "db")
+        expect(lines(page, "was registered")).to_have_count(2)
+        expect(whole.locator(".summary")).to_have_text(re.compile(r"^in maintenance for \d+\ss$"))
+
 
 def test_a_key_names_its_writer_and_no_flood_hides_its_delete(lab: Any, browser: Any) -> None:
     alpha = Node(lab)
@@ -134,7 +150,7 @@ def test_a_key_names_its_writer_and_no_flood_hides_its_delete(lab: Any, browser:
         expect(page.locator(".mark.delete")).to_have_count(1)
         press(lines(page, "was deleted"), "Who?")
         expect(lines(page, "was deleted")).to_contain_text("(no token, client 127.")
-        assert "secret" not in card(page, "Timeline").inner_html()
+        assert "secret" not in card(page, "Changes in this period").inner_html()
 
         page.goto("about:blank")
         client = alpha.rpc()
@@ -187,7 +203,7 @@ def test_any_page_sets_and_ends_the_mark_of_any_instance(lab: Any, browser: Any)
         visit(page, "members", "beta")
         expect(card(page, "Member")).to_contain_text("Maintenance of zone=b: power")
         page.locator(".brand").click()
-        expect(card(page, "Maintenance").locator(".hold")).to_contain_text(["All members with zone=b"])
+        expect(card(page, "Maintenance").locator(".hold")).to_have_text([re.compile("All members with zone=b")])
         press(card(page, "Maintenance"), "End maintenance")
         submit(page)
         becomes(lambda: alpha.instances("web?passing"), ["one", "two"])

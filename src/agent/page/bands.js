@@ -156,7 +156,9 @@ function summaryOf(band, isLive) {
       (isLive && band.last === state ? " so far" : ""));
   }
   if (quiet) return [count ? `${plural(count, "change")} seen` : "no change seen"];
-  return [passing && !unknown ? `healthy${unseen ? " when seen" : ""}` : wordFor(unknown ? "unknown" : band.last)];
+  if (!passing && !unknown) return [wordFor(band.last)];
+  return [(unknown ? wordFor("unknown") : `healthy${unseen ? " when seen" : ""}`) +
+    (band.last === "absent" ? ", then gone" : "")];
 }
 
 /** @param {Content[]} labels @param {string} noun */

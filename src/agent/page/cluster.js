@@ -152,7 +152,7 @@ function updateMember(member) {
 /** @param {string} type @param {any} data */
 function applyEvent(type, data) {
   if (type === "member") updateMember(data);
-  if (type === "external") [SERVICES_PATH, "health/node/", "bruit/instances"].forEach(outdate);
+  if (type === "external") [SERVICES_PATH, "health/node/", "bruit/instances", MARKS_PATH].forEach(outdate);
   if (type === "kv") ["bruit/key", "bruit/folder", MARKS_PATH].forEach(outdate);
   if (type === "member" || type === "external" || type === "kv") outdateJournals();
   if (type !== "user" && type !== "query") return;

@@ -41,8 +41,8 @@ export const folderView = (prefix) => [
   toolbar(
     heading(visible(prefix) || "Keys", prefix ? trail(prefix) : token.ReadsAll ? storeUse() : "This token's scopes."),
     mayWrite("key", prefix) && button("New key", () => createKey(prefix))),
-  h("div", "stack", mayRead("key", prefix) ? [sheet(folderPage(prefix)), keyTimeline(prefix, true)]
-    : sheet(scopeTable(prefix))),
+  mayRead("key", prefix) ? h("div", "stack", sheet(folderPage(prefix)), Object.values(keyTimeline(prefix, true)))
+    : sheet(scopeTable(prefix)),
 ];
 
 /** @param {string} key */
@@ -56,5 +56,5 @@ export const keyView = (key) => [
     Entries.length > 1 && note(badge("warning",
       "The writers of these values did not see each other. Readers get the first; the next write replaces all.")),
     Entries.map(valueCard),
-  ]), mayRead("key", key) && keyTimeline(key, false)),
+  ]), mayRead("key", key) && Object.values(keyTimeline(key, false))),
 ];

@@ -10,7 +10,7 @@ import { addressWith, badge, button, card, clock, dayOf, fold, lackNote, link, m
 import { token } from "./rights.js";
 import { beginningOf, gapsOf, obtain, pastOf, serviceTrack } from "./tracks.js";
 
-/** @import {Content} from "./dom.js" */
+/** @import {Content, Item} from "./dom.js" */
 /** @import {Lane, Period} from "./bands.js" */
 /** @import {Entry, Journal} from "./journal.js" */
 /** @import {Gap, InstancePast} from "./tracks.js" */
@@ -232,24 +232,26 @@ function listOf(entries, { start, end, isLive }, isComplete = true) {
 }
 
 /**
+ * The card with the bands, and the card with the entries.
  * @param {{name?: string, kinds?: string[]}} question for the copy that has the agent's gaps, and sets the period
  * @param {(health: Journal, period: Shown) =>
- *   {others?: Journal[], entries: Entry[], groups: () => Group[], aboveList?: Content}} compose
+ *   {others?: Journal[], entries: Entry[], groups: () => Group[], aside?: Content}} compose
+ * @returns {{bands: Item, list: Item}}
  */
-function timelineCard({ name, kinds = HEALTH_KINDS }, compose, title = "Timeline") {
+function timelineCards({ name, kinds = HEALTH_KINDS }, compose) {
   const health = journal({ kinds, name }), period = periodOf(health);
-  if (whyNoJournal(health)) return card(title, "", note(whyNoJournal(health)));
+  if (whyNoJournal(health)) return { bands: card("Timeline", "", note(whyNoJournal(health))), list: false };
   health.reach(period.start);
-  const { others = [], entries, groups, aboveList } = compose(health, period), copies = [health, ...others];
+  const { others = [], entries, groups, aside } = compose(health, period), copies = [health, ...others];
   const why = others.map(whyNoJournal).find(Boolean);
-  return card(title, periodChoices(period),
-    note(moment(period.start), " to ", period.isLive && agent.state === "live" ? "now" : moment(period.end),
-      ". Click a band to zoom in."),
-    drawGroups(copies, period, groups),
-    h("div", "", limitsOf(copies, period), why && note(why),
-      kinds === HEALTH_KINDS && lackNote("Services", SERVICES_PATH)),
-    h("div", "", aboveList),
-    h("div", "", ...listOf(entries, period, !why)));
+  const end = period.isLive && agent.state === "live" ? "now" : moment(period.end);
+  return {
+    bands: card("Timeline", periodChoices(period),
+      note(`${moment(period.start)} to ${end}. Click a band to zoom in.`),
+      drawGroups(copies, period, groups),
+      limitsOf(copies, period), why && note(why), kinds === HEALTH_KINDS && lackNote("Services", SERVICES_PATH)),
+    list: card("Changes in this period", aside, ...listOf(entries, period, !why)),
+  };
 }
 
 /** Each kind has its own copy, so that a flood of writes hides neither a delete nor an earlier period.
@@ -274,14 +276,14 @@ function keysOf(health, period, subject) {
 
 /* ------------------------------------------------------------------ the four timelines */
 
-export const clusterTimeline = () => timelineCard({}, (health, period) => {
+export const clusterTimeline = () => timelineCards({}, (health, period) => {
   const kind = option("kind"), keys = keysOf(health, period);
   const extra = copyWithin(kind === "request" ? kind : "security", period);
   const entries = [...health.entries, ...keys.entries, ...extra.entries, ...cluster.events];
   return {
     others: [...keys.others, extra],
     entries: entries.filter(({ Kind }) => !kind || Kind === kind || Kind === "agent"),
-    aboveList: h("div", "choices",
+    aside: h("div", "choices",
       Object.entries(KIND_TITLES).map(([each, label]) => choice(label, { kind: each }, each === kind))),
     groups() {
       const nodes = pastOf(health.entries).sort((a, b) => compareNames(a.node, b.node));
@@ -294,10 +296,10 @@ export const clusterTimeline = () => timelineCard({}, (health, period) => {
       ];
     },
   };
-}, "Health and changes");
+});
 
 /** A service or a key may have the member's name. @param {string} name */
-export const memberTimeline = (name) => timelineCard({ name }, (health) => {
+export const memberTimeline = (name) => timelineCards({ name }, (health) => {
   const entries = health.entries.filter(({ Kind, Member }) => Kind === "agent" || Member === name);
   return {
     entries,
@@ -314,23 +316,25 @@ export const memberTimeline = (name) => timelineCard({ name }, (health) => {
 });
 
 /**
- * A member's entry lists only so many of its instances, and none before they are registered. So the bands take the
- * members' entries from a copy of their own.
+ * An entry about a whole node lists only so many of its instances, and only those that it has at that time. So the
+ * bands take such entries from a copy of the whole cluster's.
  * @param {string} name
  */
-export const serviceTimeline = (name) => timelineCard({ name }, (own, period) => {
+export const serviceTimeline = (name) => timelineCards({ name }, (own, period) => {
   const isOurs = (service = "") => serviceKey(service) === serviceKey(name);
-  const members = journal({ kinds: ["member"] });
-  members.reach(period.start);
   const entries = own.entries.filter(({ Kind, Service, Instances = [] }) =>
     Kind === "agent" || isOurs(Service) || Instances.some((each) => isOurs(each.Service)));
+  const hasNodeChecks = entries.some(({ Kind, Instance }) => Kind === "service" && !Instance);
+  const nodes = journal({ kinds: hasNodeChecks ? ["member", "service"] : ["member"] });
+  nodes.reach(period.start);
   return {
-    others: [members],
+    others: [nodes],
     entries,
     groups() {
-      const gaps = unseenOf(own, members);
-      const instances = pastOf([...entries.filter(({ Kind }) => Kind !== "member"), ...members.entries],
-        (_, service) => isOurs(service)).flatMap((past) => past.instances);
+      const gaps = unseenOf(own, nodes);
+      const layers = [...entries.filter(({ Kind, Instance }) => Kind === "agent" || Instance),
+        ...nodes.entries.filter(({ Instance }) => !Instance)];
+      const instances = pastOf(layers, (_, service) => isOurs(service)).flatMap((past) => past.instances);
       const whole = { label: h("strong", "", visible(name)), track: serviceTrack(instances), gaps,
         entries: entries.filter(({ Kind }) => Kind !== "agent") };
       return [
@@ -343,11 +347,11 @@ export const serviceTimeline = (name) => timelineCard({ name }, (own, period) =>
 });
 
 /** @param {string} name of a key or folder @param {boolean} isPrefix */
-export const keyTimeline = (name, isPrefix) => timelineCard({ kinds: ["agent"] }, (health, period) => {
+export const keyTimeline = (name, isPrefix) => timelineCards({ kinds: ["agent"] }, (health, period) => {
   const keys = keysOf(health, period, { name, isPrefix });
   return {
     ...keys,
     entries: [...health.entries, ...keys.entries],
-    aboveList: note("The journal has no values, and leaves out ephemeral keys and keys with a TTL."),
+    aside: note("The journal has no values, and leaves out ephemeral keys and keys with a TTL."),
   };
 });

@@ -50,9 +50,10 @@ function membersView() {
 
 /** @param {ReturnType<typeof externalNodes>[0]} node */
 function externalView(node) {
+  const { bands, list } = memberTimeline(node.Name);
   return [
     heading(node.Name, "An external node at ", h("code", "", node.Addr), ". It has no agent of its own."),
-    h("div", "stack", nodeMaintenance(node.Name), servicesCard(node), memberTimeline(node.Name)),
+    h("div", "stack", nodeMaintenance(node.Name), bands, servicesCard(node), list),
   ];
 }
 
@@ -70,14 +71,15 @@ function protocolDetails(name) {
 function memberView(name) {
   const external = externalNodes().find((node) => node.Name === name);
   if (external) return externalView(external);
-  const member = cluster.members.get(name), isSelf = name === cluster.Self;
+  const member = cluster.members.get(name), isSelf = name === cluster.Self, { bands, list } = memberTimeline(name);
   if (!member) {
     return [heading(name, "This agent lists no member of this name."),
-      h("div", "stack", lackNote("External nodes", SERVICES_PATH), memberTimeline(name))];
+      h("div", "stack", lackNote("External nodes", SERVICES_PATH), bands, list)];
   }
   return [
     heading(name, badge(member.Status), " since ", time(member.Since)),
     h("div", "stack",
+      bands,
       h("div", "columns",
         h("div", "stack",
           card("Member", "", h("div", "", member.Status === "failed" && failureReport(member)), factList({
@@ -88,7 +90,7 @@ function memberView(name) {
           }), nodeMaintenance(name), protocolDetails(name)),
           isSelf && agentCard()),
         servicesCard(member)),
-      memberTimeline(name)),
+      list),
   ];
 }
 
@@ -117,15 +119,17 @@ function serviceInstances(instances) {
 }
 
 /** @param {string} name */
-const serviceView = (name) => [
-  heading(name, legend(services().find((service) => serviceKey(service.name) === serviceKey(name))?.states ?? [])),
-  h("div", "stack", sheet(answer(`health/service/${encodeURIComponent(serviceKey(name))}`, serviceInstances)),
-    serviceTimeline(name)),
-];
+function serviceView(name) {
+  const { bands, list } = serviceTimeline(name), key = serviceKey(name);
+  return [
+    heading(name, legend(services().find((service) => serviceKey(service.name) === key)?.states ?? [])),
+    h("div", "stack", bands, sheet(answer(`health/service/${encodeURIComponent(key)}`, serviceInstances)), list),
+  ];
+}
 
 const timelineView = () => [
   heading("Timeline", "What ", link("members", cluster.Self), " has seen. Another agent may have seen more."),
-  clusterTimeline(),
+  h("div", "stack", Object.values(clusterTimeline())),
 ];
 
 /** @param {number} rate @param {string} unit */
