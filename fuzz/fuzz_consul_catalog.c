@@ -28,7 +28,7 @@ static void apply_line(struct bruit_engine *engine, const struct br_catalog *cat
     json_t *change;
     if (kind == '=') {
         struct br_blob name = BR_BLOB_EMPTY;
-        br_blob_text(&name, BR_EXTERNAL_PREFIX);
+        br_blob_text(&name, BR_KV_EXTERNAL);
         br_blob_add(&name, read_until(r, '='));
         (void)bruit_kv_put(engine, br_blob_bytes(&name), read_until(r, '\n'), NULL, NULL, 1);
         br_blob_release(&name);

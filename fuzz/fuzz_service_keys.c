@@ -12,7 +12,7 @@
 
 static void write_key(struct bruit_engine *engine, uint8_t kind, struct bruit_bytes rest, struct bruit_bytes value)
 {
-    static const char *const prefixes[] = {BR_EXTERNAL_PREFIX, BR_RESULT_PREFIX, BR_MARK_NODES, BR_MARK_TAGS};
+    static const char *const prefixes[] = {BR_KV_EXTERNAL, BR_RESULT_PREFIX, BR_MARK_NODES, BR_MARK_TAGS};
     uint8_t key[BR_KV_KEY_MAX];
     struct br_writer w;
     br_writer_init(&w, key, sizeof key);

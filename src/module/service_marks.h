@@ -4,15 +4,13 @@
 
 #include "codec/catalog/mark.h"
 
-/*
- * The marks that hold a whole node, which `n` counts from 0: its own, and then those of its tags. `meta` has the tags
- * of a member, and is empty for an external node. Returns false after the last.
- */
-bool br_marks_of_node(const struct bruit_engine *engine, struct bruit_bytes node, struct bruit_bytes meta, size_t n,
-                      struct br_mark *out);
+struct br_services; /* the state of bruit_service_module */
 
-/* The mark of one instance. One that was set for a service of another name does not count. */
-bool br_mark_of_instance(const struct bruit_engine *engine, struct bruit_bytes node, const char *id, const char *name,
-                         struct br_mark *out);
+/*
+ * The mark that holds an instance of this ID and name. With an empty ID, that of the whole node: its own, or else that
+ * of its first marked tag. `meta` has the tags of a member, and is empty for an external node.
+ */
+bool br_service_find_mark(struct br_services *services, struct bruit_bytes node, struct bruit_bytes meta,
+                          const struct bruit_service *service, struct br_mark *out);
 
 #endif

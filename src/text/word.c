@@ -86,3 +86,9 @@ void br_word_wrap(struct br_blob *out, const char *text, int indent, size_t widt
     }
     br_blob_text(out, "\n");
 }
+
+void br_word_count_rest(struct br_blob *out, size_t count, size_t shown)
+{
+    if (count > shown)
+        br_blob_printf(out, " and %zu more", count - shown);
+}

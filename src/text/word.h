@@ -17,6 +17,9 @@ bool br_word_is_nearer(const char *typed, const char *known, unsigned *best);
 /* Whether `word` is one of `choices`, which are written as in "text|json". */
 bool br_word_is_one_of(const char *word, const char *choices);
 
+/* Ends a list that names at most `shown` of `count` things with " and N more". */
+void br_word_count_rest(struct br_blob *out, size_t count, size_t shown);
+
 /* Appends `text` as lines of at most `width` bytes. All lines but the first are indented by `indent` blanks. */
 void br_word_wrap(struct br_blob *out, const char *text, int indent, size_t width);
 

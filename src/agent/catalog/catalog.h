@@ -100,6 +100,9 @@ static inline int br_catalog_gate(const struct br_catalog *catalog, enum bruit_r
 const struct br_catalog_service *br_catalog_find_service(const struct br_catalog *catalog, const char *name);
 const struct br_catalog_node *br_catalog_find_node(const struct br_catalog *catalog, const char *name);
 
+/* The instance with exactly this ID, or NULL. `node` may be NULL. */
+const struct br_catalog_instance *br_catalog_find_instance(const struct br_catalog_node *node, const char *id);
+
 /* The place in `services` of the first one behind `name`, which need not exist. */
 size_t br_catalog_service_after(const struct br_catalog *catalog, const char *name);
 

@@ -10,7 +10,7 @@
 
 static inline bool br_external_exists(const struct bruit_engine *engine)
 {
-    return bruit_kv_list(engine, br_bytes_text(BR_EXTERNAL_PREFIX), br_bytes(NULL, 0), &(struct bruit_kv_entry){0});
+    return bruit_kv_list(engine, br_bytes_text(BR_KV_EXTERNAL), br_bytes(NULL, 0), &(struct bruit_kv_entry){0});
 }
 
 /* Moves `entry`, which is zero at first, to the next such key below `prefix`. No write may come between two calls. */

@@ -18,6 +18,11 @@ static int order_id(const void *id, const void *instance)
     return strcmp(id, br_instance_id(instance));
 }
 
+const struct br_catalog_instance *br_catalog_find_instance(const struct br_catalog_node *node, const char *id)
+{
+    return node == NULL ? NULL : br_sorted_find(node->instances, node->instance_count, order_id, id, NULL);
+}
+
 /* ------------------------------------------------------------------ external nodes */
 
 static bool update_external_service(struct br_catalog *catalog, const struct bruit_engine *engine,
@@ -90,7 +95,7 @@ static bool update_all_external(struct br_catalog *catalog, struct bruit_engine 
         if (catalog->nodes[i]->is_external)
             is_complete &= update_external(catalog, engine, catalog->nodes[i]->name, "");
     br_external_clear_checks(catalog);
-    for (struct bruit_kv_entry entry = {0}; br_external_next(engine, BR_EXTERNAL_PREFIX, &entry, &path);)
+    for (struct bruit_kv_entry entry = {0}; br_external_next(engine, BR_KV_EXTERNAL, &entry, &path);)
         if (path.check[0] != 0)
             is_complete &= br_external_index_check(catalog, engine, &path);
         else if (path.service[0] == 0)
@@ -143,7 +148,7 @@ bool br_catalog_add_external(struct br_catalog *catalog, struct bruit_engine *en
     struct br_external_path path;
     bool is_complete = true;
     BR_ASSERT(count_max > 0);
-    for (; count_max > 0 && br_external_next(engine, BR_EXTERNAL_PREFIX, &entry, &path); count_max--)
+    for (; count_max > 0 && br_external_next(engine, BR_KV_EXTERNAL, &entry, &path); count_max--)
         is_complete &= add_external_record(catalog, engine, &path);
     (void)snprintf(after, BR_KV_KEY_MAX + 1, "%.*s", count_max > 0 ? 0 : (int)entry.key.size, entry.key.data);
     return is_complete;

@@ -187,8 +187,8 @@ static const struct bruit_service *with_mark(const struct br_agent *agent, const
 {
     struct br_mark mark;
     struct bruit_member self = br_agent_self(agent);
-    if (service->id[0] == 0 ? !br_marks_of_node(agent->engine, self.name, self.meta, 0, &mark)
-                            : !br_mark_of_instance(agent->engine, self.name, service->id, service->name, &mark))
+    struct br_services *services = bruit_engine_module(agent->engine, &bruit_service_module);
+    if (services == NULL || !br_service_find_mark(services, self.name, self.meta, service, &mark))
         return service;
     space->service = *service;
     space->service.checks = space->checks;
@@ -299,7 +299,7 @@ static int deregister_local_service(struct br_http_request *request, char why[BR
     int error = br_local_deregister_service(local_of(request), request->rest, why);
     if (error != BRUIT_ENOENT || request->rest[0] == 0 || strstr(why, BR_RPC_REGISTERED_AT) != NULL)
         return error;
-    while (br_external_next(request->agent->engine, BR_EXTERNAL_PREFIX, &entry, &path))
+    while (br_external_next(request->agent->engine, BR_KV_EXTERNAL, &entry, &path))
         if (strcmp(path.service, request->rest) == 0)
             return br_why(why, error,
                           "%s\"%s\". " BR_RPC_REGISTERED_AT " external node \"%s\": use /v1/catalog/deregister.",

@@ -76,7 +76,7 @@ static void plan_record(struct br_registration *plan, const char *service, const
     br_external_encode(&value, record);
     if (strlen(key) > BRUIT_KV_KEY_MAX)
         br_schema_fail(&plan->reader, "Node, ServiceID and CheckID are too long: together they have at most %zu bytes",
-                       BRUIT_KV_KEY_MAX - strlen(BR_EXTERNAL_PREFIX "//"));
+                       BRUIT_KV_KEY_MAX - strlen(BR_KV_EXTERNAL "//"));
     if (value.size > BR_EXTERNAL_RECORD_MAX)
         br_schema_fail(&plan->reader, "A node, service or check has at most %d bytes", BR_EXTERNAL_RECORD_MAX);
     br_schema_set(&plan->reader, plan->changes, key,

@@ -2,6 +2,7 @@
 #include "agent/maintenance/report.h"
 
 #include "agent/common/host.h"
+#include "text/word.h"
 
 #include <inttypes.h>
 
@@ -9,8 +10,6 @@
 #define REPORTED_MAX 10
 
 #define DAY_MS (UINT64_C(24) * 3600 * 1000)
-
-#define ESCAPED_TEXT(text) BR_ESCAPED(br_bytes_string(text))
 
 void br_marks_write_list(struct br_agent *agent, struct br_blob *out)
 {
@@ -75,7 +74,7 @@ static bool overlaps_on(const struct holds *holds, const struct br_mark *mark, c
     if (node == NULL || !br_target_has_node(holds->engine, holds->target, node) ||
         !br_target_has_node(holds->engine, mark, node))
         return false;
-    const struct br_catalog_instance *instance = br_target_find_instance(node, mark->id);
+    const struct br_catalog_instance *instance = br_catalog_find_instance(node, mark->id);
     return mark->id[0] == 0 || (instance != NULL && strcmp(br_instance_name(instance), mark->service) == 0 &&
                                 (holds->target->id[0] == 0 || strcmp(holds->target->id, mark->id) == 0));
 }
@@ -155,8 +154,7 @@ void br_marks_write_stats(const struct br_agent *agent, struct br_blob *out)
         if (mark.set_ms < now_ms && now_ms - mark.set_ms > DAY_MS && count++ < REPORTED_MAX)
             br_blob_printf(&names, "%s%s (%" PRIu64 " h)", count > 1 ? ", " : "", BR_TARGET_FLAGS(&mark),
                            (now_ms - mark.set_ms) / (DAY_MS / 24));
-    if (count > REPORTED_MAX)
-        br_blob_printf(&names, " and %zu more", count - REPORTED_MAX);
+    br_word_count_rest(&names, count, REPORTED_MAX);
     if (count > 0) {
         br_pack_map(out, "marks", 1);
         br_pack_text(out, "old", br_blob_bytes(&names));

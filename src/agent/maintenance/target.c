@@ -10,8 +10,6 @@
 /* A refusal names so many services. */
 #define LAST_NAMES_MAX 3
 
-#define ESCAPED_TEXT(text) BR_ESCAPED(br_bytes_string(text))
-
 bool br_marks_next(const struct bruit_engine *engine, struct bruit_kv_entry *entry, struct br_mark *out)
 {
     while (bruit_kv_list(engine, br_bytes_text(BR_MARK_PREFIX), entry->key, entry))
@@ -37,20 +35,6 @@ bool br_target_has_node(const struct bruit_engine *engine, const struct br_mark 
     struct bruit_bytes name = br_bytes_string(node->name);
     bool has_tags = target->tag[0] != 0 && !node->is_external && bruit_status_find(engine, name, &member) == 0;
     return br_mark_is_about(target, name, has_tags ? member.meta : br_bytes(NULL, 0));
-}
-
-const struct br_catalog_instance *br_target_find_instance(const struct br_catalog_node *node, const char *id)
-{
-    size_t low = 0, high = node->instance_count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        int order = strcmp(id, br_instance_id(node->instances[middle]));
-        if (order == 0)
-            return node->instances[middle];
-        low = order > 0 ? middle + 1 : low;
-        high = order > 0 ? high : middle;
-    }
-    return NULL;
 }
 
 /* ------------------------------------------------------------------ names that nobody has */
@@ -105,7 +89,7 @@ const char *br_target_resolve(struct br_request *request, struct br_mark *target
     const struct br_catalog_node *node = br_catalog_find_node(catalog, target->node);
     if (node == NULL && bruit_status_find(engine, br_bytes_string(target->node), &(struct bruit_status_member){0}) != 0)
         return refuse_unknown_node(request, catalog, target->node);
-    const struct br_catalog_instance *instance = node == NULL ? NULL : br_target_find_instance(node, target->id);
+    const struct br_catalog_instance *instance = br_catalog_find_instance(node, target->id);
     if (target->id[0] != 0 && instance == NULL)
         return refuse_unknown_id(request, node, target->id);
     target->node = node != NULL ? node->name : target->node;
@@ -169,8 +153,7 @@ const char *br_target_spare_last(struct br_request *request, const struct br_mar
         if (are_last(instances + first, end - first) && last_count++ < LAST_NAMES_MAX)
             br_blob_printf(&names, "%s'%.100s'", last_count > 1 ? ", " : "", ESCAPED_TEXT(service->name));
     }
-    if (last_count > LAST_NAMES_MAX)
-        br_blob_printf(&names, " and %zu more", last_count - LAST_NAMES_MAX);
+    br_word_count_rest(&names, last_count, LAST_NAMES_MAX);
     const char *refusal = healthy.failed ? br_agent_strerror(BRUIT_ENOMEM) : NULL;
     if (last_count > 0)
         refusal = br_request_error(request, "%s%s: start another first, or add -force",

@@ -9,6 +9,8 @@
 #include "agent/catalog/feature.h"
 #include "codec/catalog/mark.h"
 
+#define ESCAPED_TEXT(text) BR_ESCAPED(br_bytes_string(text))
+
 /* Moves `entry`, which is zero at first, to the next valid mark in the store. `out` lives until the next write. */
 bool br_marks_next(const struct bruit_engine *engine, struct bruit_kv_entry *entry, struct br_mark *out);
 
@@ -19,9 +21,6 @@ const char *br_target_flags(const struct br_mark *target, char out[BR_WHY_MAX]);
 /* Whether the target is this node, one of its services, or one of its tags. */
 bool br_target_has_node(const struct bruit_engine *engine, const struct br_mark *target,
                         const struct br_catalog_node *node);
-
-/* The node's instance with this ID, or NULL. */
-const struct br_catalog_instance *br_target_find_instance(const struct br_catalog_node *node, const char *id);
 
 /*
  * Gives `target` the node's name as the catalogue spells it, and the name of its service. They live as long as the

@@ -7,6 +7,7 @@
 #include "agent/common/text.h"
 #include "agent/core/gate.h"
 #include "cli/command.h"
+#include "text/word.h"
 
 #include <time.h>
 
@@ -116,8 +117,7 @@ static void warn_of_lagging_members(struct br_cli *cli, struct br_reply reply)
         br_blob_printf(&text, "%s%.*s", i == 0 ? "" : ", ", BR_PRINT_BYTES(br_reply_text(names.items[i], NULL)));
     }
     br_json_close(&cli->json);
-    if (count > names.count)
-        br_blob_printf(&text, " and %" PRIu64 " more", count - names.count);
+    br_word_count_rest(&text, (size_t)count, names.count);
     br_cli_warn(cli,
                 "these members do not apply marks yet, so their clients still get the instances: %s. Upgrade them, "
                 "or also run \"bruit maintenance -enable\" on the host of the instances",

@@ -59,7 +59,7 @@ const char *br_external_key_below(const char *prefix, const char *node, const ch
 
 const char *br_external_key(const char *node, const char *service, const char *check, char out[BR_KV_KEY_MAX + 2])
 {
-    return br_external_key_below(BR_EXTERNAL_PREFIX, node, service, check, out);
+    return br_external_key_below(BR_KV_EXTERNAL, node, service, check, out);
 }
 
 bool br_external_parse_key_below(const char *prefix, struct bruit_bytes key, struct br_external_path *out)
@@ -79,7 +79,7 @@ bool br_external_parse_key_below(const char *prefix, struct bruit_bytes key, str
 
 bool br_external_parse_key(struct bruit_bytes key, struct br_external_path *out)
 {
-    return br_external_parse_key_below(BR_EXTERNAL_PREFIX, key, out);
+    return br_external_parse_key_below(BR_KV_EXTERNAL, key, out);
 }
 
 static bool decode_external_record(struct bruit_bytes value, struct bruit_service *out, void *lists)

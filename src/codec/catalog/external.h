@@ -6,6 +6,9 @@
  *     PREFIX NODE//             the node          PREFIX NODE//CHECK           one of its checks
  *     PREFIX NODE/SERVICE/      a service         PREFIX NODE/SERVICE/CHECK    one of its checks
  *
+ * PREFIX is BR_KV_EXTERNAL. `.consul-flags/KEY` holds the flags of KEY. No user's key begins with that prefix, so
+ * doubling it avoids a clash.
+ *
  * NODE is the name in lower case, the others are IDs, and "%" and "/" in them are %25 and %2F. A value is the byte 1
  * and an encoded service (codec/service.h). Only the record of a service has an ID, and only that of a check has a
  * check. Readers pass over a record that is malformed or does not match its key.
@@ -19,8 +22,6 @@
 #include "codec/kv.h"
 #include "codec/service.h"
 
-/* The prefix has BR_RESERVED_KEY_PREFIX twice, or these would be the flags of a user's keys. */
-#define BR_EXTERNAL_PREFIX BR_KV_EXTERNAL
 #define BR_EXTERNAL_VERSION 1
 
 /* A service with 255 checks stays below the 16 MiB that an instance can hold. */
@@ -36,7 +37,7 @@
 
 static inline bool br_is_external_key(struct bruit_bytes key)
 {
-    return br_bytes_has_prefix(key, br_bytes_text(BR_EXTERNAL_PREFIX));
+    return br_bytes_has_prefix(key, br_bytes_text(BR_KV_EXTERNAL));
 }
 
 /* ------------------------------------------------------------------ keys */
@@ -47,7 +48,7 @@ static inline bool br_is_external_key(struct bruit_bytes key)
  */
 size_t br_key_append(char key[BR_KV_KEY_MAX + 2], size_t size, const char *text);
 size_t br_key_append_part(char key[BR_KV_KEY_MAX + 2], size_t size, const char *text, bool is_node);
-/* Reads a part and the slash behind it. Check the result by making the key again. */
+/* Unescapes one part, and skips its slash. It reports no error, so rebuild the key and compare. */
 void br_key_read_part(struct br_reader *r, char *out, size_t capacity);
 
 struct br_external_path {

@@ -4,7 +4,7 @@
  *
  * An announcement is an ephemeral key without a value: BR_CHECKER_PREFIX and the agent's name.
  *
- * A result has the key of its check, with BR_RESULT_PREFIX in the place of BR_EXTERNAL_PREFIX. Its value is
+ * A result has the key of its check, with BR_RESULT_PREFIX in the place of BR_KV_EXTERNAL. Its value is
  *
  *     u8 1, u64 hash of the definition, u8 verdict, u8 flags (1: nobody can run it), output, u8 0, u8 reports
  *     each report:   u64 hash of an agent's name, u8 outcome, u8 flags (1: it has seen the check pass)
@@ -18,7 +18,7 @@
 
 #define BR_CHECKER_PREFIX BR_KV_LIVE "checkers/"
 #define BR_RESULT_PREFIX BR_KV_LIVE "rs/"
-_Static_assert(sizeof BR_RESULT_PREFIX == sizeof BR_EXTERNAL_PREFIX, "each check has room for the key of its result");
+_Static_assert(sizeof BR_RESULT_PREFIX == sizeof BR_KV_EXTERNAL, "each check has room for the key of its result");
 
 /* Is it a result or an announcement? Agents write those again by themselves, so no stop waits for them. */
 static inline bool br_is_key_of_checkers(struct bruit_bytes key)

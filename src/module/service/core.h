@@ -182,11 +182,6 @@ size_t br_service_names_verify(const struct br_services *services);
 /* marks.c. Which kinds of keys the store has, so that a cluster without them looks none up. */
 enum { BR_KEYS_NODE_MARKS = 1, BR_KEYS_TAG_MARKS = 2, BR_KEYS_EXTERNAL = 4, BR_KEYS_CHANGED = 8 };
 uint8_t br_service_catalog_keys(struct br_services *services);
-/* br_marks_of_node() and br_mark_of_instance(). */
-bool br_service_node_mark(struct br_services *services, struct bruit_bytes node, struct bruit_bytes meta, size_t n,
-                          struct br_mark *out);
-bool br_service_instance_mark(struct br_services *services, struct bruit_bytes node, const char *id, const char *name,
-                              struct br_mark *out);
 /* Notes the change of each member that this key is a mark of. */
 void br_service_follow_mark(struct br_services *services, struct bruit_bytes key);
 

@@ -62,8 +62,7 @@ static struct bruit_service *show_external_record(struct br_services *services, 
 {
     struct br_mark mark;
     struct bruit_service *out = read_external_record(services->kv, node, id, true, space);
-    if (out != NULL && (id[0] == 0 ? br_service_node_mark(services, br_bytes_string(node), br_bytes(NULL, 0), 0, &mark)
-                                   : br_service_instance_mark(services, br_bytes_string(node), id, out->name, &mark)))
+    if (out != NULL && br_service_find_mark(services, br_bytes_string(node), br_bytes(NULL, 0), out, &mark))
         br_mark_apply(&mark, &space->mark, space->checks, &out->check_count);
     return out;
 }
@@ -121,7 +120,7 @@ static struct bruit_bytes first_stem_up_to(const struct br_kv *kv, struct bruit_
 
 bool br_service_stem_next(struct br_services *services, struct bruit_bytes node, struct br_service_key *stem)
 {
-    char name[BRUIT_NAME_MAX + 1], below[BR_KV_KEY_MAX + 2] = BR_EXTERNAL_PREFIX;
+    char name[BRUIT_NAME_MAX + 1], below[BR_KV_KEY_MAX + 2] = BR_KV_EXTERNAL;
     struct br_external_path path;
     struct bruit_bytes after = br_service_key_bytes(stem);
     if (!(br_service_catalog_keys(services) & BR_KEYS_EXTERNAL) || !br_service_name_text(node, name))

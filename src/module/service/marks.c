@@ -9,7 +9,7 @@
 
 uint8_t br_service_catalog_keys(struct br_services *services)
 {
-    static const char *const prefixes[] = {BR_MARK_NODES, BR_MARK_TAGS, BR_EXTERNAL_PREFIX}; /* as the bits */
+    static const char *const prefixes[] = {BR_MARK_NODES, BR_MARK_TAGS, BR_KV_EXTERNAL}; /* as the bits */
     if (BR_LIKELY(!(services->catalog_keys & BR_KEYS_CHANGED)))
         return services->catalog_keys;
     services->catalog_keys = 0;
@@ -25,13 +25,6 @@ static bool read_mark_at(const struct br_services *services, struct bruit_bytes 
     return value.size > 0 && br_mark_decode(key, value, out);
 }
 
-static bool read_named_mark(struct br_services *services, struct bruit_bytes node, const char *id, struct br_mark *out)
-{
-    char name[BRUIT_NAME_MAX + 1], key[BR_KV_KEY_MAX + 2];
-    return br_service_catalog_keys(services) & BR_KEYS_NODE_MARKS && br_service_name_text(node, name) &&
-           read_mark_at(services, br_bytes_string(br_mark_key(&(struct br_mark){.node = name, .id = id}, key)), out);
-}
-
 static bool read_tag_mark(const struct br_services *services, const struct br_serf_tag *tag, struct br_mark *out)
 {
     uint8_t key[BR_KV_KEY_MAX];
@@ -44,40 +37,23 @@ static bool read_tag_mark(const struct br_services *services, const struct br_se
     return !w.failed && read_mark_at(services, br_writer_bytes(&w), out);
 }
 
-bool br_service_node_mark(struct br_services *services, struct bruit_bytes node, struct bruit_bytes meta, size_t n,
-                          struct br_mark *out)
+bool br_service_find_mark(struct br_services *services, struct bruit_bytes node, struct bruit_bytes meta,
+                          const struct bruit_service *service, struct br_mark *out)
 {
+    char name[BRUIT_NAME_MAX + 1], key[BR_KV_KEY_MAX + 2];
+    struct br_mark own = {.node = name, .id = service->id};
     struct br_serf_tags tags;
     struct br_serf_tag tag;
-    if (read_named_mark(services, node, "", out) && n-- == 0)
-        return true;
-    if (meta.size == 0 || !(br_service_catalog_keys(services) & BR_KEYS_TAG_MARKS))
+    uint8_t kinds = br_service_catalog_keys(services);
+    if (kinds & BR_KEYS_NODE_MARKS && br_service_name_text(node, name) &&
+        read_mark_at(services, br_bytes_string(br_mark_key(&own, key)), out))
+        return service->id[0] == 0 || strcmp(out->service, service->name) == 0;
+    if (service->id[0] != 0 || meta.size == 0 || !(kinds & BR_KEYS_TAG_MARKS))
         return false;
     for (br_serf_tags_open(&tags, meta); br_serf_tags_next(&tags, &tag);)
-        if (read_tag_mark(services, &tag, out) && n-- == 0)
+        if (read_tag_mark(services, &tag, out))
             return true;
     return false;
-}
-
-bool br_service_instance_mark(struct br_services *services, struct bruit_bytes node, const char *id, const char *name,
-                              struct br_mark *out)
-{
-    BR_ASSERT(id[0] != 0);
-    return read_named_mark(services, node, id, out) && strcmp(out->service, name) == 0;
-}
-
-bool br_marks_of_node(const struct bruit_engine *engine, struct bruit_bytes node, struct bruit_bytes meta, size_t n,
-                      struct br_mark *out)
-{
-    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
-    return services != NULL && br_service_node_mark(services, node, meta, n, out);
-}
-
-bool br_mark_of_instance(const struct bruit_engine *engine, struct bruit_bytes node, const char *id, const char *name,
-                         struct br_mark *out)
-{
-    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
-    return services != NULL && br_service_instance_mark(services, node, id, name, out);
 }
 
 /* The key has a node's name in lower case, so we go through all members. Marks change rarely. */

@@ -133,8 +133,8 @@ static bool find_record_mark(struct br_services *services, const struct bruit_st
 {
     if (BR_LIKELY(!(services->catalog_keys & (BR_KEYS_NODE_MARKS | BR_KEYS_TAG_MARKS | BR_KEYS_CHANGED))))
         return false;
-    return id[0] == 0 ? br_service_node_mark(services, member->name, member->meta, 0, out)
-                      : br_service_instance_mark(services, member->name, id, name, out);
+    return br_service_find_mark(services, member->name, member->meta, &(struct bruit_service){.id = id, .name = name},
+                                out);
 }
 
 /* Returns 0, BRUIT_ENOENT for a void record, or BRUIT_ENOMEM. */

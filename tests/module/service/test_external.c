@@ -168,7 +168,7 @@ static void test_a_program_neither_lists_nor_watches_these_records_as_keys(void 
     assert_true(br_bytes_equal(entry.key, bruit_text("color")));
     assert_true(bruit_kv_next_change(reader, change.cursor, bruit_text(""), &change));
     assert_true(br_bytes_equal(change.key, bruit_text("color")));
-    assert_true(bruit_kv_list(reader, bruit_text(BR_EXTERNAL_PREFIX), bruit_text(""), &entry));
+    assert_true(bruit_kv_list(reader, bruit_text(BR_KV_EXTERNAL), bruit_text(""), &entry));
 }
 
 static void test_a_lookup_without_memory_for_an_external_instance_fails(void **state)

@@ -1,7 +1,6 @@
 /* Each reader applies the marks of maintenance that any member has written. */
 #include "codec/serf.h"
 #include "module/service/records.h"
-#include "module/service_marks.h"
 
 static int start_with_services(void **state)
 {
@@ -111,15 +110,10 @@ static void test_a_mark_of_a_tag_follows_the_tags_of_members(void **state)
 static void test_a_node_stays_out_until_its_last_mark_ends(void **state)
 {
     (void)state;
-    struct bruit_status_member n2;
-    struct br_mark mark;
     set_zone(2, "a");
     set_mark((struct br_mark){.tag = "zone=a"}, 0);
     set_mark((struct br_mark){.node = "n2"}, 0);
-    assert_int_equal(bruit_status_find(reader, bruit_text("n2"), &n2), 0);
-    assert_true(br_marks_of_node(reader, n2.name, n2.meta, 0, &mark) && strcmp(mark.node, "n2") == 0);
-    assert_true(br_marks_of_node(reader, n2.name, n2.meta, 1, &mark) && strcmp(mark.tag, "zone=a") == 0);
-    assert_false(br_marks_of_node(reader, n2.name, n2.meta, 2, &mark));
+    assert_string_equal(last_check("n2", "", 1)->output, "Marked by n0");
     end_mark((struct br_mark){.node = "n2"});
     expect_instances("db", "n2/db!");
     end_mark((struct br_mark){.tag = "zone=a"});

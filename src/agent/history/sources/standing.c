@@ -68,7 +68,7 @@ static void read_external_checks(struct br_standing *out, const struct br_store_
         if (strcmp(key, prefix) == 0 || !br_external_decode_check(value_in_view(view, key), &record))
             continue;
         (void)br_key_append(result_key, br_key_append(result_key, 0, BR_RESULT_PREFIX),
-                            key + strlen(BR_EXTERNAL_PREFIX));
+                            key + strlen(BR_KV_EXTERNAL));
         br_result_apply(value_in_view(view, result_key), &record);
         out->external_checks[out->check_count++] = record.check;
     }
