@@ -217,12 +217,16 @@ def test_mistakes_and_the_last_healthy_instance_are_refused(lab: Any) -> None:
     enable(beta, "-node=rds", "-service=db", "-reason=it is out already")
     export = lab.command("ours", "consul", "catalog", "export", "-http-addr=" + beta.url)[1]
     assert "10.9.0.7" in export and "maintenance" not in export, export
-    for command in "kv-put", "kv-delete":
+    mark = "live/marks/node/beta/"
+    for command, key in (("kv-put", ".consul-flags/" + mark), ("kv-delete", ".consul-flags/" + mark), ("kv-put", mark),
+                         ("kv-put", "catalog/rds/db/")):
         try:
-            alpha.rpc().call(command, {"Key": LIVE + "marks/node/beta/", "Value": "x"}, has_answer=True)
+            alpha.rpc().call(command, {"Key": ".consul-flags/" + key, "Value": "x", "Flags": 1}, has_answer=True)
         except RpcError as error:
             assert "only agents write" in str(error), error
-    same(marks(alpha), ["beta/", "rds/db"])
+    bruit(alpha, "kv put", ".consul-flags/" + mark, "x")  # these two drop the flags of their key
+    bruit(alpha, "kv delete", ".consul-flags/" + mark)
+    same((marks(alpha), alpha.instances("db")), (["beta/", "rds/db"], ["db"]))
 
 
 @discovery()

@@ -245,6 +245,8 @@ static const char *check_write_args(struct br_request *request, bool has_flags)
     if ((lifetime == BRUIT_KV_OWNED || args->how.owner.size > 0) &&
         !br_token_allows_part(br_request_token(request), "an owner", request->why))
         return br_request_deny(request, &request->agent->access);
+    if (has_flags && br_kv_is_of_catalog(BR_KV_FLAGS_KEY(args->key)))
+        return "this key takes no flags, because only agents write where they would be kept: choose another key";
     if (has_flags && args->key.size > BRUIT_KV_KEY_MAX - BR_KV_FLAGS_PREFIX_SIZE)
         return br_request_error(request, "a key with flags has at most %zu bytes",
                                 BRUIT_KV_KEY_MAX - BR_KV_FLAGS_PREFIX_SIZE);
