@@ -161,7 +161,7 @@ func TestExternalServicesAndMarksAreNoKeys(t *testing.T) {
 	db := bruit.Service{Name: "db", ID: "db", Address: "db.example", Port: 5432, Weight: 1, Meta: map[string]string{}}
 	expect(t, must(watcher.Next(ctx)), []bruit.Instance{{Service: db, Member: "RDS", External: true}})
 	expect(t, must(a.Lookup(ctx, "db"))[0].HostPort(), "db.example:5432")
-	put("live/marks/node/rds/db", "\x01"+strings.Repeat("\x00", 16)+"RDS\x00db\x00db\x00\x00b\x00upgrade\x00")
+	put("live/marks/node/rds/db/db", "\x01"+strings.Repeat("\x00", 16)+"RDS\x00db\x00db\x00\x00b\x00upgrade\x00")
 	db.Checks = []bruit.Check{{Name: "Service Maintenance Mode", Health: bruit.Critical, Output: "Marked by b"}}
 	expect(t, must(watcher.Next(ctx)), []bruit.Instance{{Service: db, Member: "RDS", Health: bruit.Critical, External: true}})
 	expect(t, len(must(a.Lookup(ctx, "db"))), 0)

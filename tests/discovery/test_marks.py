@@ -217,7 +217,7 @@ def test_mistakes_and_the_last_healthy_instance_are_refused(lab: Any) -> None:
     enable(beta, "-node=rds", "-service=db", "-reason=it is out already")
     export = lab.command("ours", "consul", "catalog", "export", "-http-addr=" + beta.url)[1]
     assert "10.9.0.7" in export and "maintenance" not in export, export
-    mark = "live/marks/node/beta/"
+    mark = "live/marks/node/beta//"
     for command, key in (("kv-put", ".consul-flags/" + mark), ("kv-delete", ".consul-flags/" + mark), ("kv-put", mark),
                          ("kv-put", "catalog/rds/db/")):
         try:
@@ -253,13 +253,24 @@ def test_a_mark_needs_its_scope_and_spares_a_service_that_takes_the_id(lab: Any)
     ask("sh0p", "PUT", "agent/service/deregister/one").expect(200)
     ask("b4nk", "PUT", "agent/service/register", {"Name": "pay", "ID": "one"}).expect(200)
     same(in_rotation("pay"), 1)
-    ask("b4nk", "PUT", ROUTE + "?node=alpha&id=one&force").expect(400, "for the service 'web'")
-    ask("b4nk", "DELETE", ROUTE + "?node=alpha&id=one").expect(403)
     same(ask("b4nk", "GET", ROUTE + "?node=alpha&id=one").json["Holds"], [])
+    same(ask("b4nk", "DELETE", ROUTE + "?node=alpha&id=one").json["Missing"], True)
+
+    def left_after(token: str, query: str = "") -> list[str]:
+        """Marks both services of the ID, and ends what the token may."""
+        for name in "web", "pay":
+            ask("adm1n", "PUT", "agent/service/register", {"Name": name, "ID": "one"}).expect(200)
+            ask("adm1n", "PUT", ROUTE + "?node=alpha&id=one&force").expect(200)
+        ask(token, "DELETE", ROUTE + "?node=alpha&id=one" + query).expect(200)
+        return [mark["Service"] for mark in ask("adm1n", "GET", ROUTE).json["Marks"]]
+
+    same([left_after("adm1n"), left_after("sh0p"), left_after("adm1n", "&name=web"), left_after("b4nk")],
+         [[], ["pay"], ["pay"], ["web"]])
     ask("adm1n", "PUT", "agent/service/register", {"Name": "web", "ID": "one"}).expect(200)
     same(in_rotation("web"), 0)
-    ask("sh0p", "DELETE", ROUTE + "?node=alpha&id=one").expect(200)
-    same(in_rotation("web"), 1)
+    ask("sh0p", "PUT", "agent/service/deregister/one").expect(200)
+    for token, status in ("b4nk", 403), ("sh0p", 200), ("sh0p", 404):
+        ask(token, "DELETE", ROUTE + "?node=alpha&id=one").expect(status)
 
 
 @discovery()

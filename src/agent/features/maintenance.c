@@ -23,7 +23,7 @@
 #define MARK_TIMEOUT (5 * BRUIT_SECOND)
 
 struct mark_args {
-    struct bruit_bytes node, id, tag, reason;
+    struct bruit_bytes node, id, name, tag, reason;
     bruit_time duration, timeout;
     bool is_forced, is_self;
 };
@@ -33,13 +33,14 @@ static const struct br_mp_field mark_fields[] = {
     BR_RPC_FIELD(mark_args, id, "ID", BYTES, 2),         BR_RPC_FIELD(mark_args, node, "Node", BYTES, 3),
     BR_RPC_FIELD(mark_args, reason, "Reason", BYTES, 4), BR_RPC_FIELD(mark_args, is_self, "Self", FLAG, 5),
     BR_RPC_FIELD(mark_args, tag, "Tag", BYTES, 6),       BR_RPC_FIELD(mark_args, timeout, "Timeout", U64, 7),
+    BR_RPC_FIELD(mark_args, name, "Name", BYTES, BR_MP_NO_PLACE),
 };
 
 /* The mark that a request names, with room for its texts. */
 struct asked_mark {
     struct br_mark mark;
     char node[BRUIT_NAME_MAX + 1], id[BRUIT_SERVICE_ID_MAX + 1], tag[BR_KV_KEY_MAX + 1], reason[BR_MARK_REASON_MAX + 1];
-    char key[BR_KV_KEY_MAX + 2];
+    char name[BRUIT_SERVICE_ID_MAX + 1], key[BR_KV_KEY_MAX + 2];
 };
 
 /* Returns false for a text that is too long, or has a zero byte. */
@@ -63,8 +64,7 @@ static const char *read_asked_mark(struct br_request *request, struct asked_mark
     if (!copy_mark_text(out->reason, sizeof out->reason, args->reason) || !br_is_utf8(args->reason))
         return refuse_invalid(request, "a reason has at most 1024 bytes of UTF-8, and no zero byte");
     if (!copy_mark_text(out->node, sizeof out->node, node) || !copy_mark_text(out->id, sizeof out->id, args->id) ||
-        !copy_mark_text(out->tag, sizeof out->tag, args->tag) ||
-        strlen(br_mark_key(&out->mark, out->key)) > BR_KV_KEY_MAX)
+        !copy_mark_text(out->tag, sizeof out->tag, args->tag) || !copy_mark_text(out->name, sizeof out->name, args->name))
         return refuse_invalid(request, "its names are too long, or have a zero byte");
     if (node.size > 0 ? args->tag.size > 0 : args->tag.size == 0 || args->id.size > 0)
         return refuse_invalid(request, "name a node, a node and one of its services, or only a tag");
@@ -84,28 +84,53 @@ static bool allows_mark(struct br_request *request, const struct br_mark *mark)
 }
 
 /*
- * Completes the mark from the catalogue, or from the stored mark: that can be changed and ended also when its member
- * has been pruned or its service is gone. Returns NULL or the refusal.
+ * An ID has a mark for each service that was marked under it. Moves `key`, which is empty at first, to the next mark of
+ * the target. The caller may write in between.
+ */
+static bool next_mark_of_target(const struct br_request *request, const struct asked_mark *asked,
+                                char key[BR_KV_KEY_MAX + 2], struct br_mark *out)
+{
+    const char *prefix = BR_MARK_KEY(&(struct br_mark){.node = asked->node, .id = asked->id, .tag = asked->tag});
+    struct bruit_kv_entry entry = {.key = br_bytes_string(key)};
+    if (!br_marks_next(request->agent->engine, prefix, &entry, out) || strcmp(out->tag, asked->tag) != 0)
+        return false;
+    (void)br_mark_key(out, key);
+    return true;
+}
+
+static bool is_stored_mark(const struct br_request *request, const char *key)
+{
+    return bruit_kv_get(request->agent->engine, br_bytes_string(key), 0, &(struct bruit_kv_entry){0}) == 0;
+}
+
+/*
+ * Completes the mark from the catalogue, or from a stored mark that the token may change: that can be changed and ended
+ * also when its member has been pruned or its service is gone. Returns NULL or the refusal.
  */
 static const char *admit_mark(struct br_request *request, struct asked_mark *asked, bool is_end)
 {
-    struct bruit_kv_entry entry;
     struct br_mark stored, *mark = &asked->mark;
+    char key[BR_KV_KEY_MAX + 2] = "";
     const char *refusal = br_gate_command(request, BR_GATE_PATIENCE);
     if (refusal != NULL || !br_catalog_gate_command(request))
         return refusal != NULL ? refusal : BR_GATE_UNSYNCED;
-    refusal = br_target_resolve(request, mark);
-    bool is_stored = bruit_kv_get(request->agent->engine, br_bytes_string(asked->key), 0, &entry) == 0 &&
-                     br_mark_decode(entry.key, entry.value, &stored);
-    if (!is_stored && refusal != NULL)
+    bool is_named = is_end && asked->name[0] != 0;
+    mark->service = is_named ? asked->name : "";
+    refusal = is_named ? NULL : br_target_resolve(request, mark);
+    bool is_gone = refusal != NULL;
+    bool is_chosen = !is_gone && (!is_end || is_named ||
+                                  (is_stored_mark(request, BR_MARK_KEY(mark)) && allows_mark(request, mark)));
+    while (!is_chosen && next_mark_of_target(request, asked, key, &stored)) {
+        is_chosen = allows_mark(request, &stored);
+        mark->service = is_chosen || is_gone ? stored.service : mark->service;
+        refusal = NULL;
+    }
+    if (refusal != NULL)
         return refusal;
-    if (is_stored && (is_end || refusal != NULL))
-        mark->service = stored.service;
     if (!allows_mark(request, mark))
         return br_request_deny(request, &request->agent->access);
-    if (is_stored && strcmp(mark->service, stored.service) != 0) /* it would end that mark, maybe without a right */
-        return br_request_error(request, "%sthis ID still has one for the service '%s': end that first, with -disable",
-                                br_rpc_error_text(BR_RPC_INVALID_MARK), BR_ESCAPED(br_bytes_string(stored.service)));
+    if (strlen(br_mark_key(mark, asked->key)) > BR_KV_KEY_MAX)
+        return refuse_invalid(request, "its names are too long together");
     return NULL;
 }
 
@@ -143,6 +168,16 @@ static const char *execute_maintenance_set(struct br_request *request)
     return write_mark(request, &asked, br_writer_bytes(&w));
 }
 
+/* The marks of earlier services with this ID hold nothing out, so the answer does not wait for their end. */
+static void end_other_marks(struct br_request *request, const struct asked_mark *asked)
+{
+    struct br_mark stored;
+    for (char key[BR_KV_KEY_MAX + 2] = ""; asked->name[0] == 0 && next_mark_of_target(request, asked, key, &stored);)
+        if (strcmp(key, asked->key) != 0 && allows_mark(request, &stored)) /* one that stays is still listed */
+            (void)bruit_kv_delete(request->agent->engine, br_bytes_string(key), NULL, NULL,
+                                  br_agent_now(request->agent));
+}
+
 static const char *execute_maintenance_end(struct br_request *request)
 {
     struct asked_mark asked;
@@ -151,6 +186,8 @@ static const char *execute_maintenance_end(struct br_request *request)
         refusal = admit_mark(request, &asked, true);
     if (refusal == NULL)
         refusal = write_mark(request, &asked, br_bytes(NULL, 0));
+    if (refusal == NULL)
+        end_other_marks(request, &asked);
     if (refusal == NULL || br_rpc_error_parse(br_bytes_string(refusal)) != BR_RPC_NO_SUCH_KEY)
         return refusal;
     br_pack_map(request->out, NULL, 2);
@@ -218,7 +255,7 @@ static const struct br_api_command mark_commands[] = {
         {"for", "For", BR_API_DURATION, "0"},
         {"force", "Force", BR_API_FLAG, "false"}, {0}}},
     {"maintenance-end", 503, .write_answer = write_mark_answer, .fields = (const struct br_api_field[]){
-        TARGET_FIELDS, TIMEOUT_FIELD, {0}}},
+        TARGET_FIELDS, TIMEOUT_FIELD, {"name", "Name", BR_API_TEXT, ""}, {0}}},
 };
 /* clang-format on */
 
@@ -228,9 +265,7 @@ static void serve_marks(struct br_http_request *request)
     struct br_mark target = {.node = br_http_param(request, "node"),
                              .id = br_http_param(request, "id"),
                              .tag = br_http_param(request, "tag")};
-    const char *key = BR_MARK_KEY(&target);
     struct bruit_engine *engine = request->agent->engine;
-    bool is_missing = request->method == BR_HTTP_DELETE && !br_kv_is_deletable(engine, br_bytes_string(key));
     if (target.id != NULL && target.id[0] == 0) { /* an unset variable must not take the whole node out */
         br_http_fail(request, 400, "The parameter 'id' is empty: name a service, or leave it out for the whole node");
         return;
@@ -239,6 +274,13 @@ static void serve_marks(struct br_http_request *request)
     if ((!is_of_self && !br_gate_http(request)) ||
         (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request)))
         return;
+    if (target.node != NULL && target.id != NULL) {
+        const struct br_catalog_node *node = br_catalog_find_node(br_agent_catalog(request->agent), target.node);
+        const struct br_catalog_instance *instance = br_catalog_find_instance(node, target.id);
+        target.service = instance != NULL ? br_instance_name(instance) : br_http_param(request, "name");
+    }
+    const char *key = BR_MARK_KEY(&target);
+    bool is_missing = request->method == BR_HTTP_DELETE && !br_kv_is_deletable(engine, br_bytes_string(key));
     if (request->method != BR_HTTP_GET && br_kv_would_wait(engine, br_bytes_string(is_missing ? key : ""), true) &&
         br_http_retry_within(request, MARK_TIMEOUT))
         return;
@@ -251,7 +293,7 @@ static const struct br_http_route routes[] = {
     {"/v1/bruit/maintenance", serve_marks, BR_HTTP_PUT, .variant = 1, .rule.right = BR_WRITE_SOME_SERVICE,
      .params = "node|id|tag|reason|for|force|timeout"},
     {"/v1/bruit/maintenance", serve_marks, BR_HTTP_DELETE, .variant = 2, .rule.right = BR_WRITE_SOME_SERVICE,
-     .params = "node|id|tag|timeout"},
+     .params = "node|id|name|tag|timeout"},
     {0},
 };
 

@@ -16,7 +16,7 @@ void br_marks_write_list(struct br_agent *agent, struct br_blob *out)
     struct br_mark mark;
     size_t start = br_rpc_begin(out, "Marks"), count = 0;
     br_agent_set_wall_time(agent, br_agent_now(agent)); /* else an idle engine counts `ttl` from its last input */
-    for (struct bruit_kv_entry entry = {0}; br_marks_next(agent->engine, &entry, &mark); count++) {
+    for (struct bruit_kv_entry entry = {0}; br_marks_next(agent->engine, BR_MARK_PREFIX, &entry, &mark); count++) {
         br_pack_map(out, NULL, 8);
         br_pack_string(out, "By", mark.by);
         br_pack_string(out, "ID", mark.id);
@@ -129,7 +129,7 @@ void br_marks_write_holds(struct br_agent *agent, const struct br_mark *target, 
     struct holds holds = {.engine = agent->engine, .target = target, .out = out};
     struct br_mark mark;
     size_t start = br_rpc_begin(out, "Holds");
-    for (struct bruit_kv_entry entry = {0}; br_marks_next(agent->engine, &entry, &mark);)
+    for (struct bruit_kv_entry entry = {0}; br_marks_next(agent->engine, BR_MARK_PREFIX, &entry, &mark);)
         if (overlaps(&holds, &mark, catalog))
             ADD_HOLD(&holds, "%.200s has set a mark, which \"bruit maintenance -disable %s\" ends",
                      ESCAPED_TEXT(mark.by), BR_TARGET_FLAGS(&mark));
@@ -150,7 +150,7 @@ void br_marks_write_stats(const struct br_agent *agent, struct br_blob *out)
     struct br_mark mark;
     uint64_t now_ms = br_wall_ms();
     size_t count = 0;
-    for (struct bruit_kv_entry entry = {0}; br_marks_next(agent->engine, &entry, &mark);)
+    for (struct bruit_kv_entry entry = {0}; br_marks_next(agent->engine, BR_MARK_PREFIX, &entry, &mark);)
         if (mark.set_ms < now_ms && now_ms - mark.set_ms > DAY_MS && count++ < REPORTED_MAX)
             br_blob_printf(&names, "%s%s (%" PRIu64 " h)", count > 1 ? ", " : "", BR_TARGET_FLAGS(&mark),
                            (now_ms - mark.set_ms) / (DAY_MS / 24));

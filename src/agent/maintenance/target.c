@@ -10,9 +10,10 @@
 /* A refusal names so many services. */
 #define LAST_NAMES_MAX 3
 
-bool br_marks_next(const struct bruit_engine *engine, struct bruit_kv_entry *entry, struct br_mark *out)
+bool br_marks_next(const struct bruit_engine *engine, const char *prefix, struct bruit_kv_entry *entry,
+                   struct br_mark *out)
 {
-    while (bruit_kv_list(engine, br_bytes_text(BR_MARK_PREFIX), entry->key, entry))
+    while (bruit_kv_list(engine, br_bytes_string(prefix), entry->key, entry))
         if (br_mark_decode(entry->key, entry->value, out))
             return true;
     return false;

@@ -11,8 +11,9 @@
 
 #define ESCAPED_TEXT(text) BR_ESCAPED(br_bytes_string(text))
 
-/* Moves `entry`, which is zero at first, to the next valid mark in the store. `out` lives until the next write. */
-bool br_marks_next(const struct bruit_engine *engine, struct bruit_kv_entry *entry, struct br_mark *out);
+/* Moves `entry`, which is zero at first, to the next valid mark below `prefix`. `out` lives until the next write. */
+bool br_marks_next(const struct bruit_engine *engine, const char *prefix, struct bruit_kv_entry *entry,
+                   struct br_mark *out);
 
 /* The flags of `bruit maintenance` that name the target, for a person. They live until the end of the block. */
 #define BR_TARGET_FLAGS(target) br_target_flags(target, (char[BR_WHY_MAX]){0})

@@ -79,7 +79,8 @@ const endButton = (target, verb, submit, name = pathOf(target)) => mayChange(tar
 }), name);
 
 /** @param {Mark} mark */
-const endMarkButton = (mark) => endButton(mark, "End maintenance", () => write("DELETE", pathOf(mark)));
+const endMarkButton = (mark) => endButton(mark, "End maintenance",
+  () => write("DELETE", `${pathOf(mark)}&${new URLSearchParams({ name: mark.Service })}`));
 
 /** Who, when and why. @param {Mark} mark @param {Content} subject @param {Content} [more] */
 const drawMark = ({ Reason, By, Time, TTL }, subject, more) => h("div", "hold",

@@ -12,11 +12,10 @@ static const char *mark_text(const char *text)
 
 const char *br_mark_key(const struct br_mark *mark, char out[BR_KV_KEY_MAX + 2])
 {
-    bool is_of_tag = mark_text(mark->tag)[0] != 0;
-    size_t size = br_key_append(out, 0, is_of_tag ? BR_MARK_TAGS : BR_MARK_NODES);
-    if (!is_of_tag)
-        size = br_key_append(out, br_key_append_part(out, size, mark_text(mark->node), true), "/");
-    (void)br_key_append(out, size, is_of_tag ? mark->tag : mark_text(mark->id));
+    if (mark_text(mark->tag)[0] == 0)
+        return br_external_key_below(BR_MARK_NODES, mark_text(mark->node), mark_text(mark->id),
+                                     mark_text(mark->service), out);
+    (void)br_key_append(out, br_key_append(out, 0, BR_MARK_TAGS), mark->tag);
     return out;
 }
 
@@ -58,28 +57,15 @@ bool br_mark_decode(struct bruit_bytes key, struct bruit_bytes value, struct br_
            key.size <= BR_KV_KEY_MAX && br_bytes_equal(key, br_bytes_string(BR_MARK_KEY(out)));
 }
 
-static void read_rest_of_key(struct br_reader *r, char *out, size_t capacity)
-{
-    struct bruit_bytes rest = br_read_bytes(r, br_reader_left(r) < capacity ? br_reader_left(r) : capacity - 1);
-    if (rest.size > 0)
-        memcpy(out, rest.data, rest.size);
-    out[rest.size] = 0;
-}
-
 bool br_mark_parse_key(struct bruit_bytes key, struct br_mark_target *out)
 {
-    struct br_reader r;
-    bool is_of_tag = br_bytes_has_prefix(key, br_bytes_text(BR_MARK_TAGS));
-    if (!br_is_mark_key(key))
-        return false;
-    br_reader_init(&r, key);
-    (void)br_read_bytes(&r, strlen(is_of_tag ? BR_MARK_TAGS : BR_MARK_NODES)); /* the comparison finds every mistake */
-    out->node[0] = out->id[0] = out->tag[0] = 0;
-    if (!is_of_tag)
-        br_key_read_part(&r, out->node, sizeof out->node);
-    read_rest_of_key(&r, is_of_tag ? out->tag : out->id, is_of_tag ? sizeof out->tag : sizeof out->id);
-    struct br_mark mark = {.node = out->node, .id = out->id, .tag = out->tag};
-    return (is_of_tag || out->node[0] != 0) && br_bytes_equal(key, br_bytes_string(BR_MARK_KEY(&mark)));
+    out->path.node[0] = out->path.service[0] = out->tag[0] = 0;
+    if (key.size > BR_KV_KEY_MAX || !br_bytes_has_prefix(key, br_bytes_text(BR_MARK_TAGS)))
+        return br_external_parse_key_below(BR_MARK_NODES, key, &out->path);
+    size_t size = key.size - strlen(BR_MARK_TAGS);
+    memcpy(out->tag, key.data + strlen(BR_MARK_TAGS), size);
+    out->tag[size] = 0;
+    return size > 0 && strlen(out->tag) == size;
 }
 
 bool br_mark_is_about(const struct br_mark *mark, struct bruit_bytes node, struct bruit_bytes meta)

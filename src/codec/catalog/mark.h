@@ -2,15 +2,15 @@
  * A mark of maintenance: any agent writes it, and each reader applies it (module/service/marks.c). It is an ordinary
  * key without an owner, and expires with that key.
  *
- *     BR_MARK_PREFIX node/NODE/      all services of a member or an external node
- *     BR_MARK_PREFIX node/NODE/ID    one instance, while it has the name `service`
- *     BR_MARK_PREFIX tag/KEY=VALUE   all members with this tag
+ *     BR_MARK_PREFIX node/NODE//            all services of a member or an external node
+ *     BR_MARK_PREFIX node/NODE/ID/SERVICE   one instance, while it has that name
+ *     BR_MARK_PREFIX tag/KEY=VALUE          all members with this tag
  *
  *     value   u8 version (1), u64 set_ms, u64 until_ms, and these texts, each with a zero byte behind it:
  *             node, id, service, tag, by, reason
  *
- * NODE is written as in external.h, so its case does not matter. Further bytes are ignored, so that a later release can
- * add fields.
+ * The parts of a node's keys are written as in external.h, so the case of NODE does not matter. Further bytes of a
+ * value are ignored, so that a later release can add fields.
  */
 #ifndef BR_CODEC_CATALOG_MARK_H
 #define BR_CODEC_CATALOG_MARK_H
@@ -45,8 +45,8 @@ static inline bool br_is_mark_key(struct bruit_bytes key)
 }
 
 /*
- * The key of a mark as a C string, from its `node`, `id` and `tag`. It lives until the end of the enclosing block. A
- * key that is too long is cut, but still exceeds BRUIT_KV_KEY_MAX.
+ * The key of a mark as a C string. Without `service`, it is the prefix of all marks of that ID. It lives until the end
+ * of the enclosing block. A key that is too long is cut, but still exceeds BRUIT_KV_KEY_MAX.
  */
 #define BR_MARK_KEY(...) br_mark_key((__VA_ARGS__), (char[BR_KV_KEY_MAX + 2]){0})
 const char *br_mark_key(const struct br_mark *mark, char out[BR_KV_KEY_MAX + 2]);
@@ -60,7 +60,8 @@ bool br_mark_decode(struct bruit_bytes key, struct bruit_bytes value, struct br_
 
 /* What the key of a mark names. The node is in lower case. */
 struct br_mark_target {
-    char node[BRUIT_NAME_MAX + 1], id[BRUIT_SERVICE_ID_MAX + 1], tag[BR_KV_KEY_MAX];
+    struct br_external_path path; /* `service` is the ID, and `check` the name */
+    char tag[BR_KV_KEY_MAX];
 };
 
 /* Returns false unless br_mark_key() makes exactly this key. */

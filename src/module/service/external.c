@@ -79,10 +79,9 @@ bool br_external_find_subject(struct bruit_bytes key, struct br_external_path *o
     struct br_mark_target target;
     if (!br_mark_parse_key(key, &target))
         return br_external_parse_key(key, out) || br_external_parse_key_below(BR_RESULT_PREFIX, key, out);
-    memcpy(out->node, target.node, sizeof out->node);
-    memcpy(out->service, target.id, sizeof out->service);
+    *out = target.path;
     out->check[0] = 0;
-    return target.node[0] != 0;
+    return out->node[0] != 0;
 }
 
 /* ------------------------------------------------------------------ stems */

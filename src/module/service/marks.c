@@ -41,13 +41,13 @@ bool br_service_find_mark(struct br_services *services, struct bruit_bytes node,
                           const struct bruit_service *service, struct br_mark *out)
 {
     char name[BRUIT_NAME_MAX + 1], key[BR_KV_KEY_MAX + 2];
-    struct br_mark own = {.node = name, .id = service->id};
+    struct br_mark own = {.node = name, .id = service->id, .service = service->id[0] != 0 ? service->name : ""};
     struct br_serf_tags tags;
     struct br_serf_tag tag;
     uint8_t kinds = br_service_catalog_keys(services);
     if (kinds & BR_KEYS_NODE_MARKS && br_service_name_text(node, name) &&
         read_mark_at(services, br_bytes_string(br_mark_key(&own, key)), out))
-        return service->id[0] == 0 || strcmp(out->service, service->name) == 0;
+        return true;
     if (service->id[0] != 0 || meta.size == 0 || !(kinds & BR_KEYS_TAG_MARKS))
         return false;
     for (br_serf_tags_open(&tags, meta); br_serf_tags_next(&tags, &tag);)
@@ -63,8 +63,8 @@ void br_service_follow_mark(struct br_services *services, struct bruit_bytes key
     struct bruit_status_member member;
     if (!br_mark_parse_key(key, &target))
         return;
-    struct br_mark mark = {.node = target.node, .tag = target.tag};
+    struct br_mark mark = {.node = target.path.node, .tag = target.tag};
     for (size_t position = 0; bruit_status_next(bruit_host_engine(services->host), &position, &member);)
         if (br_mark_is_about(&mark, member.name, member.meta))
-            br_service_note_record(services, member.name, br_bytes_string(target.id));
+            br_service_note_record(services, member.name, br_bytes_string(target.path.service));
 }

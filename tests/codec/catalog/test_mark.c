@@ -25,8 +25,9 @@ static bool is_valid(struct br_mark mark)
 static void test_each_target_has_its_key(void **state)
 {
     (void)state;
-    assert_string_equal(BR_MARK_KEY(&(struct br_mark){.node = "Web/1%"}), BR_MARK_NODES "web%2F1%25/");
-    assert_string_equal(BR_MARK_KEY(&(struct br_mark){.node = "n1", .id = "A/b"}), BR_MARK_NODES "n1/A/b");
+    assert_string_equal(BR_MARK_KEY(&(struct br_mark){.node = "Web/1%"}), BR_MARK_NODES "web%2F1%25//");
+    assert_string_equal(BR_MARK_KEY(&(struct br_mark){.node = "n1", .id = "A/b", .service = "C"}),
+                        BR_MARK_NODES "n1/A%2Fb/C");
     assert_string_equal(BR_MARK_KEY(&(struct br_mark){.tag = "zone=A"}), BR_MARK_TAGS "zone=A");
 }
 
@@ -43,7 +44,7 @@ static void test_a_mark_is_read_as_it_was_written(void **state)
     assert_true(out.set_ms == 5 && out.until_ms == 7);
     for (size_t size = 0; size < value.size; size++)
         assert_false(br_mark_decode(key, br_bytes(value.data, size), &out));
-    assert_false(br_mark_decode(br_bytes_text(BR_MARK_NODES "n2/web-1"), value, &out));
+    assert_false(br_mark_decode(br_bytes_text(BR_MARK_NODES "n1/web-1/shop"), value, &out));
 }
 
 static void test_a_mark_has_exactly_one_target(void **state)

@@ -167,7 +167,7 @@ static void test_the_longest_list_of_checks_has_room_for_a_mark_and_an_ended_pro
 static void test_a_malformed_mark_takes_nothing_out(void **state)
 {
     (void)state;
-    put_key(BR_MARK_NODES "n2/", bruit_text("\1 not a mark"), 0);
+    put_key(BR_MARK_NODES "n2//", bruit_text("\1 not a mark"), 0);
     put_key(BR_MARK_PREFIX "later/n2/", bruit_text("x"), 0);
     expect_instances("web", "n0/web n2/web");
 }

@@ -104,8 +104,10 @@ static bool is_marked(const struct br_standing *standing, const struct br_store_
     struct bruit_status_member member;
     struct br_mark mark;
     char key[BR_KV_KEY_MAX + 1] = "";
-    if (read_mark(view, BR_MARK_KEY(&(struct br_mark){.node = subject->node, .id = subject->id}), &mark))
-        return subject->id[0] == 0 || strcmp(mark.service, standing->service->name) == 0;
+    const char *name = subject->id[0] != 0 ? standing->service->name : "";
+    struct br_mark own = {.node = subject->node, .id = subject->id, .service = name};
+    if (read_mark(view, BR_MARK_KEY(&own), &mark))
+        return true;
     if (subject->id[0] != 0 || bruit_status_find(view->engine, br_bytes_string(subject->node), &member) != 0)
         return false;
     while (next_in_view(view, BR_MARK_TAGS, key))
