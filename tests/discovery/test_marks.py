@@ -274,6 +274,18 @@ def test_a_mark_needs_its_scope_and_spares_a_service_that_takes_the_id(lab: Any)
 
 
 @discovery()
+def test_marks_have_a_limit_of_which_scoped_tokens_get_half(lab: Any) -> None:
+    tokens = write_file(lab, "tokens", "write adm1n\nwrite sh0p service:web\n")
+    services = [{"name": "web", "id": str(number)} for number in range(501)]
+    node = Node(lab, flags=["-http-token-file=" + tokens], config={"services": services})
+    for token, first, limit in ("sh0p", 0, 250), ("adm1n", 250, 500):
+        path = f"{ROUTE}?token={token}&force&node=alpha&id="
+        for number in (*range(first, limit), 0):
+            node.put(f"{path}{number}")
+        node.request("PUT", f"{path}{limit}").expect(400, f"the limit of {limit} marks")
+
+
+@discovery()
 def test_a_mark_waits_for_a_second_member(lab: Any) -> None:
     alpha, beta = cluster(lab, 2)
     bruit(alpha, "kv put", "-ack=2", "a", "1")

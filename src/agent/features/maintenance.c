@@ -22,6 +22,9 @@
 /* The web page gives a request up after 15 s, and should hear of a stuck disk before that. */
 #define MARK_TIMEOUT (5 * BRUIT_SECOND)
 
+/* Their list is built in one piece. Tokens with scopes get half, so that none can keep an admin from marking a node. */
+#define MARKS_MAX 500
+
 struct mark_args {
     struct bruit_bytes node, id, name, tag, reason;
     bruit_time duration, timeout;
@@ -148,6 +151,20 @@ static const char *write_mark(struct br_request *request, const struct asked_mar
     return error;
 }
 
+static const char *require_room_for_mark(struct br_request *request)
+{
+    struct br_mark mark;
+    struct bruit_kv_entry entry = {0};
+    size_t count = 0, limit = br_request_token(request)->writes_all ? MARKS_MAX : MARKS_MAX / 2;
+    while (count < limit && br_marks_next(request->agent->engine, BR_MARK_PREFIX, &entry, &mark))
+        count++;
+    if (count < limit)
+        return NULL;
+    return br_request_error(request, "%sthe limit of %zu marks%s is reached: end some first. One -tag covers many nodes",
+                            br_rpc_error_text(BR_RPC_INVALID_MARK), limit,
+                            limit < MARKS_MAX ? " for a token with scopes" : "");
+}
+
 static const char *execute_maintenance_set(struct br_request *request)
 {
     const struct mark_args *args = request->args;
@@ -157,6 +174,8 @@ static const char *execute_maintenance_set(struct br_request *request)
     const char *refusal = read_asked_mark(request, &asked);
     if (refusal == NULL)
         refusal = admit_mark(request, &asked, false);
+    if (refusal == NULL && !is_stored_mark(request, asked.key))
+        refusal = require_room_for_mark(request);
     if (refusal == NULL && !args->is_forced)
         refusal = br_target_spare_last(request, &asked.mark);
     if (refusal != NULL)
