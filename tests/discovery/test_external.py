@@ -199,6 +199,11 @@ def test_external_service_is_managed_by_opentofu(lab: Any) -> None:
         tofu("apply", "-auto-approve")
         becomes(lambda: [row["Service"]["Port"] for row in beta.read("health/service/db?passing")], [port])
         tofu("plan", "-detailed-exitcode")
+    bruit(alpha, "maintenance", "-enable", "-node=rds", "-service=db", "-force")
+    tofu("apply", "-auto-approve")
+    same(alpha.read("health/service/db?passing"), [])
+    bruit(alpha, "maintenance", "-disable", "-node=rds", "-service=db")
+    tofu("plan", "-detailed-exitcode")
     tofu("destroy", "-auto-approve")
     becomes(lambda: beta.read("bruit/keys")["Entries"], [])
 

@@ -230,6 +230,21 @@ def test_mistakes_and_the_last_healthy_instance_are_refused(lab: Any) -> None:
 
 
 @discovery()
+def test_a_tool_that_registers_what_it_reads_stores_no_mark(lab: Any) -> None:
+    node, rds = Node(lab), {"Node": "rds", "Address": "10.9.0.7", "Service": {"Service": "db"}}
+    node.put("catalog/register", rds)
+    for target in ["-node=rds"], ["-node=rds", "-service=db"]:
+        enable(node, *target, "-force")
+        check, = node.read("health/node/rds")
+        node.put("catalog/register", rds | {"Check": check | {"Output": "", "Type": ""}})
+        disable(node, *target)
+        node.put("catalog/register", rds | {"Checks": [check]})
+        same(node.read("health/node/rds"), [])
+    node.put("catalog/register", rds | {"Check": {"CheckID": "_node_maintenance", "Type": "maintenance"}})
+    assert "the check _node_maintenance on rds is critical" in disable(node, "-node=rds")
+
+
+@discovery()
 def test_a_mark_needs_its_scope_and_spares_a_service_that_takes_the_id(lab: Any) -> None:
     tokens = "write adm1n\nwrite sh0p service:web\nwrite b4nk service:pay\nread l00k service:web\nwrite k3ys key:*\n"
     node = Node(lab, flags=["-token-file=" + write_file(lab, "tokens", tokens)], tags={"zone": "a"})

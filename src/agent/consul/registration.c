@@ -219,6 +219,19 @@ static const char *clean_output(json_t *check, struct br_blob *out)
     return br_blob_string(out);
 }
 
+/* A tool that registers what it has read would store the check of a mark for ever. Some drop its output on the way. */
+static bool is_copy_of_mark(const struct br_registration *plan, const char *service, const struct bruit_check *check)
+{
+    struct br_external_space space;
+    if (br_is_check_of_mark(check) || check->id[0] != '_')
+        return br_is_check_of_mark(check);
+    const struct bruit_service *shown = br_external_show(plan->engine, plan->node, service, &space);
+    for (size_t i = 0; shown != NULL && i < shown->check_count; i++)
+        if (br_is_check_of_mark(&shown->checks[i]) && strcmp(shown->checks[i].id, check->id) == 0)
+            return strcmp(shown->checks[i].notes, check->notes) == 0;
+    return false;
+}
+
 /* `owners` gets the ID of the check with that of its service. */
 static void plan_check(struct br_registration *plan, json_t *given, json_t *owners)
 {
@@ -235,6 +248,10 @@ static void plan_check(struct br_registration *plan, json_t *given, json_t *owne
                                 .health = br_check_definition_health(report)};
     json_decref(report);
     check.id = check.id[0] != 0 ? check.id : text_of(plan, given, "Name", BRUIT_SERVICE_ID_MAX);
+    if (is_copy_of_mark(plan, service, &check)) {
+        br_blob_release(&output);
+        return;
+    }
     if (check.id[0] == 0)
         br_schema_fail(&plan->reader, "Invalid check: give it a CheckID or a Name");
     if (strcmp(check.id, BR_EXTERNAL_MAKER) == 0)

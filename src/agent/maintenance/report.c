@@ -93,13 +93,14 @@ static bool overlaps(const struct holds *holds, const struct br_mark *mark, cons
 }
 
 /* `id` is that of the checks' service, or empty. The check of a mark is told with that mark. */
-static void add_critical_checks(struct holds *holds, const char *node, const char *id, const struct bruit_check *checks,
-                                size_t count)
+static void add_critical_checks(struct holds *holds, const struct br_catalog_node *host, const char *id,
+                                const struct bruit_check *checks, size_t count)
 {
+    const char *node = host->name;
     for (size_t i = 0; i < count; i++) {
         if (checks[i].health != BRUIT_HEALTH_CRITICAL || br_is_check_of_mark(&checks[i]))
             continue;
-        if (strcmp(checks[i].type, "maintenance") == 0)
+        if (strcmp(checks[i].type, "maintenance") == 0 && !host->is_external)
             ADD_HOLD(holds, "%.200s has its own maintenance: run \"bruit maintenance -disable%s%.200s\" there",
                      ESCAPED_TEXT(node), id[0] != 0 ? " -service=" : "", ESCAPED_TEXT(id));
         else if (strcmp(checks[i].id, BR_CHECK_SERF) == 0)
@@ -112,14 +113,14 @@ static void add_critical_checks(struct holds *holds, const char *node, const cha
 static void add_checks_of_node(struct holds *holds, const struct br_catalog_node *node)
 {
     struct br_decoded_service space;
-    add_critical_checks(holds, node->name, "", node->checks, node->check_count);
+    add_critical_checks(holds, node, "", node->checks, node->check_count);
     for (size_t i = 0; i < node->instance_count; i++) {
         const struct br_catalog_instance *instance = node->instances[i];
         if (instance->own_health != BRUIT_HEALTH_CRITICAL ||
             (holds->target->id[0] != 0 && strcmp(holds->target->id, br_instance_id(instance)) != 0))
             continue;
         const struct bruit_service *service = br_instance_decode(instance, &space);
-        add_critical_checks(holds, node->name, service->id, service->checks, service->check_count);
+        add_critical_checks(holds, node, service->id, service->checks, service->check_count);
     }
 }
 

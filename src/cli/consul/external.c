@@ -60,8 +60,8 @@ static void add_registration(struct br_blob *out, json_t *node, json_t *service,
     json_t *body = pick_fields(node, "Node|ID|Address|TaggedAddresses", out), *own = json_array(), *check;
     size_t i;
     json_array_foreach(checks, i, check) {
-        /* After an import, no -disable would end the check that a mark of maintenance has added. */
-        struct bruit_check kind = {.type = br_schema_text(check, "Type"), .output = br_schema_text(check, "Output")};
+        /* Consul would import the check of a mark of maintenance, and nothing would end it there. */
+        struct bruit_check kind = {.id = br_schema_text(check, "CheckID"), .output = br_schema_text(check, "Output")};
         if (br_is_check_of_mark(&kind))
             continue;
         if (strcmp(br_schema_text(check, "ServiceID"), br_schema_text(service, "ID")) != 0)

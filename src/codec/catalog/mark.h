@@ -90,7 +90,8 @@ void br_mark_apply(const struct br_mark *mark, struct br_mark_texts *texts, stru
 /* Tells a check of br_mark_apply() from one of local maintenance, which has no output. */
 static inline bool br_is_check_of_mark(const struct bruit_check *check)
 {
-    return strcmp(check->type, "maintenance") == 0 &&
+    return (strcmp(check->id, BR_CHECK_NODE_MAINTENANCE) == 0 ||
+            br_bytes_has_prefix(br_bytes_string(check->id), br_bytes_text(BR_CHECK_SERVICE_MAINTENANCE))) &&
            br_bytes_has_prefix(br_bytes_string(check->output), br_bytes_text(BR_MARK_OUTPUT));
 }
 
