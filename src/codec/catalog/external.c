@@ -24,7 +24,8 @@ bool br_is_same_node(struct bruit_bytes a, struct bruit_bytes b)
     return a.size == b.size && i == a.size;
 }
 
-size_t br_key_append_part(char key[BR_KV_KEY_MAX + 2], size_t size, const char *text, bool is_node)
+/* A *part* is escaped, and that of a node is in lower case. */
+static size_t append_key_part(char key[BR_KV_KEY_MAX + 2], size_t size, const char *text, bool is_node)
 {
     for (; *text != 0 && size <= BR_KV_KEY_MAX; text++) {
         if (*text == '/' || *text == '%')
@@ -36,7 +37,8 @@ size_t br_key_append_part(char key[BR_KV_KEY_MAX + 2], size_t size, const char *
     return size;
 }
 
-void br_key_read_part(struct br_reader *r, char *out, size_t capacity)
+/* Unescapes one part, and skips its slash. It reports no error, so rebuild the key and compare. */
+static void read_key_part(struct br_reader *r, char *out, size_t capacity)
 {
     size_t size = 0;
     for (uint8_t byte; (byte = br_read_u8(r)) != 0 && byte != '/' && size < capacity - 1;) {
@@ -53,7 +55,7 @@ const char *br_external_key_below(const char *prefix, const char *node, const ch
     size_t size = br_key_append(out, 0, prefix);
     BR_ASSERT(node != NULL);
     for (size_t i = 0; i < 3 && parts[i] != NULL; i++)
-        size = br_key_append(out, br_key_append_part(out, size, parts[i], i == 0), i < 2 ? "/" : "");
+        size = br_key_append(out, append_key_part(out, size, parts[i], i == 0), i < 2 ? "/" : "");
     return out;
 }
 
@@ -69,9 +71,9 @@ bool br_external_parse_key_below(const char *prefix, struct bruit_bytes key, str
     br_reader_init(&r, key);
     if (!br_bytes_equal(br_read_bytes(&r, strlen(prefix)), br_bytes_string(prefix)))
         return false;
-    br_key_read_part(&r, out->node, sizeof out->node);
-    br_key_read_part(&r, out->service, sizeof out->service);
-    br_key_read_part(&r, out->check, sizeof out->check);
+    read_key_part(&r, out->node, sizeof out->node);
+    read_key_part(&r, out->service, sizeof out->service);
+    read_key_part(&r, out->check, sizeof out->check);
     return out->node[0] != 0 &&
            br_bytes_equal(key,
                           br_bytes_string(br_external_key_below(prefix, out->node, out->service, out->check, again)));

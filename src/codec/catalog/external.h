@@ -43,13 +43,10 @@ static inline bool br_is_external_key(struct bruit_bytes key)
 /* ------------------------------------------------------------------ keys */
 
 /*
- * These append a text to the C string `key`, which has `size` bytes, and return the new size. A key that is too long is
- * cut, but still exceeds BR_KV_KEY_MAX. A *part* is escaped, and that of a node is in lower case.
+ * Appends a text to the C string `key`, which has `size` bytes, and returns the new size. A key that is too long is
+ * cut, but still exceeds BR_KV_KEY_MAX.
  */
 size_t br_key_append(char key[BR_KV_KEY_MAX + 2], size_t size, const char *text);
-size_t br_key_append_part(char key[BR_KV_KEY_MAX + 2], size_t size, const char *text, bool is_node);
-/* Unescapes one part, and skips its slash. It reports no error, so rebuild the key and compare. */
-void br_key_read_part(struct br_reader *r, char *out, size_t capacity);
 
 struct br_external_path {
     char node[BRUIT_NAME_MAX + 1], service[BRUIT_SERVICE_ID_MAX + 1], check[BRUIT_SERVICE_ID_MAX + 1];
