@@ -319,6 +319,8 @@ def test_marks_are_told_with_who_set_them_and_why(lab: Any) -> None:
     same(told(alpha, "request", "Action", "Member", "Service", "Detail")[1:],
          [("maintenance-set", "beta", "web", None), ("maintenance-set", None, None, "zone=b"),
           ("maintenance-set", "beta", None, None)])
+    beta.put("bruit/maintenance?node=beta&reason=own")
+    last(alpha, "service", "Action Detail", "maintenance", "own (marked by beta)")
 
 
 @discovery()

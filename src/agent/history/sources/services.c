@@ -259,6 +259,8 @@ static void note_marked_node(struct step *step, const struct br_mark *mark, bool
                                      .service = br_bytes_string(mark->service),
                                      .instance = br_bytes_string(mark->id)};
     describe_mark(step, mark, is_set);
+    if (is_set && strcmp(mark->by, node) == 0) /* its sentence has no "by", and would read as local maintenance */
+        br_blob_printf(&step->detail, "%s(marked by %s)", step->detail.size > 0 ? " " : "", mark->by);
     if (node[0] != 0) {
         bool is_external = bruit_status_find(engine, entry.member, &(struct bruit_status_member){0}) != 0;
         read_step(step, (struct br_subject){node, mark->id, is_external});
