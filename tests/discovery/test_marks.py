@@ -200,6 +200,7 @@ def test_mistakes_and_the_last_healthy_instance_are_refused(lab: Any) -> None:
             ("key=value", "-tag=zone"), ("key=value", "-tag=zone="), ("-node is empty", "-node="),
             ("-tag is empty", "-tag="), ("-service is empty", "-node=alpha", "-service="),
             ("one -node or one -tag", "-tag=zone=a", "-tag=role=db"), ("only a tag", "-tag=zone=a", "-service=web-1"),
+            ("-node=NAME", "alpha"), ("nobody has the tag", "-tag=a=" + "x" * 510),
             ("add -node", "-for=1h"), ("above 0", "-node=beta", "-for=0s"), ("10 years", "-node=beta", "-for=100000h"),
             ("1024 bytes", "-node=beta", "-reason=" + "x" * 1025), ("too long", "-node=" + "x" * 300),
             ("last healthy instance of 'web'", "-tag=zone=a"), ("last healthy instance of 'db'", "-node=rds"),
@@ -305,7 +306,8 @@ def test_a_mark_waits_for_a_second_member(lab: Any) -> None:
     alpha, beta = cluster(lab, 2)
     bruit(alpha, "kv put", "-ack=2", "a", "1")
     beta.pause()
-    refused(alpha, "written here", "-enable", "-node=beta", "-timeout=100ms")
+    for words in "written here", ". An agent with the setting kv_ack=1":
+        refused(alpha, words, "-enable", "-node=beta", "-timeout=100ms")
     beta.resume()
     becomes(lambda: marks(beta), ["beta/"])
 

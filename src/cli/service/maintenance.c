@@ -238,6 +238,18 @@ static void tell_changed_mark(struct br_cli *cli, const char *id, bool was_missi
     br_json_bool(&cli->json, "enabled", options->enable);
 }
 
+/* The store advises ack=1, for which this command has no flag. */
+static int fail_with_advice(struct br_cli *cli, struct bruit_bytes error)
+{
+    char text[BR_WHY_MAX];
+    (void)snprintf(text, sizeof text, "%.*s", BR_PRINT_BYTES(error));
+    const char *advice = strstr(text, "With ack=1");
+    if (advice == NULL)
+        return br_cli_error(cli, "%s: %s", cli->failure, text);
+    return br_cli_error(cli, "%s: %.*sAn agent with the setting kv_ack=1 needs no other member", cli->failure,
+                        (int)(advice - text), text);
+}
+
 static int change_mark(struct br_cli *cli, const char *id)
 {
     const struct options *options = cli->options;
@@ -260,7 +272,7 @@ static int change_mark(struct br_cli *cli, const char *id)
     if (error != 0)
         return br_cli_session_error(cli);
     if (br_reply_text(reply, "Error").size > 0)
-        return br_cli_error(cli, "%s: %.*s", cli->failure, BR_PRINT_BYTES(br_reply_text(reply, "Error")));
+        return fail_with_advice(cli, br_reply_text(reply, "Error"));
     if (br_reply_text(reply, "Warning").size > 0)
         br_cli_warn(cli, "%.*s", BR_PRINT_BYTES(br_reply_text(reply, "Warning")));
     tell_changed_mark(cli, id, br_reply_bool(reply, "Missing"));
@@ -306,7 +318,7 @@ const struct br_command br_command_maintenance = {
     .example = "bruit maintenance -enable -service=web -reason=deploy",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
-    .arity = {.too_many = "Too many command line arguments: write -enable or -disable, and -service=ID."},
+    .arity = {.too_many = "Too many command line arguments: write -enable or -disable, and -node=NAME or -service=ID."},
     .failure = "Error changing maintenance",
     .run = change_maintenance,
 };
