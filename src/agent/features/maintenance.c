@@ -32,10 +32,14 @@ struct mark_args {
 };
 
 static const struct br_mp_field mark_fields[] = {
-    BR_RPC_FIELD(mark_args, duration, "For", U64, 0),    BR_RPC_FIELD(mark_args, is_forced, "Force", FLAG, 1),
-    BR_RPC_FIELD(mark_args, id, "ID", BYTES, 2),         BR_RPC_FIELD(mark_args, node, "Node", BYTES, 3),
-    BR_RPC_FIELD(mark_args, reason, "Reason", BYTES, 4), BR_RPC_FIELD(mark_args, is_self, "Self", FLAG, 5),
-    BR_RPC_FIELD(mark_args, tag, "Tag", BYTES, 6),       BR_RPC_FIELD(mark_args, timeout, "Timeout", U64, 7),
+    BR_RPC_FIELD(mark_args, duration, "For", U64, 0),
+    BR_RPC_FIELD(mark_args, is_forced, "Force", FLAG, 1),
+    BR_RPC_FIELD(mark_args, id, "ID", BYTES, 2),
+    BR_RPC_FIELD(mark_args, node, "Node", BYTES, 3),
+    BR_RPC_FIELD(mark_args, reason, "Reason", BYTES, 4),
+    BR_RPC_FIELD(mark_args, is_self, "Self", FLAG, 5),
+    BR_RPC_FIELD(mark_args, tag, "Tag", BYTES, 6),
+    BR_RPC_FIELD(mark_args, timeout, "Timeout", U64, 7),
     BR_RPC_FIELD(mark_args, name, "Name", BYTES, BR_MP_NO_PLACE),
 };
 
@@ -67,7 +71,8 @@ static const char *read_asked_mark(struct br_request *request, struct asked_mark
     if (!copy_mark_text(out->reason, sizeof out->reason, args->reason) || !br_is_utf8(args->reason))
         return refuse_invalid(request, "a reason has at most 1024 bytes of UTF-8, and no zero byte");
     if (!copy_mark_text(out->node, sizeof out->node, node) || !copy_mark_text(out->id, sizeof out->id, args->id) ||
-        !copy_mark_text(out->tag, sizeof out->tag, args->tag) || !copy_mark_text(out->name, sizeof out->name, args->name))
+        !copy_mark_text(out->tag, sizeof out->tag, args->tag) ||
+        !copy_mark_text(out->name, sizeof out->name, args->name))
         return refuse_invalid(request, "its names are too long, or have a zero byte");
     if (node.size > 0 ? args->tag.size > 0 : args->tag.size == 0 || args->id.size > 0)
         return refuse_invalid(request, "name a node, a node and one of its services, or only a tag");
@@ -121,8 +126,8 @@ static const char *admit_mark(struct br_request *request, struct asked_mark *ask
     mark->service = is_named ? asked->name : "";
     refusal = is_named ? NULL : br_target_resolve(request, mark);
     bool is_gone = refusal != NULL;
-    bool is_chosen = !is_gone && (!is_end || is_named ||
-                                  (is_stored_mark(request, BR_MARK_KEY(mark)) && allows_mark(request, mark)));
+    bool is_chosen =
+        !is_gone && (!is_end || is_named || (is_stored_mark(request, BR_MARK_KEY(mark)) && allows_mark(request, mark)));
     while (!is_chosen && next_mark_of_target(request, asked, key, &stored)) {
         is_chosen = allows_mark(request, &stored);
         mark->service = is_chosen || is_gone ? stored.service : mark->service;
@@ -160,9 +165,9 @@ static const char *require_room_for_mark(struct br_request *request)
         count++;
     if (count < limit)
         return NULL;
-    return br_request_error(request, "%sthe limit of %zu marks%s is reached: end some first. One -tag covers many nodes",
-                            br_rpc_error_text(BR_RPC_INVALID_MARK), limit,
-                            limit < MARKS_MAX ? " for a token with scopes" : "");
+    return br_request_error(
+        request, "%sthe limit of %zu marks%s is reached: end some first. One -tag covers many nodes",
+        br_rpc_error_text(BR_RPC_INVALID_MARK), limit, limit < MARKS_MAX ? " for a token with scopes" : "");
 }
 
 static const char *execute_maintenance_set(struct br_request *request)

@@ -67,7 +67,7 @@ static void list_local_maintenance(struct br_cli *cli, struct br_replies service
 /* The first cell has the flags that end the mark. */
 static void list_mark(struct br_cli *cli, struct br_reply mark)
 {
-    static const char *const texts[][2] = {{"Node", "node"}, {"ID", "service_id"},  {"Service", "service"},
+    static const char *const texts[][2] = {{"Node", "node"}, {"ID", "service_id"}, {"Service", "service"},
                                            {"Tag", "tag"},   {"Reason", "reason"}, {"By", "by"}};
     struct bruit_bytes tag = br_reply_text(mark, "Tag"), id = br_reply_text(mark, "ID");
     bruit_time left = br_reply_uint(mark, "TTL");

@@ -67,8 +67,7 @@ static void read_external_checks(struct br_standing *out, const struct br_store_
     while (out->check_count < BRUIT_SERVICE_ITEMS_MAX && next_in_view(view, prefix, key)) {
         if (strcmp(key, prefix) == 0 || !br_external_decode_check(value_in_view(view, key), &record))
             continue;
-        (void)br_key_append(result_key, br_key_append(result_key, 0, BR_RESULT_PREFIX),
-                            key + strlen(BR_KV_EXTERNAL));
+        (void)br_key_append(result_key, br_key_append(result_key, 0, BR_RESULT_PREFIX), key + strlen(BR_KV_EXTERNAL));
         br_result_apply(value_in_view(view, result_key), &record);
         out->external_checks[out->check_count++] = record.check;
     }
