@@ -28,13 +28,14 @@ static inline void write_byte(struct br_json *json, char byte)
 static void write_escape(struct br_json *json, uint8_t c)
 {
     char pair[3] = {'\\', (char)c, 0};
+    const char code[] = {'\\', 'u', '0', '0', "0123456789abcdef"[c >> 4], "0123456789abcdef"[c & 15]};
     switch (c) {
     case '"':
     case '\\': br_blob_text(&json->out, pair); break;
     case '\n': br_blob_text(&json->out, "\\n"); break;
     case '\r': br_blob_text(&json->out, "\\r"); break;
     case '\t': br_blob_text(&json->out, "\\t"); break;
-    default: br_blob_printf(&json->out, "\\u%04x", c); break;
+    default: br_blob_add(&json->out, br_bytes(code, sizeof code)); break;
     }
 }
 
