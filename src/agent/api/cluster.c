@@ -39,7 +39,7 @@ static void write_instance_fields(struct br_json *json, const struct br_catalog_
     br_json_string(json, "ID", br_instance_id(instance));
     br_json_string(json, "Name", br_instance_name(instance));
     br_json_string(json, "Health", bruit_health_text(instance->health));
-    if (instance->health != BRUIT_HEALTH_PASSING)
+    if (instance->own_health != BRUIT_HEALTH_PASSING)
         br_json_string(json, "OwnHealth", own);
 }
 
