@@ -3,6 +3,7 @@
 
 #include "agent/check/guard.h"
 #include "agent/check/lookup.h"
+#include "agent/check/slots.h"
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
 
@@ -15,7 +16,7 @@
 #define NEXT_ADDRESS_MS 250
 
 struct br_dial {
-    const struct br_runner *runner;
+    struct br_runner *runner;
     br_dial_fn *done;
     void *context;
     uint16_t port;
@@ -68,6 +69,7 @@ void br_dial_cancel(struct br_dial *dial)
     if (dial == NULL)
         return;
     close_socket(&dial->lookup);
+    dial->runner->is_resolving = false;
     for (unsigned i = 0; i < dial->tried_count; i++)
         close_socket(&dial->connections[i]);
     uv_close((uv_handle_t *)&dial->next_timer, br_runner_free_handle_data);
@@ -111,12 +113,23 @@ static void on_connect_result(uv_poll_t *poll, int status, int events)
     connect_next_address(&dial->next_timer);
 }
 
+/* A name may have many silent addresses, and a slot has few files. */
+static void make_room_in_slot(struct br_dial *dial)
+{
+    for (unsigned i = 0; dial->tried_count - dial->failed_count >= BR_SLOT_FILES; i++) {
+        dial->failed_count += dial->connections[i] != NULL;
+        close_socket(&dial->connections[i]);
+    }
+}
+
 static void connect_next_address(uv_timer_t *timer)
 {
     struct br_dial *dial = timer->data;
     const struct br_runner_config *config = &dial->runner->config;
     BR_ASSERT(dial->found.count <= BR_LOOKUP_ADDRS_MAX);
     while (dial->tried_count < dial->found.count) {
+        if (config->is_guarded)
+            make_room_in_slot(dial);
         unsigned index = dial->tried_count++;
         dial->found.addrs[index].port = dial->port;
         const struct bruit_addr *addr = &dial->found.addrs[index];
@@ -146,6 +159,7 @@ static void on_lookup_result(uv_poll_t *poll, int status, int events)
     if (size < 0 && errno == EAGAIN)
         return;
     close_socket(&dial->lookup);
+    dial->runner->is_resolving = false;
     if (size != (ssize_t)sizeof *found || found->count == 0 || dial->runner->state != BR_RUNNER_RUNNING)
         fail_dial(dial, gai_strerror(found->error != 0 ? found->error : EAI_FAIL));
     else
@@ -159,7 +173,7 @@ static bool is_localhost(const char *host)
     return strcasecmp(dot != NULL ? dot + 1 : host, "localhost") == 0;
 }
 
-struct br_dial *br_dial_start(const struct br_runner *runner, const char *host, uint16_t port, br_dial_fn *done,
+struct br_dial *br_dial_start(struct br_runner *runner, const char *host, uint16_t port, br_dial_fn *done,
                               void *context)
 {
     struct br_dial *dial = malloc(sizeof *dial);
@@ -175,6 +189,7 @@ struct br_dial *br_dial_start(const struct br_runner *runner, const char *host, 
             .count = 2, .addrs = {{.size = 16, .ip = {[15] = 1}}, {.size = 4, .ip = {127, 0, 0, 1}}}};
     else
         dial->lookup = watch_socket(dial, br_lookup_start(host), UV_READABLE, on_lookup_result);
+    runner->is_resolving = dial->lookup != NULL;
     if (dial->lookup == NULL)
         (void)uv_timer_start(&dial->next_timer, connect_next_address, 0, 0);
     return dial;

@@ -21,7 +21,7 @@ struct br_dial_result {
 typedef void br_dial_fn(void *context, const struct br_dial_result *result);
 
 /* Calls `done` on a later turn of the loop. Returns NULL without memory. */
-struct br_dial *br_dial_start(const struct br_runner *runner, const char *host, uint16_t port, br_dial_fn *done,
+struct br_dial *br_dial_start(struct br_runner *runner, const char *host, uint16_t port, br_dial_fn *done,
                               void *context);
 
 /* A lookup cannot be cancelled, so a dial that is in one should be kept for the next run. NULL is allowed. */

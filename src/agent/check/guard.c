@@ -1,11 +1,13 @@
-/* Judges the address of a guarded check; see guard.h. */
+/* Judges the address and the request of a guarded check; see guard.h. */
 #include "agent/check/guard.h"
 
 #include "base/bytes.h"
 #include "codec/addr.h"
 #include "codec/network/ranges.h"
 #include "driver/uv/sock.h"
+#include "text/word.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <ifaddrs.h>
 #include <unistd.h>
@@ -68,4 +70,44 @@ const char *br_guard_bars(const struct bruit_addr *addr, const struct bruit_addr
     if (error != 0)
         return error == EADDRNOTAVAIL ? NULL : uv_strerror(-error);
     return try_to_bind(plain.size == 4 ? nobody_v4 : nobody_v6) != 0 || is_of_interface(&plain) ? BARRED : NULL;
+}
+
+static bool is_plain_name(const char *text)
+{
+    return text[strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-")] == 0;
+}
+
+static bool has_control(const char *text)
+{
+    while (*text != 0 && (*text == '\t' || !iscntrl((unsigned char)*text)))
+        text++;
+    return *text != 0;
+}
+
+/* Gateways in the manner of CGI take any other sign of a name for a hyphen. */
+static bool is_barred_header(const char *line)
+{
+    char name[32] = "";
+    for (size_t i = 0; i + 1 < sizeof name && line[i] != ':' && line[i] != 0; i++)
+        name[i] = (char)(isalnum((unsigned char)line[i]) ? tolower((unsigned char)line[i]) : '-');
+    return br_word_is_one_of(
+        name, "x-http-method-override|x-http-method|x-method-override|content-length|transfer-encoding|upgrade");
+}
+
+/* A server with a protocol of lines would take a text between two line ends for a command. */
+const char *br_guard_bars_request(const struct br_runner_config *config)
+{
+    const char *slash = strchr(config->target, '/');
+    bool has_controls = has_control(config->target);
+    if (config->kind == BR_RUNNER_HTTP && (!br_word_is_one_of(config->method, "GET|HEAD") || config->body[0] != 0))
+        return "An external check sends only GET or HEAD, in capitals and without a body";
+    if ((config->kind == BR_RUNNER_GRPC && slash != NULL && !is_plain_name(slash + 1)) ||
+        !is_plain_name(config->tls_server_name))
+        return "The name of a gRPC service, and TLSServerName, may have only letters, digits, '.', '_' and '-'";
+    for (const char *const *line = config->headers; *line != NULL; line++) {
+        has_controls |= has_control(*line);
+        if (is_barred_header(*line))
+            return "An external check sends no header that overrides the method, announces a body or upgrades";
+    }
+    return has_controls ? "The target or a header has a control character" : NULL;
 }

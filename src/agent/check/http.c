@@ -17,8 +17,6 @@ static int validate_http(const struct br_runner_config *config, char why[BR_WHY_
 {
     if (config->method[token_size(config->method)] != 0)
         return br_why(why, BRUIT_EINVAL, "the method must be one word, such as GET or POST");
-    if (config->is_guarded && (!br_word_is_one_of(config->method, "GET|HEAD") || config->body[0] != 0))
-        return br_why(why, BRUIT_EINVAL, "An external check sends only GET or HEAD, without a body");
     for (const char *const *line = config->headers; *line != NULL; line++) {
         size_t size = token_size(*line);
         if (size == 0 || (*line)[size] != ':' || strpbrk(*line, "\r\n") != NULL)

@@ -14,10 +14,18 @@ struct br_runners {
     struct br_rng rng;
     struct br_list list;
     struct br_transfers *transfers; /* NULL until the first HTTP or gRPC run */
+    struct br_list groups; /* of slots.c */
+    size_t slot_count;
 };
 
 /* runner.c has the table of transitions. */
-enum br_runner_state { BR_RUNNER_WAITING, BR_RUNNER_RUNNING, BR_RUNNER_FINISHED };
+enum br_runner_state {
+    BR_RUNNER_WAITING,
+    BR_RUNNER_QUEUED,
+    BR_RUNNER_RUNNING,
+    BR_RUNNER_FINISHED,
+    BR_RUNNER_ABANDONED
+};
 
 struct br_runner {
     struct br_list link;
@@ -38,9 +46,15 @@ struct br_runner {
     bool is_answered; /* see br_runner_was_answered() */
     struct br_blob output;
 
+    struct br_slot_group *group; /* NULL unless it has a slot or is queued */
+    struct br_list queue_link;
+    bool has_slot;
+    bool is_resolving; /* its dial waits for a lookup */
+
     /*
      * The kind's state, or NULL. A name lookup cannot be cancelled, so an attempt that waits for one stays after the
-     * timeout, and the next run continues it. Thus a dead name server costs each check one thread at most.
+     * timeout, and the next run continues it. Thus a dead name server costs each check one thread at most. A guarded
+     * run lasts as long as its lookup, so that the thread counts against its slot.
      */
     void *attempt;
 };

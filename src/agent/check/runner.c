@@ -3,12 +3,17 @@
  *
  *     from       to         when
  *     WAITING    RUNNING    the interval is over
+ *     WAITING    QUEUED     the same, but a guarded run gets no slot
+ *     QUEUED     RUNNING    it has got one
  *     RUNNING    RUNNING    a slice of the timeout is over
  *     RUNNING    FINISHED   the attempt has a result, or the timeout is over
  *     FINISHED   WAITING    the result is reported, from the timer, so that the caller may stop any runner
+ *     RUNNING    ABANDONED  a guarded runner is stopped in a lookup. It keeps its slot, and is freed after the lookup
  */
 #include "agent/check/kind.h"
 
+#include "agent/check/guard.h"
+#include "agent/check/slots.h"
 #include "agent/common/public_url.h"
 #include "agent/common/text.h"
 #include "base/time.h"
@@ -19,6 +24,9 @@
 /* Consul's defaults. */
 #define TIMEOUT (10 * BRUIT_SECOND)
 #define SCRIPT_TIMEOUT (30 * BRUIT_SECOND)
+
+/* A slot should be free again soon, whatever a client has registered. */
+#define GUARDED_TIMEOUT_MAX (30 * BRUIT_SECOND)
 
 /* A new service is critical until its first result, so it must not wait for a long interval. */
 #define FIRST_DELAY_MAX BRUIT_SECOND
@@ -66,15 +74,42 @@ static void begin_slice(struct br_runner *runner)
     enter_state(runner, BR_RUNNER_RUNNING, br_time_min(slice_of(runner), runner->time_left));
 }
 
+static void pass_slot_on(struct br_runner *runner)
+{
+    br_slot_release(runner);
+    for (struct br_runner *next; (next = br_slot_grant(runner->runners)) != NULL;)
+        enter_state(next, BR_RUNNER_QUEUED, 0);
+}
+
+static void free_runner(struct br_runner *runner)
+{
+    if (runner->attempt != NULL)
+        methods_of(&runner->config)->cancel(runner);
+    pass_slot_on(runner);
+    br_list_remove(&runner->link);
+    br_blob_release(&runner->output);
+    uv_close((uv_handle_t *)&runner->timer, br_runner_free_handle_data);
+}
+
+static bool is_slot_in_lookup(const struct br_runner *runner)
+{
+    return runner->has_slot && runner->is_resolving;
+}
+
 static void begin_run(struct br_runner *runner)
 {
+    bool has_memory = !runner->config.is_guarded || runner->has_slot || br_slot_request(runner);
+    if (runner->group != NULL && !runner->has_slot) {
+        runner->state = BR_RUNNER_QUEUED;
+        return;
+    }
     uv_update_time(runner->runners->loop);
     runner->started_at_ms = uv_now(runner->runners->loop);
     runner->time_left = runner->config.timeout;
     runner->late_slices = 0;
     runner->is_answered = false;
     begin_slice(runner);
-    if (runner->attempt == NULL && !methods_of(&runner->config)->begin(runner))
+    if (!has_memory || (runner->attempt == NULL && !methods_of(&runner->config)->begin(runner)))
         br_runner_finish(runner, BR_RUNNER_CRITICAL, "The agent has no memory to run the check");
 }
 
@@ -85,6 +120,8 @@ static void end_slice(struct br_runner *runner)
     BR_ASSERT(runner->attempt != NULL);
     if (spent <= 2 * slice_of(runner) || ++runner->late_slices > LATE_SLICES_MAX)
         runner->time_left = br_time_since(spent, runner->time_left);
+    if (is_slot_in_lookup(runner))
+        runner->time_left = br_time_max(runner->time_left, slice_of(runner));
     if (runner->time_left > 0) {
         begin_slice(runner);
         return;
@@ -114,6 +151,7 @@ static void report_result(struct br_runner *runner)
 {
     struct br_runners *runners = runner->runners;
     bruit_time period = advance_turn(runner);
+    pass_slot_on(runner);
     runner->successes = runner->status == BR_RUNNER_CRITICAL ? 0 : runner->successes + 1;
     if (runner->status == BR_RUNNER_PASSING && runner->successes >= runner->successes_wanted)
         runner->hurried_at_ms = 0;
@@ -136,9 +174,11 @@ static void on_runner_timer(uv_timer_t *timer)
 {
     struct br_runner *runner = timer->data;
     switch (runner->state) {
-    case BR_RUNNER_WAITING: begin_run(runner); break;
+    case BR_RUNNER_WAITING:
+    case BR_RUNNER_QUEUED: begin_run(runner); break;
     case BR_RUNNER_RUNNING: end_slice(runner); break;
     case BR_RUNNER_FINISHED: report_result(runner); break;
+    case BR_RUNNER_ABANDONED: br_runner_stop(runner); break;
     }
 }
 
@@ -159,6 +199,8 @@ static struct br_runner_config with_defaults(const struct br_runner_config *give
     struct br_runner_config config = *given;
     if (config.timeout == 0)
         config.timeout = config.kind == BR_RUNNER_SCRIPT ? SCRIPT_TIMEOUT : TIMEOUT;
+    if (config.is_guarded)
+        config.timeout = br_time_min(config.timeout, GUARDED_TIMEOUT_MAX);
     if (config.output_max == 0)
         config.output_max = BR_RUNNER_OUTPUT_MAX;
     config.target = config.target != NULL ? config.target : "";
@@ -174,7 +216,17 @@ int br_runner_validate(const struct br_runner_config *config, char why[BR_WHY_MA
 {
     BR_ASSERT(config->kind < BR_RUNNER_KIND_COUNT);
     struct br_runner_config complete = with_defaults(config);
-    return methods_of(config)->validate(&complete, why);
+    if (!config->is_guarded)
+        return methods_of(config)->validate(&complete, why);
+    /* The whole cluster reads the sentence, and those of the kinds quote what may be a credential. */
+    const char *malformed = config->kind == BR_RUNNER_HTTP
+                                ? "The target is not a URL like http://db/health, or a header's name is not one word"
+                                : "The target is not a host with a port, like db:5432";
+    const char *barred = br_guard_bars_request(&complete);
+    int error = barred != NULL ? BRUIT_EINVAL : methods_of(config)->validate(&complete, why);
+    if (error == BRUIT_EINVAL)
+        return br_why(why, error, "%s", barred != NULL ? barred : malformed);
+    return error;
 }
 
 /* The space behind a runner: the pointers of its lists, and then all texts. */
@@ -287,13 +339,10 @@ void br_runner_hurry(struct br_runner *runner, uint32_t successes)
 
 void br_runner_stop(struct br_runner *runner)
 {
-    if (runner == NULL)
-        return;
-    if (runner->attempt != NULL)
-        methods_of(&runner->config)->cancel(runner);
-    br_list_remove(&runner->link);
-    br_blob_release(&runner->output);
-    uv_close((uv_handle_t *)&runner->timer, br_runner_free_handle_data);
+    if (runner != NULL && is_slot_in_lookup(runner))
+        enter_state(runner, BR_RUNNER_ABANDONED, SLICE_MAX);
+    else if (runner != NULL)
+        free_runner(runner);
 }
 
 struct br_runners *br_runners_new(uv_loop_t *loop, const char *shell_prelude, uint64_t seed)
@@ -304,6 +353,7 @@ struct br_runners *br_runners_new(uv_loop_t *loop, const char *shell_prelude, ui
     *runners = (struct br_runners){.loop = loop, .shell_prelude = shell_prelude};
     br_rng_init(&runners->rng, seed, "checks");
     br_list_init(&runners->list);
+    br_list_init(&runners->groups);
     return runners;
 }
 
@@ -318,7 +368,7 @@ void br_runners_close(struct br_runners *runners)
     if (runners == NULL)
         return;
     BR_LIST_EACH_SAFE(link, &runners->list)
-        br_runner_stop(BR_LIST_OF(link, struct br_runner, link));
+        free_runner(BR_LIST_OF(link, struct br_runner, link));
     br_transfers_close(runners->transfers);
     free(runners);
 }

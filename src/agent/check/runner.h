@@ -40,10 +40,11 @@ struct br_runner_config {
 
     bool starts_late; /* the first run starts anywhere in the interval, however long that is */
     /*
-     * For a check that a client has registered for another host. It connects to no address that guard.h bars, sends
-     * only GET or HEAD without a body, follows no redirect, and quotes no text of the answer.
+     * For a check that a client has registered for another host. It does nothing that guard.h bars, follows no
+     * redirect, and quotes no text of the answer. Each run waits for a slot (slots.h), and its timeout is 30 s at most.
      */
     bool is_guarded;
+    uint64_t group; /* with `is_guarded`: checks with the same number share their part of the slots */
     struct bruit_addr advertised; /* with `is_guarded`: the agent's address, which NAT may give its host */
 };
 

@@ -152,7 +152,9 @@ static void on_request_done(void *context, CURLcode result)
     struct br_transfer *transfer = context;
     char why[BR_WHY_MAX];
     if (!is_redirect(transfer)) {
-        const char *error = transfer->error[0] != 0 ? transfer->error : br_curl.easy_strerror(result);
+        /* libcurl's own sentence may quote the answer, or a host that is really the user of a malformed URL. */
+        bool may_quote = transfer->error[0] != 0 && !transfer->runner->config.is_guarded;
+        const char *error = may_quote ? transfer->error : br_curl.easy_strerror(result);
         transfer->runner->is_answered = true;
         finish_transfer(transfer, result == CURLE_OK ? NULL : error);
         return;
@@ -340,7 +342,8 @@ static void on_dialed(void *context, const struct br_dial_result *result)
     if (transfer->runner->state != BR_RUNNER_RUNNING) {
         br_transfer_cancel(transfer->runner);
     } else if (result->is_lookup_failure) {
-        (void)snprintf(error, sizeof error, "Could not resolve host %s: %s", transfer->origin.host, result->reason);
+        const char *host = transfer->runner->config.is_guarded ? "name" : transfer->origin.host;
+        (void)snprintf(error, sizeof error, "Could not resolve host %s: %s", host, result->reason);
         finish_transfer(transfer, error);
     } else if (result->fd < 0 || !start_request(transfer, &result->addr)) {
         finish_transfer(transfer, result->fd < 0 ? result->reason : "out of memory");

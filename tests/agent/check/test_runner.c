@@ -20,6 +20,7 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #define PATIENCE_S 120
@@ -371,6 +372,37 @@ static void test_hanging_lookups_take_one_thread_each_and_delay_nothing(void **s
     RUN_UNTIL(hanging_count >= 2);
 }
 
+static void test_guarded_lookups_keep_their_slots_also_after_a_stop(void **state)
+{
+    static struct check many[8], other;
+    struct br_runner_config config = {.kind = BR_RUNNER_HTTP, .target = "http://hang.test", .is_guarded = true};
+    struct rlimit files;
+    (void)state;
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){8 * 32, files.rlim_max}), 0);
+    is_resolver_down = true;
+    config.timeout = MS;
+    for (size_t i = 0; i < 8; i++)
+        start_check(&many[i], config);
+    RUN_UNTIL(hanging_count >= 4);
+    for (size_t i = 0; i < 8; i++) {
+        br_runner_stop(many[i].runner);
+        start_check(&many[i], config);
+    }
+    config.target = "http://unknown.test:12/34@db"; /* libcurl takes the user for the host */
+    config.timeout = 3600 * BRUIT_SECOND;
+    config.group = 1;
+    start_check(&other, config);
+    assert_true(br_runner_period(other.runner) == 30 * BRUIT_SECOND + 10 * MS);
+    RUN_UNTIL(other.count >= 5);
+    assert_int_equal(hanging_count, 4);
+    assert_null(strstr(other.output, "unknown.test"));
+    is_resolver_down = false;
+    for (size_t i = 0; i < 8; i++)
+        RUN_UNTIL(many[i].count > 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -387,6 +419,7 @@ int main(void)
         TEST(test_first_run_comes_soon_and_later_ones_keep_the_interval),
         TEST(test_checks_that_start_together_spread_over_their_interval),
         TEST(test_invalid_checks_are_refused_with_a_reason),
+        TEST(test_guarded_lookups_keep_their_slots_also_after_a_stop),
         TEST(test_hanging_lookups_take_one_thread_each_and_delay_nothing),
     };
     (void)signal(SIGPIPE, SIG_IGN); /* as the agent does */
