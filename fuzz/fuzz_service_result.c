@@ -1,20 +1,25 @@
 /*
  * The result of an external check from a hostile member. The input is the value without its version and its hash, so
  * that the decoder gets past them. Whatever it accepts goes through the rule, and must then survive the codec.
+ * The input also serves as the target of a definition.
  */
 #include "fuzz.h"
 
 #include "agent/external/rule.h"
+
+#include <stdio.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     uint8_t value[2 * BR_RESULT_SIZE_MAX], bytes[BR_RESULT_SIZE_MAX];
     struct br_result result, again;
     struct br_writer w;
+    (void)snprintf((char *)value, sizeof value, "{\"HTTP\":\"%.*s", (int)size, size > 0 ? (const char *)data : "");
+    (void)br_result_hash_target((const char *)value);
     (void)br_result_decode(br_bytes(data, size), "", &result);
     br_writer_init(&w, value, sizeof value);
     br_write_u8(&w, 1);
-    br_write_u64(&w, result.definition);
+    br_write_u64(&w, result.target);
     br_write_bytes(&w, br_bytes(data, size));
     if (w.failed || !br_result_decode(br_writer_bytes(&w), "", &result))
         return 0;

@@ -17,5 +17,6 @@ UNTIMED: dict[str, tuple[tuple[str, ...] | None, str]] = {
     "limits of state and topics": (None, SETTING),
     "join plain memberlist": (None, SETTING + " memberlist.py measures it."),
     "mark for maintenance": (None, "It is one write of a key. marks.py measures it."),
+    "check external services": (None, "A run needs a target on another host. external_checks.py measures it."),
     "modules of your own": (None, "The code is the program's own."),
 }

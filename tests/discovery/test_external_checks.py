@@ -6,6 +6,7 @@ import collections
 import contextlib
 import json
 import re
+import resource
 import signal
 import socket
 import ssl
@@ -190,6 +191,19 @@ def test_external_service_stays_passing_if_one_agent_of_ten_reaches_it(lab: Any,
 
 
 @discovery()
+def test_external_service_stays_passing_if_a_new_firewall_spares_one_agent(lab: Any) -> None:
+    site = Site(lab, [1] + [2] * 4)
+    Target(site.network)
+    node = site.nodes[0]
+    checks = {f"c{i}": {"HTTP": f"{URL}/{i}", "Timeout": "2s"} for i in range(8)}
+    register(node, checks)
+    becomes(lambda: checkers(node), {check: owners(node, check)[0] for check in checks})
+    site.firewall("iifname side2 tcp dport 8080 drop")
+    becomes(lambda: set(checkers(node).values()), {"n1"})
+    same([line for each in site.nodes for line in each.log_since(0, "external node rds is now critical")], [])
+
+
+@discovery()
 def test_external_check_stays_with_the_agent_that_gets_a_pass(lab: Any) -> None:
     site = Site(lab, [1, 2])
     target, node = Target(site.network), site.nodes[0]
@@ -297,6 +311,61 @@ def test_a_token_gains_no_reach_by_an_external_check(lab: Any, nonlocal_bind: st
            script=("warning", "no target"), file=("warning", "not a URL"),
            echo=("passing", rf"^HTTP GET {URL}/echo: 200 \(checked by n1\)$"))
     same((own.requests, link_local.requests, sorted(web.requests)), ({}, {}, ["/echo", "/to?/there"]))
+
+
+@discovery()
+def test_an_external_check_sends_no_orders_and_quotes_no_credentials(lab: Any) -> None:
+    site = Site(lab, [1])
+    target, (node,) = Target(site.network), site.nodes
+    names = ["X-HTTP-Method-Override", "x_http_method", "X-Method-Override", "Content-Length", "Transfer-Encoding",
+             "UPGRADE", "rose x"]
+    checks: dict[str, Any] = {f"h{i}": {"HTTP": URL, "Header": {name: ["5"]}} for i, name in enumerate(names)}
+    checks |= {"lines": {"GRPC": TARGET + ":8080/\r\nrose\r\n"}, "slash": {"GRPC": f"u:rose/x@{TARGET}:8080"},
+               "long": {"TCP": f"u:{'rose' * 99}@{TARGET}:8080"},
+               "value": {"HTTP": URL, "Header": {"A": ["\v"]}}, "path": {"HTTP": URL + "/\r\nrose"},
+               "sni": {"TCP": TARGET + ":8080", "TCPUseTLS": True, "TLSServerName": "rose%0d%0a"}}
+    register(node, checks, "warning")
+    expect(node, **dict.fromkeys(checks, ("warning", f"^{UNRUN}(?!.*rose)")))
+    same(target.times, {})
+
+
+@discovery()
+def test_silent_external_checks_leave_files_to_all_others(lab: Any) -> None:
+    site = Site(lab, [1])
+    target, (node,) = Target(site.network), site.nodes
+    resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (256, 256))
+    site.firewall("tcp dport 81 drop")
+    for i in range(8):      # more nodes and IDs get the service no more slots
+        checks = [{"Name": f"c{j}", "ServiceID": f"web{i}",
+                   "Definition": {"TCP": TARGET + ":81", "Interval": "1s", "Timeout": "1h"}} for j in range(50)]
+        node.put("catalog/register", {"Node": f"e{i}", "Address": TARGET, "Checks": checks,
+                                      "Service": {"Service": "web", "ID": f"web{i}"}})
+    node.put("agent/check/register", {"Name": "local", "HTTP": URL + "/local", "Interval": "1s"})
+    target.await_runs("/local", 3)
+    register(node, {"up": {"HTTP": URL}}, "critical")
+    until(lambda: results(node)["up"][0] == "passing", 5, "the check of another service runs")
+    assert len(list(Path(f"/proc/{node.process.pid}/fd").iterdir())) < 64
+
+
+@discovery()
+def test_a_changed_external_check_runs_at_once_and_keeps_the_result_of_its_target(lab: Any) -> None:
+    site = Site(lab, [1, 1])
+    node = site.nodes[0]
+    Target(site.network)
+    register(node, {"up": {"HTTP": URL, "Interval": "1h"}})
+    expect(node, up=("passing", "200"))
+    site.firewall("tcp dport 8080 drop")
+    register(node, {"up": {"HTTP": URL, "Interval": "2h", "Header": {"Key": ["new"]}}})
+    expect(node, up=("critical", "timed out"))
+    register(node, {"up": {"HTTP": URL, "Interval": "3h"}})
+    same(results(node)["up"][0], "critical")
+    register(node, {"up": {"HTTP": URL, "Interval": "3h", "Method": "PUT"}})
+    expect(node, up=("passing", UNRUN + ".*only GET"))
+    register(node, {"up": {"HTTP": URL, "Interval": "3h"}})
+    expect(node, up=("passing", UNRUN + ".*timed out"))
+    site.firewall()
+    register(node, {"up": {"HTTP": URL, "Interval": "4h"}})
+    expect(node, up=("passing", "200"))
 
 
 @discovery()

@@ -31,6 +31,7 @@ package engine
 // #include "codec/aggregate.c"
 // #include "codec/catalog/external.c"
 // #include "codec/catalog/mark.c"
+// #include "codec/catalog/public_url.c"
 // #include "codec/catalog/result.c"
 // #include "codec/compound.c"
 // #include "codec/crc32.c"

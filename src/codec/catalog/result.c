@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/siphash.h"
+#include "codec/catalog/public_url.h"
 
 #define RESULT_VERSION 1
 
@@ -12,12 +13,42 @@ uint64_t br_result_hash(struct bruit_bytes bytes)
     return br_siphash13(result_key, bytes);
 }
 
+/*
+ * The engine has no parser of JSON, and needs none here: agents print definitions without blanks, a quote in a text has
+ * a backslash, and the value of a header is a list. So `key` matches only the field.
+ */
+static struct bruit_bytes find_target(const char *definition, const char *key)
+{
+    const char *start = definition;
+    size_t size = 0, key_size = strlen(key);
+    while ((start = strchr(start, '"')) != NULL && strncmp(start, key, key_size) != 0)
+        start++;
+    start = start != NULL ? start + key_size : "";
+    while (start[size] != 0 && start[size] != '"')
+        size += start[size] == '\\' && start[size + 1] != 0 ? 2 : 1;
+    return br_bytes(start, size);
+}
+
+uint64_t br_result_hash_target(const char *definition)
+{
+    static const char *const keys[] = {"\"HTTP\":\"", "\"TCP\":\"", "\"GRPC\":\""};
+    uint8_t hashes[sizeof keys / sizeof keys[0] * 16];
+    struct br_writer w;
+    br_writer_init(&w, hashes, sizeof hashes);
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        struct br_public_url parts = br_url_find_public(find_target(definition, keys[i]));
+        br_write_u64(&w, br_result_hash(parts.scheme));
+        br_write_u64(&w, br_result_hash(parts.rest));
+    }
+    return br_result_hash(br_writer_bytes(&w));
+}
+
 void br_result_encode(struct br_writer *w, const struct br_result *result)
 {
     BR_ASSERT(strlen(result->output) <= BR_RESULT_OUTPUT_MAX);
     BR_ASSERT(result->report_count <= BR_RESULT_REPORTS_MAX);
     br_write_u8(w, RESULT_VERSION);
-    br_write_u64(w, result->definition);
+    br_write_u64(w, result->target);
     br_write_u8(w, (uint8_t)result->verdict);
     br_write_u8(w, result->is_unrun);
     br_write_bytes(w, br_bytes(result->output, strlen(result->output) + 1));
@@ -31,7 +62,7 @@ void br_result_encode(struct br_writer *w, const struct br_result *result)
 
 static bool read_result(struct br_reader *r, struct br_result *out)
 {
-    bool is_valid = br_read_u8(r) == RESULT_VERSION && br_read_u64(r) == out->definition;
+    bool is_valid = br_read_u8(r) == RESULT_VERSION && br_read_u64(r) == out->target;
     uint8_t verdict = br_read_u8(r);
     out->verdict = (enum br_result_verdict)verdict;
     out->is_unrun = br_read_u8(r) & 1;
@@ -54,10 +85,10 @@ bool br_result_decode(struct bruit_bytes value, const char *definition, struct b
 {
     struct br_reader r;
     br_reader_init(&r, value);
-    out->definition = br_result_hash(br_bytes_string(definition));
+    out->target = br_result_hash_target(definition);
     if (read_result(&r, out))
         return true;
-    *out = (struct br_result){.definition = out->definition, .verdict = BR_RESULT_NONE, .output = ""};
+    *out = (struct br_result){.target = out->target, .verdict = BR_RESULT_NONE, .output = ""};
     return false;
 }
 

@@ -6,7 +6,7 @@
  *
  * A result has the key of its check, with BR_RESULT_PREFIX in the place of BR_KV_EXTERNAL. Its value is
  *
- *     u8 1, u64 hash of the definition, u8 verdict, u8 flags (1: nobody can run it), output, u8 0, u8 reports
+ *     u8 1, u64 hash of the target, u8 verdict, u8 flags (1: nobody can run it), output, u8 0, u8 reports
  *     each report:   u64 hash of an agent's name, u8 outcome, u8 flags (1: it has seen the check pass)
  *
  * Further bytes and flags are ignored, so that a later release can add fields.
@@ -51,7 +51,7 @@ struct br_result_report {
 };
 
 struct br_result {
-    uint64_t definition; /* br_result_hash() of its JSON */
+    uint64_t target; /* br_result_hash_target() */
     enum br_result_verdict verdict;
     bool is_unrun; /* all candidates have tried, and none has reached the target */
     const char *output;
@@ -61,16 +61,22 @@ struct br_result {
 
 uint64_t br_result_hash(struct bruit_bytes bytes);
 
+/*
+ * Hashes the kind and the public target of a definition in JSON. With more of it, a reader could test guesses of its
+ * credentials, and a new interval would make the agents forget that the check has passed.
+ */
+uint64_t br_result_hash_target(const char *definition);
+
 /* The output must not exceed BR_RESULT_OUTPUT_MAX. BR_RESULT_SIZE_MAX bytes are enough. */
 void br_result_encode(struct br_writer *w, const struct br_result *result);
 
 /*
- * Returns whether `value` is a valid result for this definition. The output then points into `value`. Otherwise `out`
- * is the result of a check that has never run.
+ * Returns whether `value` is a valid result for the target of this definition. The output then points into `value`.
+ * Otherwise `out` is the result of a check that has never run.
  */
 bool br_result_decode(struct bruit_bytes value, const char *definition, struct br_result *out);
 
-/* Gives the check the health and the output of `value`, if that is a result for its definition. */
+/* Gives the check the health and the output of `value`, if that is a result for its target. */
 void br_result_apply(struct bruit_bytes value, struct br_external_check *check);
 
 #endif

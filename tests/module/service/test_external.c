@@ -102,7 +102,7 @@ static void test_each_record_that_comes_or_goes_is_a_change_of_its_services(void
     expect_instances("db", "n2/db");
 }
 
-static void test_a_result_counts_for_the_definition_that_it_names(void **state)
+static void test_a_result_counts_for_the_target_that_it_names(void **state)
 {
     (void)state;
     uint8_t value[BR_RESULT_SIZE_MAX];
@@ -110,7 +110,7 @@ static void test_a_result_counts_for_the_definition_that_it_names(void **state)
     put_check("db", DEFINITION, BRUIT_HEALTH_PASSING);
     expect_changes("db", "*");
     br_writer_init(&writer, value, sizeof value);
-    br_result_encode(&writer, &(struct br_result){.definition = br_result_hash(bruit_text(DEFINITION)),
+    br_result_encode(&writer, &(struct br_result){.target = br_result_hash_target(DEFINITION),
                                                   .verdict = BR_RESULT_CRITICAL,
                                                   .output = "refused"});
     put_key(BR_RESULT_PREFIX "rds/db/c", br_writer_bytes(&writer), 0);
@@ -193,7 +193,7 @@ int main(void)
         TEST(test_an_external_instance_has_all_that_a_members_has),
         TEST(test_the_services_of_a_node_come_in_the_order_of_their_ids),
         TEST(test_each_record_that_comes_or_goes_is_a_change_of_its_services),
-        TEST(test_a_result_counts_for_the_definition_that_it_names),
+        TEST(test_a_result_counts_for_the_target_that_it_names),
         TEST(test_marks_take_an_external_node_and_its_services_out),
         TEST(test_a_member_hides_the_external_node_of_its_name_in_any_case),
         TEST(test_a_program_neither_lists_nor_watches_these_records_as_keys),
