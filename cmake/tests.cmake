@@ -145,7 +145,7 @@ foreach(source IN LISTS fuzzers)
     endif()
     target_include_directories(${target} PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/include ${CMAKE_CURRENT_SOURCE_DIR}/fuzz)
     if(name MATCHES "^(filter|http|rpc|dns|mdns|config|consul.*|definition_.*|seal|service.*|snapshot|.*tokens?)$"
-       OR name MATCHES "^(history|invitation|patch)$")
+       OR name MATCHES "^(history.*|invitation|patch)$")
         target_link_libraries(${target} PRIVATE ${BRUIT_HOSTED} br-agent br-uv)
     endif()
     if(name MATCHES "^(backup|times)$") # the command line's

@@ -2,7 +2,9 @@
 import json
 import os
 import re
+import select
 import signal
+import socket
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -48,7 +50,7 @@ def test_the_agent_that_took_a_request_names_its_token(lab: Any) -> None:
     entry, = json.loads(alpha.history("-kind=delete", "-format=json"))["entries"]
     same([entry[key] for key in ("key", "by", "token")], ["app/web/colour", "beta", "cleanup-cron"])
     entry, = alpha.read("bruit/history?kind=delete")["Entries"]
-    path = f"bruit/history/token?by=beta&kind=key&name=app/web/colour&written={entry['Written']}"
+    path = f"bruit/history/token?by=beta&action=deleted&name=app/web/colour&written={entry['Written']}"
     same(alpha.read(path)["Token"], "cleanup-cron")
     same(alpha.read(path + "0"), {"Remark": "beta has no record of the request", "Silent": False})
 
@@ -64,17 +66,18 @@ def test_tokens_of_sums_and_of_a_recursive_delete(lab: Any) -> None:
     alpha, beta = pair(lab)
     for number in range(20):
         beta.change("deploy", "PUT", "kv/app/web/counter", str(number))
-    beta.change("cleanup-cron", "PUT", "kv/app/web/counter", "0")
-    told = alpha.tells(("app/web/counter",), r"by beta, \d+ times.*, the last time \(token cleanup-cron, ")
-    same(told.count("(token deploy, "), 5)
+    told = alpha.tells(("app/web/counter",), r"by beta, 15 times.*, the last time \(token deploy, ")
+    same(told.count("(token deploy, "), 6)
+    for token in "cleanup-cron", "deploy":
+        beta.change(token, "PUT", "kv/app/web/counter", token)
+    alpha.tells(("app/web/counter",), "17 times.*beta took such requests from several clients")
 
     beta.write_rows("import/row-", 1500)
     until(lambda: alpha.has("import/row-999"), SECONDS, "alpha has the rows")
     beta.change("importer", "DELETE", "kv/import/?recurse")
     for host in alpha, beta:
         host.tells(("import/row-999",), r"import/row-999 was deleted by beta \(token importer, ")
-    entry, = beta.read("bruit/history?kind=delete&name=import/row-999")["Entries"]
-    same(entry.get("Token"), None)      # so the request has told it
+    same(beta.history("import/row-999").count("took the request DELETE"), 1)
 
 
 @discovery()
@@ -92,6 +95,8 @@ def test_the_token_of_service_run_at_a_member_whose_clock_differs(lab: Any) -> N
           stdin=subprocess.PIPE)
     for host in alpha, beta:
         host.tells(("web",), r"service web on beta was registered.* \(token deploy, ")
+    beta.change("admin", "PUT", "agent/service/register", {"Name": "web", "Port": 81})
+    alpha.tells(("web",), r"registered anew.*port 81.* \(token admin, ")
 
 
 @discovery()
@@ -115,7 +120,7 @@ def test_a_member_of_the_last_release_only_acknowledges(lab: Any) -> None:
     alpha = Node(lab)
     old = start_released(lab, "old", alpha)
     lab.meet()
-    answer = alpha.read("bruit/history/token?by=old&kind=key&name=k&written=1")
+    answer = alpha.read("bruit/history/token?by=old&action=written&name=k&written=1")
     same((answer["Remark"].partition(";")[0], answer["Silent"]), ("old does not say", True))
     same(old.log_since(0, "Unhandled"), [])
     code, _, errors = lab.command("ours", "history", "-rpc-addr=" + old.rpc_text)
@@ -133,6 +138,30 @@ def test_a_flood_neither_fills_the_overview_nor_is_cut_short(lab: Any) -> None:
     same(overview.count("was written"), 10)
     same(alpha.tells(("import/",), "older entries are left out").count("was written"), 200)
     same(re.findall(r"row-(\d+) was written", alpha.history("-since=1h", "import/")), [str(n) for n in range(2500)])
+
+
+@discovery()
+def test_a_sum_that_grows_between_two_questions_is_printed_once(lab: Any) -> None:
+    """A relay writes the key before it passes a question on. Later rows have put its sum on the second page."""
+    alpha = Host(lab, "alpha")
+    alpha.await_ready()
+    for _ in range(7):
+        alpha.put("kv/import/hot", "x")
+    alpha.write_rows("import/row-", 500)
+    alpha.change("admin", "DELETE", "kv/import/row-?recurse")
+    alpha.write_rows("import/row-", 510)
+    for words in ["-since=1h", "-kind=key"], ["-since=1h", "-kind=key"], ["import/hot"]:
+        with socket.create_server((alpha.rpc_address[0], 0)) as relay, open(Path(folder(lab), "told"), "w+") as told:
+            command = start(lab, alpha.program, "history", "-rpc-addr=%s:%d" % relay.getsockname(),
+                            "-rpc-auth=" + secret_of("admin"), *words, stdout=told)
+            relay.settimeout(SECONDS)
+            with relay.accept()[0] as client, socket.create_connection(alpha.rpc_address) as agent:
+                questions = 0
+                while data := (source := select.select([client, agent], [], [], SECONDS)[0][0]).recv(1 << 16):
+                    if source is client and b"history" in data and (questions := questions + 1) > 1:
+                        alpha.put("kv/import/hot", "x")
+                    (agent if source is client else client).sendall(data)
+            same((command.wait(SECONDS), Path(told.name).read_text().count(" times")), (0, 1))
 
 
 @discovery()

@@ -587,7 +587,14 @@ void br_consul_resume_deletes(struct br_consul *consul)
 {
     BR_LIST_EACH_SAFE(link, &consul->kv_writes) {
         struct br_http_request *request = BR_LIST_OF(link, struct br_http_request, link);
-        if (((struct kv_write *)request->context)->id == 0)
-            settle_write(request, delete_next_keys(request));
+        const struct br_audit *audit = request->agent->access.audit; /* it gives each delete the request's token */
+        if (((struct kv_write *)request->context)->id != 0)
+            continue;
+        if (audit != NULL)
+            audit->begin_route(request);
+        int error = delete_next_keys(request);
+        if (audit != NULL)
+            audit->end(request->agent, true);
+        settle_write(request, error);
     }
 }

@@ -4,13 +4,15 @@
  * The question is Serf's ping query with a payload. Every kind of member acknowledges that query without a complaint in
  * its log, no program or handler sees it, and no client may send it.
  *
- *     question   u8 MARK | u8 kind | u64 the time of the write, by the writer's clock | name
+ *     question   u8 MARK | u8 action | u64 the time of the write, by the writer's clock | u32 span | name
  *     answer     u8 finding | u8 size | client | token
+ *
+ * The answer must never name a token that did not make the change. So it names one only if the journal cannot have
+ * dropped the change, and if all entries that may stand for the change agree.
  */
 #include "agent/history/ask.h"
 
 #include "agent/api/command.h"
-#include "agent/history/journal.h"
 #include "agent/history/sentence.h"
 #include "base/token_bucket.h"
 
@@ -33,8 +35,16 @@
 #define SEARCH_AFTER_MS 5000
 #define SEARCH_LIMIT 256
 
-/* A request is not taken for the cause of a change that comes later than this. */
-#define DELAY_MAX_MS 60000
+/* How much later than its write a change may get into the journal: that of its writer, and that of the asker. */
+#define OWN_DELAY_MS 10
+#define GOSSIP_DELAY_MS 1000
+
+/* A question has the index of one of these. The first two are those of keys. */
+static const char *const actions[] = {"written",     "deleted",           "registered", "deregistered",
+                                      "maintenance", "maintenance-ended", NULL};
+#define ACTIONS (sizeof actions / sizeof actions[0] - 1)
+
+enum cookie { HANDLE, ACTION, SPAN };
 
 enum finding { FOUND, NO_REQUEST, FORGOTTEN, AMBIGUOUS };
 
@@ -55,44 +65,92 @@ static bool is_same_requester(const struct br_history_entry *a, const struct br_
            br_bytes_has_prefix(b->client, br_bytes(a->client.data, host));
 }
 
-/* Looks among our own changes for those with exactly that time, or with `in_sums` for sums that span it. */
-static enum finding find_change(const struct br_history_search *search, struct bruit_bytes self, bool in_sums,
-                                struct br_history_entry *found)
+static uint64_t less(uint64_t time_ms, uint64_t span_ms)
 {
-    uint64_t written_ms = search->query.until_ms - SEARCH_AFTER_MS;
-    enum finding finding = FORGOTTEN;
-    for (size_t i = 0; i < search->count; i++) {
-        struct br_history_entry entry = br_history_search_entry(search, i);
-        bool spans = entry.count > 1 && written_ms < entry.written_ms &&
-                     entry.written_ms - written_ms <= entry.time_ms - entry.earliest_ms + 1;
-        if (!br_bytes_equal(entry.by, self) || br_history_is(&entry, "health") ||
-            !(in_sums ? spans : entry.written_ms == written_ms))
-            continue;
-        if (finding != FORGOTTEN && !is_same_requester(found, &entry))
-            return AMBIGUOUS;
-        *found = entry;
-        finding = entry.client.size > 0 ? FOUND : NO_REQUEST;
-    }
-    return finding;
+    return time_ms > span_ms ? time_ms - span_ms : 0;
 }
 
-/*
- * A change has its token only if it happens while the request executes. But a recursive delete goes on in parts, and
- * the registration of `service run` is published later. The request is then the name's last entry before the change.
- */
-static bool find_earlier_request(const struct br_history_search *search, struct br_history_entry *found)
+/* Of a sum, the journal has only the time of the last write, and when it saw the first. */
+static uint64_t first_written_ms(const struct br_history_entry *entry)
 {
-    for (size_t i = search->count; i-- > 0;) {
-        struct br_history_entry last = br_history_search_entry(search, i);
-        if (last.id >= found->id || !br_bytes_equal(last.instance, found->instance))
+    if (entry->count <= 1)
+        return entry->written_ms;
+    return less(entry->earliest_ms, less(entry->time_ms, entry->written_ms) + OWN_DELAY_MS);
+}
+
+static size_t share_of_action(uint64_t action)
+{
+    return action == 0 ? BR_HISTORY_KEY : action == 1 ? BR_HISTORY_DELETES : BR_HISTORY_SERVICE;
+}
+
+static bool is_asked_about(const struct br_history_query *query, const struct br_history_entry *entry)
+{
+    struct bruit_bytes name = entry->key.size > 0        ? entry->key
+                              : entry->instance.size > 0 ? entry->instance
+                                                         : entry->member;
+    return br_history_is(entry, actions[query->cookies[ACTION]]) &&
+           br_bytes_equal(name, br_bytes(query->name, query->name_size));
+}
+
+/* Until this time, the search may lack entries. */
+static uint64_t lost_until_ms(const struct br_history_search *search)
+{
+    struct br_history_loss loss = search->losses[share_of_action(search->query.cookies[ACTION])];
+    uint64_t cut_ms = search->has_more ? br_history_search_entry(search, 0).time_ms : 0;
+    return loss.count > 0 && loss.until_ms > cut_ms ? loss.until_ms : cut_ms;
+}
+
+/* If the asker has a sum, `found` is that of its last change, and the earlier ones must have the same requester. */
+static enum finding find_change(const struct br_history_search *search, struct bruit_bytes self,
+                                struct br_history_entry *found)
+{
+    const struct br_history_query *query = &search->query;
+    uint64_t last_ms = query->until_ms - SEARCH_AFTER_MS, first_ms = less(last_ms, query->cookies[SPAN]);
+    struct br_history_entry other = {.id = 0};
+    for (size_t i = 0; i < search->count; i++) {
+        struct br_history_entry entry = br_history_search_entry(search, i);
+        if (!br_bytes_equal(entry.by, self) || !is_asked_about(query, &entry) || entry.written_ms < first_ms ||
+            first_written_ms(&entry) > last_ms)
             continue;
-        bool is_cause = br_history_is(found, "deleted") ? last.is_prefix : br_history_is(found, "registered");
-        if (last.kind != BR_HISTORY_REQUEST || !is_cause || last.time_ms + DELAY_MAX_MS < found->time_ms)
-            return false;
-        *found = last;
-        return true;
+        if (other.id != 0 && !is_same_requester(&other, &entry))
+            return AMBIGUOUS;
+        other = entry;
+        if (entry.written_ms == last_ms || (entry.written_ms > last_ms && found->id == 0))
+            *found = entry;
     }
-    return false;
+    if (found->id == 0 || lost_until_ms(search) >= less(last_ms, less(found->written_ms, found->time_ms)))
+        return FORGOTTEN;
+    return found->client.size > 0 ? FOUND : NO_REQUEST;
+}
+
+void br_history_write_finding(const struct br_history_search *search, struct bruit_bytes self, struct br_blob *out)
+{
+    struct br_history_entry found = {.id = 0};
+    enum finding finding = find_change(search, self, &found);
+    if (finding != FOUND || found.client.size > UINT8_MAX)
+        found.client = found.token = br_bytes(NULL, 0);
+    br_blob_add(out, br_bytes(((uint8_t[]){(uint8_t)finding, (uint8_t)found.client.size}), 2));
+    br_blob_add(out, found.client);
+    br_blob_add(out, found.token);
+}
+
+bool br_history_read_question(struct bruit_bytes payload, struct br_history_query *query)
+{
+    struct br_reader r;
+    br_reader_init(&r, payload);
+    uint8_t mark = br_read_u8(&r), action = br_read_u8(&r);
+    uint64_t written_ms = br_read_u64(&r), span_ms = br_read_u32(&r);
+    if (r.failed || mark != MARK || action >= ACTIONS || written_ms >= BR_HISTORY_ID_END)
+        return false;
+    span_ms += span_ms > 0 ? GOSSIP_DELAY_MS : 0;
+    *query = (struct br_history_query){.is_exact = true,
+                                       .shares = 1u << share_of_action(action),
+                                       .since_ms = less(written_ms, span_ms + SEARCH_BEFORE_MS),
+                                       .until_ms = written_ms + SEARCH_AFTER_MS,
+                                       .cookies = {[ACTION] = action, [SPAN] = span_ms},
+                                       .limit = SEARCH_LIMIT};
+    br_history_query_name(query, br_reader_rest(&r));
+    return true;
 }
 
 /* A kick dispatches events, which must not add to the journal while it is answering. */
@@ -103,20 +161,10 @@ static void send_answers(uv_timer_t *timer)
 
 static void answer_member(struct br_agent *agent, const struct br_history_search *search, struct br_blob *out)
 {
-    struct bruit_bytes self = br_agent_self(agent).name;
-    struct br_history_entry found = {.id = 0};
-    enum finding finding = find_change(search, self, false, &found);
-    if (finding == FORGOTTEN)
-        finding = find_change(search, self, true, &found);
-    if (finding == NO_REQUEST && find_earlier_request(search, &found))
-        finding = FOUND;
-    if (finding != FOUND || found.client.size > UINT8_MAX)
-        found.client = found.token = br_bytes(NULL, 0);
-    br_blob_add(out, br_bytes(((uint8_t[]){(uint8_t)finding, (uint8_t)found.client.size}), 2));
-    br_blob_add(out, found.client);
-    br_blob_add(out, found.token);
+    uint64_t handle = search->query.cookies[HANDLE];
+    br_history_write_finding(search, br_agent_self(agent).name, out);
     if (!out->failed) /* else, or after an error, the asker calls us silent */
-        (void)bruit_query_respond(agent->engine, search->query.cookie, br_blob_bytes(out), br_agent_now(agent));
+        (void)bruit_query_respond(agent->engine, handle, br_blob_bytes(out), br_agent_now(agent));
     struct asking *asking = br_feature_state(agent, &br_feature_history_ask);
     br_agent_ensure_timer(agent, &asking->send_timer, send_answers, 0);
 }
@@ -124,25 +172,9 @@ static void answer_member(struct br_agent *agent, const struct br_history_search
 static void take_question(struct br_agent *agent, const struct bruit_query *asked)
 {
     struct br_history_question question = {.write_answer = answer_member};
-    struct br_history_query *query = &question.query;
-    struct br_reader r;
-    br_reader_init(&r, asked->payload);
-    uint8_t mark = br_read_u8(&r), kind = br_read_u8(&r);
-    uint64_t written_ms = br_read_u64(&r);
-    struct bruit_bytes name = br_reader_rest(&r);
-    if (r.failed || mark != MARK || written_ms >= BR_HISTORY_ID_END || name.size > sizeof query->name)
+    if (!br_history_read_question(asked->payload, &question.query))
         return;
-    *query = (struct br_history_query){
-        .name_size = name.size,
-        .is_exact = true,
-        .shares = 1u << BR_HISTORY_REQUEST |
-                  (kind == BR_HISTORY_KEY ? 1u << BR_HISTORY_KEY | 1u << BR_HISTORY_DELETES : 1u << BR_HISTORY_SERVICE),
-        .since_ms = written_ms > SEARCH_BEFORE_MS ? written_ms - SEARCH_BEFORE_MS : 0,
-        .until_ms = written_ms + SEARCH_AFTER_MS,
-        .cookie = asked->handle,
-        .limit = SEARCH_LIMIT};
-    if (name.size > 0)
-        memcpy(query->name, name.data, name.size);
+    question.query.cookies[HANDLE] = asked->handle;
     br_history_ask_as_agent(agent, &question);
 }
 
@@ -159,7 +191,7 @@ static void write_remark(struct br_blob *out, struct bruit_bytes member, const c
     br_blob_release(&remark);
 }
 
-static void write_finding(struct br_blob *out, struct bruit_bytes member, struct bruit_bytes payload)
+void br_history_read_finding(struct bruit_bytes payload, struct bruit_bytes member, struct br_blob *out)
 {
     struct br_reader r;
     br_reader_init(&r, payload);
@@ -170,7 +202,7 @@ static void write_finding(struct br_blob *out, struct bruit_bytes member, struct
     } else if (finding == FORGOTTEN) {
         write_remark(out, member, "has no record of the request", false);
     } else if (finding == AMBIGUOUS) {
-        write_remark(out, member, "took such requests from several clients then", false);
+        write_remark(out, member, "took such requests from several clients then; its own history has each", false);
     } else {
         br_pack_map(out, NULL, (size_t)(client.size > 0) + (token.size > 0));
         if (client.size > 0)
@@ -205,7 +237,7 @@ static void on_query_event(struct br_agent *agent, const struct bruit_event *eve
         return;
     }
     if (is_answer)
-        write_finding(&body, answer.from, answer.payload);
+        br_history_read_finding(answer.payload, answer.from, &body);
     else
         write_remark(&body, br_blob_bytes(&call->filter),
                      call->value ? "does not say; library members and releases before 0.8 keep no journal"
@@ -215,25 +247,27 @@ static void on_query_event(struct br_agent *agent, const struct bruit_event *eve
 }
 
 struct token_args {
-    struct bruit_bytes by, kind, name;
-    uint64_t written_ms;
+    struct bruit_bytes by, action, name;
+    uint64_t written_ms, span_ms;
 };
 
 static const struct br_mp_field fields[] = {
     BR_RPC_FIELD(token_args, by, "By", TEXT, BR_MP_NO_PLACE),
-    BR_RPC_FIELD(token_args, kind, "Kind", TEXT, BR_MP_NO_PLACE),
+    BR_RPC_FIELD(token_args, action, "Action", TEXT, BR_MP_NO_PLACE),
     BR_RPC_FIELD(token_args, name, "Name", TEXT, BR_MP_NO_PLACE),
     BR_RPC_FIELD(token_args, written_ms, "Written", U64, BR_MP_NO_PLACE),
+    BR_RPC_FIELD(token_args, span_ms, "Span", U64, BR_MP_NO_PLACE),
 };
 
-static int send_question(struct br_agent *agent, const struct token_args *args, uint8_t kind, uint32_t *id)
+static int send_question(struct br_agent *agent, const struct token_args *args, uint8_t action, uint32_t *id)
 {
-    uint8_t payload[2 + 8 + BR_HISTORY_NAME_MAX];
+    uint8_t payload[2 + 8 + 4 + BR_HISTORY_NAME_MAX];
     struct br_writer w;
     br_writer_init(&w, payload, sizeof payload);
     br_write_u8(&w, MARK);
-    br_write_u8(&w, kind);
+    br_write_u8(&w, action);
     br_write_u64(&w, args->written_ms);
+    br_write_u32(&w, args->span_ms < UINT32_MAX ? (uint32_t)args->span_ms : UINT32_MAX);
     br_write_bytes(&w, args->name);
     bool is_direct = bruit_member_alive_count(agent->engine) <= DIRECT_MEMBERS_MAX;
     struct bruit_query_params params = {.struct_size = sizeof params,
@@ -248,7 +282,7 @@ static int send_question(struct br_agent *agent, const struct token_args *args, 
     return w.failed ? BRUIT_ETOOBIG : bruit_query_start(agent->engine, &params, id, br_agent_now(agent));
 }
 
-/* `history-token`: {By, Kind, Name, Written} of an entry -> {Token, Client}, or {Remark, Silent}. */
+/* `history-token`: {By, Action, Name, Written, Span} of an entry -> {Token, Client}, or {Remark, Silent}. */
 static const char *execute_token(struct br_request *request)
 {
     const struct token_args *args = request->args;
@@ -256,9 +290,9 @@ static const char *execute_token(struct br_request *request)
     struct asking *asking = request->state;
     struct bruit_status_member member;
     uint32_t id;
-    int kind = br_rpc_find_word(br_history_kinds, args->kind);
-    if ((kind != BR_HISTORY_KEY && kind != BR_HISTORY_SERVICE) || args->by.size == 0 || args->written_ms == 0)
-        return "give By, Kind and Written of an entry of the kind key or service";
+    int action = br_rpc_find_word(actions, args->action);
+    if (action < 0 || args->by.size == 0 || args->written_ms == 0)
+        return "give By, Action and Written of an entry of the kind key or service, but not of a change of health";
     bool is_known = bruit_status_find(agent->engine, args->by, &member) == 0;
     if (!is_known || member.status == BRUIT_STATUS_FAILED || member.status == BRUIT_STATUS_LEFT) {
         const char *fate = !is_known ? "is gone" : member.status == BRUIT_STATUS_LEFT ? "has left" : "has failed";
@@ -271,7 +305,7 @@ static const char *execute_token(struct br_request *request)
     if (asking->budget.level <= 0)
         return "too many questions for tokens have come lately: try again";
     br_token_bucket_take(&asking->budget, 1);
-    int error = send_question(agent, args, (uint8_t)kind, &id);
+    int error = send_question(agent, args, (uint8_t)action, &id);
     if (error == BRUIT_ETOOBIG)
         write_remark(request->out, args->by, "cannot be asked about so long a name: run the command there", false);
     if (error != 0)
@@ -284,11 +318,10 @@ static const char *execute_token(struct br_request *request)
 
 static void serve_token(struct br_http_request *request)
 {
-    static const struct br_api_field params[] = {{"by", "By", BR_API_TEXT, NULL},
-                                                 {"kind", "Kind", BR_API_TEXT, NULL},
-                                                 {"name", "Name", BR_API_TEXT, ""},
-                                                 {"written", "Written", BR_API_COUNT, NULL},
-                                                 {0}};
+    static const struct br_api_field params[] = {
+        {"by", "By", BR_API_TEXT, NULL},     {"action", "Action", BR_API_TEXT, NULL},
+        {"name", "Name", BR_API_TEXT, ""},   {"written", "Written", BR_API_COUNT, NULL},
+        {"span", "Span", BR_API_COUNT, "0"}, {0}};
     static const struct br_api_command command = {.name = "history-token", .error_status = 400, .fields = params};
     br_api_serve_command(request, &command);
 }
@@ -297,9 +330,9 @@ static const struct br_rpc_command commands[] = {
     {"history-token", execute_token, BR_RPC_BODY(fields), .rule = {.right = BR_READ_ALL}, .cancel = cancel_question},
     {0}};
 
-static const struct br_http_route routes[] = {
-    {"/v1/bruit/history/token", serve_token, BR_HTTP_GET, .rule.right = BR_READ_ALL, .params = "by|kind|name|written"},
-    {0}};
+static const struct br_http_route routes[] = {{"/v1/bruit/history/token", serve_token, BR_HTTP_GET,
+                                               .rule.right = BR_READ_ALL, .params = "by|action|name|written|span"},
+                                              {0}};
 
 const struct br_feature br_feature_history_ask = {
     .state_size = sizeof(struct asking),

@@ -19,7 +19,7 @@ struct br_history_query {
     unsigned shares;             /* a bit for each */
     uint64_t since_ms, until_ms; /* inclusive; 0: open */
     uint64_t after, before;      /* IDs, exclusive; 0: open. With `after` the oldest entries win, else the newest */
-    uint64_t cookie;             /* for the asker */
+    uint64_t cookies[3];         /* for the asker */
     size_t limit;                /* 1 to BR_HISTORY_LIMIT_MAX */
 };
 

@@ -53,17 +53,18 @@ const requesters = new WeakMap();
 /** Only the agent that took a request knows its token. The question goes to all members, so it waits for a click.
  * @param {Entry} entry */
 function requesterOf(entry) {
-  const { By, Kind, Action, Written, Instance, Member = "" } = entry;
+  const { By, Action, Written, Instance, Member = "", Time, Earliest = Time, Count = 1 } = entry;
   if (!token.ReadsAll || !Written || !By || By === cluster.Self || Action === "health") return false;
   if (requesters.has(entry)) return ` (${requesters.get(entry)})`;
   const name = encodeName(nameOf(entry, "Key") || Instance || Member);
+  const change = `action=${Action}&written=${Written}&span=${Count > 1 ? Time - Earliest + 1 : 0}`;
   const tell = (text = "") => {
     requesters.set(entry, text);
     agent.onChange();
   };
   return button("Who?", () => {
     tell(`asking ${By}…`);
-    fetchJson(`bruit/history/token?by=${encodeName(By)}&kind=${Kind}&written=${Written}&name=${name}`).then(
+    fetchJson(`bruit/history/token?by=${encodeName(By)}&${change}&name=${name}`).then(
       ({ Token, Client, Remark }) => tell(Remark || `${Token ? `token ${Token}` : "no token"}, client ${Client}`),
       (error) => tell(error.message));
   });

@@ -275,6 +275,9 @@ void br_local_hurry_checks(struct br_local *local, const struct br_local_service
 /* Whether this is the process check of a wrapper, which may be away. */
 bool br_local_is_wrapped(const struct br_local_check *check);
 
+/* The connected wrapper of a service, or NULL. */
+const struct br_caller *br_local_wrapper_of(struct br_local *local, const char *service_id);
+
 struct br_local_claim {
     const char *token;
     bool returns;          /* an agent has accepted this token before, so the wrapper displaces nobody */

@@ -43,6 +43,12 @@ static struct br_local_check *find_wrapper_check(struct br_local *local, const s
     return NULL;
 }
 
+const struct br_caller *br_local_wrapper_of(struct br_local *local, const char *service_id)
+{
+    const struct br_local_check *check = find_wrapper_check(local, br_local_service(local, service_id));
+    return check != NULL && check->wrapper != NULL ? check->wrapper->client : NULL;
+}
+
 static bool carries_token(const struct br_local_check *check, const char *token)
 {
     return check != NULL && token[0] != 0 && strcmp(br_schema_text(check->definition, "wrapper_token"), token) == 0;

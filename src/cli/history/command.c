@@ -12,6 +12,7 @@
 #define NEWEST 200    /* entries without -since */
 #define NEWEST_FEW 10 /* writes of keys in an overview, and entries before those that -follow waits for */
 #define PAGE 1000
+#define LATE_PAGES_MAX 20 /* a flood that is faster than the command must not keep it reading */
 #define WAIT (60 * BRUIT_SECOND)
 
 /* A request that writes a key is left out, because the entry of the key has its token and client. */
@@ -45,7 +46,7 @@ struct story {
     bool has_more, has_more_writes; /* older entries were left out */
 
     /* From the agent's answers. */
-    uint64_t last_id; /* later entries are left to -follow */
+    uint64_t last_id; /* later entries are left to follow() or fetch_late() */
     char self[BRUIT_NAME_MAX + 1];
     bool is_scoped, has_disk;
     char disk_error[BR_WHY_MAX];
@@ -111,12 +112,34 @@ static struct br_replies take_answer(struct story *story, struct br_reply answer
     return entries;
 }
 
+/* A sum that grows gets a new ID, and so may have slipped past the pages that went back from `after`. */
+static bool fetch_late(struct story *story, const char *kinds, uint64_t after)
+{
+    struct br_reply answer;
+    for (size_t pages = 0; after != 0 && pages < LATE_PAGES_MAX; pages++) {
+        begin_question(story, kinds);
+        br_pack_uint(&story->cli->request, "After", after);
+        br_pack_uint(&story->cli->request, "Limit", PAGE);
+        if (!br_cli_call(story->cli, "history", &answer))
+            return false;
+        struct br_replies entries = br_reply_list(answer, "Entries");
+        for (size_t i = 0; i < entries.count; i++)
+            br_lines_remove(&story->lines, br_reply_uint(entries.items[i], "Replaces"));
+        (void)take_answer(story, answer); /* we have the entries */
+        after = br_reply_bool(answer, "More") ? br_reply_uint(answer, "Last") : 0;
+    }
+    return true;
+}
+
 /* Fetches the newest `limit` entries, page by page. Returns false after it has printed an error. */
 static bool fetch_newest(struct story *story, const char *kinds, size_t limit, bool *has_more)
 {
+    bool follows = ((const struct options *)story->cli->options)->follows;
+    story->last_id = follows ? story->last_id : 0;
     uint64_t before = story->last_id == 0 ? 0 : story->last_id + 1;
     struct br_reply answer;
-    for (*has_more = true; *has_more && limit > 0;) {
+    size_t pages = 0;
+    for (*has_more = true; *has_more && limit > 0; pages++) {
         begin_question(story, kinds);
         br_pack_uint(&story->cli->request, "Before", before);
         br_pack_uint(&story->cli->request, "Limit", limit < PAGE ? limit : PAGE);
@@ -128,7 +151,7 @@ static bool fetch_newest(struct story *story, const char *kinds, size_t limit, b
         limit -= entries.count < limit ? entries.count : limit;
         before = entries.count > 0 ? br_reply_uint(entries.items[0], "ID") : 0;
     }
-    return true;
+    return follows || pages == 1 || fetch_late(story, kinds, story->last_id);
 }
 
 /* ------------------------------------------------------------------ what the answer lacks */

@@ -27,12 +27,26 @@ static struct br_reply reply_of(struct br_cli *cli, const struct br_blob *encode
 
 void br_lines_add(struct br_lines *lines, struct br_reply entry)
 {
-    struct br_line line = {.id = br_reply_uint(entry, "ID")};
+    struct br_line line = {.id = br_reply_uint(entry, "ID"), .first_id = br_reply_uint(entry, "Replaces")};
+    line.first_id = line.first_id != 0 ? line.first_id : line.id;
     br_blob_add(&line.entry, entry.encoded);
     lines->items.failed |= line.entry.failed;
     br_blob_add(&lines->items, br_bytes(&line, sizeof line));
     if (lines->items.failed)
         br_blob_release(&line.entry);
+}
+
+void br_lines_remove(struct br_lines *lines, uint64_t first_id)
+{
+    struct br_line *line;
+    for (size_t i = 0; first_id != 0 && (line = line_at(lines, i)) != NULL; i++) {
+        if (line->first_id == first_id) {
+            br_blob_release(&line->entry);
+            *line = *line_at(lines, lines->items.size / sizeof *line - 1);
+            lines->items.size -= sizeof *line;
+            return;
+        }
+    }
 }
 
 /* ------------------------------------------------------------------ tokens and clients */
@@ -50,11 +64,13 @@ static void ask_for_token(struct br_cli *cli, struct br_line *line)
     const char *name = br_reply_is(entry, "Kind", "key")    ? "Key"
                        : br_reply_is(entry, "Instance", "") ? "Member"
                                                             : "Instance";
-    br_pack_map(&cli->request, NULL, 4);
+    uint64_t span_ms = br_reply_uint(entry, "Time") - br_reply_uint(entry, "Earliest") + 1;
+    br_pack_map(&cli->request, NULL, 5);
     br_pack_text(&cli->request, "By", br_reply_text(entry, "By"));
-    br_pack_text(&cli->request, "Kind", br_reply_text(entry, "Kind"));
+    br_pack_text(&cli->request, "Action", br_reply_text(entry, "Action"));
     br_pack_text(&cli->request, "Name", br_reply_text(entry, name));
     br_pack_uint(&cli->request, "Written", br_reply_uint(entry, "Written"));
+    br_pack_uint(&cli->request, "Span", br_reply_uint(entry, "Count") > 1 ? span_ms : 0);
     if (br_session_request(&cli->session, "history-token", &cli->request, &answer) == 0)
         br_blob_add(&line->answer, answer.encoded);
 }

@@ -8,7 +8,7 @@
 #define BR_LINE_TIME(ms) BR_LOCAL_TEXT("%Y/%m/%d %H:%M:%S", (ms) / 1000)
 
 struct br_line {
-    uint64_t id;
+    uint64_t id, first_id; /* these differ for a sum that has grown */
     struct br_blob entry;  /* as the agent has encoded it */
     struct br_blob answer; /* that of `history-token`; empty if nobody was asked */
 };
@@ -22,6 +22,9 @@ struct br_lines {
 
 /* Copies an entry. Without memory, `items` has failed. */
 void br_lines_add(struct br_lines *lines, struct br_reply entry);
+
+/* Removes the earlier version of a sum, if the list has one. */
+void br_lines_remove(struct br_lines *lines, uint64_t first_id);
 
 /* Sorts the lines by time. With `may_ask`, it asks the members that made the changes for tokens and clients. */
 void br_lines_complete(struct br_lines *lines, struct br_cli *cli, bool may_ask);

@@ -13,9 +13,8 @@
 struct moment {
     enum { AGO, TIME_OF_DAY, DATED } form;
     int64_t ago_ms;
-    struct tm parts; /* the date counts only if it was typed with digits */
-    int days;        /* -1 for "yesterday" */
-    int ms;
+    struct tm parts;   /* the date counts only if it was typed with digits */
+    int days;          /* -1 for "yesterday" */
     int64_t length_ms; /* of the minute or second that it names; 0 for a whole day */
     int zone_seconds;  /* east of UTC, or NO_ZONE */
 };
@@ -72,27 +71,16 @@ static bool take_time_of_day(const char **at, struct moment *out)
 {
     struct tm *parts = &out->parts;
     out->length_ms = 60000;
-    if (!take_number(at, 1, 2, &parts->tm_hour))
+    if (!take_number(at, 1, 2, &parts->tm_hour) || !take_word(at, ":") || !take_number(at, 2, 2, &parts->tm_min))
         return false;
-    bool has_minutes = take_word(at, ":");
-    if (has_minutes && !take_number(at, 2, 2, &parts->tm_min))
-        return false;
-    if (has_minutes && take_word(at, ":")) {
+    if (take_word(at, ":")) {
         out->length_ms = 1000;
         if (!take_number(at, 2, 2, &parts->tm_sec))
             return false;
-        if (take_word(at, "."))
-            for (; **at >= '0' && **at <= '9'; ++*at)
-                if (out->length_ms > 1)
-                    out->ms += (**at - '0') * (int)(out->length_ms /= 10);
+        if (take_word(at, ".")) /* logs have fractions; the time stands for its whole second */
+            *at += strspn(*at, "0123456789");
     }
-    (void)take_word(at, " ");
-    bool is_pm = take_word(at, "pm"), has_twelve_hours = is_pm || take_word(at, "am");
-    if (has_twelve_hours && (parts->tm_hour < 1 || parts->tm_hour > 12))
-        return false;
-    if (has_twelve_hours)
-        parts->tm_hour = parts->tm_hour % 12 + (is_pm ? 12 : 0);
-    return (has_minutes || has_twelve_hours) && parts->tm_hour < 24 && parts->tm_min < 60 && parts->tm_sec < 60;
+    return parts->tm_hour < 24 && parts->tm_min < 60 && parts->tm_sec < 60;
 }
 
 static bool parse_zone(struct moment *out, const char *at)
@@ -144,7 +132,7 @@ static int64_t start_of(const struct moment *moment, int64_t near_ms, int days)
     }
     parts.tm_mday += moment->days + days;
     parts.tm_isdst = -1;
-    return ((int64_t)(is_local ? mktime(&parts) : timegm(&parts) - moment->zone_seconds)) * 1000 + moment->ms;
+    return ((int64_t)(is_local ? mktime(&parts) : timegm(&parts) - moment->zone_seconds)) * 1000;
 }
 
 /* Yesterday's if a time of day has not come yet today. */

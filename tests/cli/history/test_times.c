@@ -45,13 +45,14 @@ static void test_each_form_of_since(void **state)
         {"3:00:15", "01-06 03:00:15"},
         {"07:00", "01-06 07:00:00"},
         {"07:01", "01-05 07:01:00"},
-        {"12am", "01-06 00:00:00"},
-        {"11:30 PM", "01-05 23:30:00"},
+        {"0:00", "01-06 00:00:00"},
+        {"23:30", "01-05 23:30:00"},
         {"today", "01-06 00:00:00"},
-        {"yesterday 3am", "01-05 03:00:00"},
+        {"yesterday 3:00", "01-05 03:00:00"},
         {"2027-01-05", "01-05 00:00:00"},
         {"2027/01/05 03:04:05", "01-05 03:04:05"},
         {"2027-01-05T03:00:00.123456Z", "01-05 04:00:00"},
+        {"2027-01-05T03:00:00.123456789+02:00", "01-05 02:00:00"},
         {"2027-01-05 03:00 -0530", "01-05 09:30:00"},
         {"03:00 UTC", "01-06 04:00:00"},
         {"21:00-08:00", "01-06 06:00:00"},
@@ -66,7 +67,7 @@ static void test_until_includes_what_it_names(void **state)
     (void)state;
     assert_string_equal(PERIOD("03:00", "03:00"), "01-06 03:00:00 to 01-06 03:00:59.999");
     assert_string_equal(PERIOD(NULL, "03:00:15"), " to 01-06 03:00:15.999");
-    assert_string_equal(PERIOD(NULL, "03:00:15.25"), " to 01-06 03:00:15.259");
+    assert_string_equal(PERIOD(NULL, "03:00:15.25"), " to 01-06 03:00:15.999");
     assert_string_equal(PERIOD("yesterday", "yesterday"), "01-05 00:00:00 to 01-05 23:59:59.999");
     assert_string_equal(PERIOD("3h", "1h"), "01-06 04:00:00 to 01-06 06:00:00.000");
 }
@@ -90,13 +91,13 @@ static void test_mistakes_are_refused_with_advice(void **state)
 {
     static const char *const mistakes[] = {
         "",           "-",          "3",          "300",          " ago",   "3h later", "3x",
-        "24:00",      "3:60",       "3:5",        "13pm",         "0am",    "3h2d",     "todayx",
+        "24:00",      "3:60",       "3:5",        "3:00pm",       "3am",    "3h2d",     "todayx",
         "2027-02-30", "2027-13-01", "05.01.2027", "2027-01-05 3", "3:00+2", "3:00 CET", "1799215200"};
     (void)state;
     for (size_t i = 0; i < sizeof mistakes / sizeof mistakes[0]; i++)
         assert_non_null(strstr(PERIOD("1h", mistakes[i]), "for -until: write how long ago"));
     assert_string_equal(PERIOD("1h", "3h"), "-since (2027-01-06 06:00:00) is later than -until (2027-01-06 04:00:00)");
-    assert_string_equal(PERIOD("today 9am", NULL),
+    assert_string_equal(PERIOD("today 9:00", NULL),
                         "-since (2027-01-06 09:00:00) is later than now (2027-01-06 07:00:00)");
 }
 

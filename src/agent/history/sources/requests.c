@@ -9,6 +9,7 @@
 
 #include "agent/http/input.h"
 #include "agent/rpc/caller.h"
+#include "agent/service/feature.h"
 #include "agent/service/state.h"
 
 /* A registration that has changed no record is parsed again for its subject, unless it is larger. */
@@ -211,6 +212,7 @@ static void begin_route(const struct br_http_request *request)
                                   .token = name_of_token(br_http_token(request)),
                                   .client = br_bytes(served->address, br_addr_format(&peer, served->address))};
     begin_request(sources, kind, is_flag_set);
+    served->is_noted = is_recursive && request->context != NULL; /* a later part: the first has made the entry */
 }
 
 /* ------------------------------------------------------------------ at its first change, or else at its end */
@@ -230,9 +232,26 @@ static void take_subject(struct br_served *served, const struct br_history_entry
     entry->writes_keys = change->kind == BR_HISTORY_KEY && br_history_is(change, "written");
 }
 
+/* The service of `bruit service run` is published once it is healthy, but no other client can have defined it. */
+static bool credit_wrapper(struct br_agent *agent, struct br_history_entry *change)
+{
+    char id[BRUIT_SERVICE_ID_MAX + 1];
+    if (!br_history_is(change, "registered") || !br_bytes_equal(change->member, br_bytes_string(agent->options.name)))
+        return false;
+    (void)snprintf(id, sizeof id, "%.*s", BR_PRINT_BYTES(change->instance));
+    const struct br_caller *wrapper = br_local_wrapper_of(br_agent_local(agent), id);
+    if (wrapper != NULL) {
+        change->token = name_of_token(wrapper->token);
+        change->client = br_bytes_string(wrapper->peer);
+    }
+    return wrapper != NULL;
+}
+
 void br_sources_credit(struct br_sources *sources, struct br_history_entry *change)
 {
     struct br_served *served = &sources->served;
+    if (credit_wrapper(sources->agent, change))
+        return;
     /* The registry publishes all that is due, so the result of some check may go out during any request to it. */
     if (served->kind == NULL || (served->kind->traits & IS_LOCAL && br_history_is(change, "health")))
         return;
