@@ -58,6 +58,7 @@ def test_the_agent_that_took_a_request_names_its_token(lab: Any) -> None:
     told = alpha.history("app/", token="web-team")
     same(told.count("by beta"), 2)
     lacks(told, "token|client")
+    same("that this token's scopes may read" in alpha.history("pay/", token="web-team"), True)
 
 
 @discovery()
@@ -138,6 +139,10 @@ def test_a_flood_neither_fills_the_overview_nor_is_cut_short(lab: Any) -> None:
     same(overview.count("was written"), 10)
     same(alpha.tells(("import/",), "older entries are left out").count("was written"), 200)
     same(re.findall(r"row-(\d+) was written", alpha.history("-since=1h", "import/")), [str(n) for n in range(2500)])
+    alpha.change("importer", "DELETE", "kv/import/?recurse")
+    for words in (), ("-since=1h",):
+        overview = alpha.tells(words, "key old was deleted", "; 2499 more keys below import/ were deleted", "started")
+        same(overview.count("was deleted"), 2)
 
 
 @discovery()
@@ -190,6 +195,7 @@ def test_mistakes_and_empty_answers_say_what_to_do(lab: Any) -> None:
             (["-follow", "-until=1h"], 1, "cannot be used with -until"),
             ([""], 1, "The name is empty"),
             (["wbe"], 0, "alpha has no entry about wbe"),
+            (["-until=2020-01-31"], 0, "alpha has no entry until 2020/01/31 23:59:59"),
             (["-since=2d"], 0, "reaches back only to"),
             (["-until=2d"], 0, "it has no data directory, and forgets at each restart")):
         got, _, errors = lab.command("ours", "history", "-rpc-addr=" + node.rpc_text, *words)

@@ -1,7 +1,7 @@
 /*
  * bruit history: prints the journal of an agent (docs/reference/history.md).
  *
- * Writes of keys are fetched apart from the other entries, or a flood of them would fill each answer.
+ * Writes and deletes of keys are fetched apart from the other entries, or a flood of them would fill each answer.
  */
 #include "cli/history/lines.h"
 
@@ -16,7 +16,7 @@
 #define WAIT (60 * BRUIT_SECOND)
 
 /* A request that writes a key is left out, because the entry of the key has its token and client. */
-#define KINDS_BUT_WRITES "member,service,delete,other-request,security,agent"
+#define KINDS_BUT_KEYS "member,service,other-request,security,agent"
 
 struct options {
     const char *since, *until;
@@ -173,16 +173,31 @@ static void warn_of_losses(const struct story *story, uint64_t since_ms)
                         story->complete[i].share, BR_LINE_TIME(story->complete[i].since_ms));
 }
 
+/* It names the period, because a time of day that has not come yet is yesterday's. */
+static void warn_of_no_entry(const struct story *story)
+{
+    const struct options *options = story->cli->options;
+    struct br_blob rest = BR_BLOB_EMPTY;
+    br_blob_text(&rest, options->kinds.count > 0 ? " of that kind" : "");
+    if (story->name[0] != 0)
+        br_blob_printf(&rest, " about %s", story->name);
+    if (options->since != NULL)
+        br_blob_printf(&rest, " from %s", BR_LINE_TIME(story->period.since_ms));
+    if (options->until != NULL)
+        br_blob_printf(&rest, " until %s", BR_LINE_TIME(story->period.until_ms));
+    br_cli_warn(story->cli, "%s has no entry%s%s%s", story->self, br_blob_string(&rest),
+                story->is_scoped ? " that this token's scopes may read" : "",
+                options->kinds.count > 0 ? "; -kind=agent shows when it was down or cut off" : "");
+    br_blob_release(&rest);
+}
+
 static void warn_of_omissions(const struct story *story)
 {
     const struct br_cli *cli = story->cli;
     const struct options *options = cli->options;
     uint64_t start_ms = journal_start_ms(story), since_ms = story->period.since_ms;
     if (!story->has_subject && !options->follows)
-        br_cli_warn(cli, "%s has no entry%s%s%s", story->self, story->name[0] != 0 ? " about " : "", story->name,
-                    options->kinds.count > 0 ? " of that kind; -kind=agent shows when it was down or cut off"
-                    : options->since != NULL || options->until != NULL ? " from that time"
-                                                                       : "");
+        warn_of_no_entry(story);
     if (story->complete_count > 0 && start_ms > since_ms && (since_ms != 0 || !story->has_subject))
         br_cli_warn(cli, "the journal of %s reaches back only to %s%s", story->self, BR_LINE_TIME(start_ms),
                     story->has_disk ? "" : ": it has no data directory, and forgets at each restart");
@@ -217,15 +232,27 @@ static bool write_lines(struct story *story, bool is_stream)
     return br_lines_write(&story->lines, story->cli, is_stream);
 }
 
+/* An overview reads all deletes, so that a single one still shows after the delete of a large folder. */
+static bool fetch_all_kinds(struct story *story, size_t limit)
+{
+    const struct options *options = story->cli->options;
+    bool has_name = story->name[0] != 0, folds = !has_name && !options->follows, has_more_deletes;
+    if (folds && !fetch_newest(story, "delete", SIZE_MAX, &has_more_deletes))
+        return false;
+    has_more_deletes = folds && br_lines_fold(&story->lines, story->cli, limit);
+    if (!fetch_newest(story, folds ? KINDS_BUT_KEYS : KINDS_BUT_KEYS ",delete", limit, &story->has_more))
+        return false;
+    story->has_more |= has_more_deletes;
+    return fetch_newest(story, "write", has_name ? limit : NEWEST_FEW, &story->has_more_writes);
+}
+
 static bool print_past(struct story *story, const char *kinds)
 {
     struct br_cli *cli = story->cli;
     const struct options *options = cli->options;
     size_t limit = options->since != NULL ? SIZE_MAX : options->follows ? NEWEST_FEW : NEWEST;
-    bool has_kinds = options->kinds.count > 0;
-    if (!fetch_newest(story, has_kinds ? kinds : KINDS_BUT_WRITES, limit, &story->has_more) ||
-        (!has_kinds &&
-         !fetch_newest(story, "write", story->name[0] != 0 ? limit : NEWEST_FEW, &story->has_more_writes)))
+    if (options->kinds.count > 0 ? !fetch_newest(story, kinds, limit, &story->has_more)
+                                 : !fetch_all_kinds(story, limit))
         return false;
     if (!options->follows) {
         write_summary(story, &cli->json);
@@ -283,7 +310,7 @@ static int print_history(struct br_cli *cli)
         return br_cli_error(cli, "%s", why);
     if (options->follows && !br_cli_begin_stream(cli))
         return 1;
-    br_blob_text(&kinds, options->kinds.count == 0 ? KINDS_BUT_WRITES ",write" : "");
+    br_blob_text(&kinds, options->kinds.count == 0 ? KINDS_BUT_KEYS ",delete,write" : "");
     for (size_t i = 0; i < options->kinds.count; i++)
         br_blob_printf(&kinds, "%s%s", i > 0 ? "," : "", options->kinds.items[i]);
     bool is_printed = print_past(&story, br_blob_string(&kinds));

@@ -13,6 +13,10 @@
 /* No further question begins after this time. A member that does not answer takes a second. */
 #define ASKING_TIME (2500 * BRUIT_MILLISECOND)
 
+/* More deletes than this in one folder by one member, each within the pause of the one before, are a burst. */
+#define BURST_MIN 10
+#define BURST_PAUSE_MS 2000
+
 /* NULL behind the last line. */
 static struct br_line *line_at(const struct br_lines *lines, size_t index)
 {
@@ -47,6 +51,59 @@ void br_lines_remove(struct br_lines *lines, uint64_t first_id)
             return;
         }
     }
+}
+
+static int compare_lines(const void *a, const void *b)
+{
+    const struct br_line *x = a, *y = b;
+    return (x->id > y->id) - (x->id < y->id);
+}
+
+/* Returns their number. */
+static size_t sort_lines(struct br_lines *lines)
+{
+    size_t count = lines->items.size / sizeof(struct br_line);
+    if (count > 0)
+        qsort(lines->items.data, count, sizeof(struct br_line), compare_lines);
+    return count;
+}
+
+/* ------------------------------------------------------------------ bursts of deletes */
+
+/* The key up to its first slash, or nothing. */
+static struct bruit_bytes top_folder(struct br_reply entry)
+{
+    struct bruit_bytes key = br_reply_text(entry, "Key");
+    const uint8_t *slash = key.size > 0 ? memchr(key.data, '/', key.size) : NULL;
+    return br_bytes(key.data, slash != NULL ? (size_t)(slash - key.data) + 1 : 0);
+}
+
+static bool is_same_burst(struct br_reply before, struct br_reply entry)
+{
+    return br_reply_uint(entry, "Time") - br_reply_uint(before, "Time") <= BURST_PAUSE_MS &&
+           br_bytes_equal(br_reply_text(before, "By"), br_reply_text(entry, "By")) &&
+           br_bytes_equal(top_folder(before), top_folder(entry));
+}
+
+bool br_lines_fold(struct br_lines *lines, struct br_cli *cli, size_t limit)
+{
+    struct br_line *items = (void *)lines->items.data;
+    size_t count = sort_lines(lines), kept = 0;
+    for (size_t first = 0, end = 1; first < count; end++) {
+        if (end < count && is_same_burst(reply_of(cli, &items[end - 1].entry), reply_of(cli, &items[end].entry)))
+            continue;
+        for (bool is_burst = end - first > BURST_MIN; is_burst && first < end - 1; items[end - 1].folded++)
+            br_blob_release(&items[first++].entry);
+        while (first < end)
+            items[kept++] = items[first++];
+    }
+    for (size_t i = 0; kept - i > limit; i++) {
+        br_blob_release(&items[i].entry);
+        items[i].id = UINT64_MAX; /* the sort moves it to the end */
+    }
+    lines->items.size = kept * sizeof *items;
+    lines->items.size = (sort_lines(lines) < limit ? kept : limit) * sizeof *items;
+    return kept > limit;
 }
 
 /* ------------------------------------------------------------------ tokens and clients */
@@ -87,20 +144,12 @@ static void share_silence(struct br_lines *lines, struct br_cli *cli, const stru
     }
 }
 
-static int compare_lines(const void *a, const void *b)
-{
-    const struct br_line *x = a, *y = b;
-    return (x->id > y->id) - (x->id < y->id);
-}
-
 /* The newest changes are asked about first, but deletes before all others. */
 void br_lines_complete(struct br_lines *lines, struct br_cli *cli, bool may_ask)
 {
     struct br_line *items = (void *)lines->items.data;
-    size_t count = lines->items.size / sizeof *items;
+    size_t count = sort_lines(lines);
     bruit_time start = br_clock_now();
-    if (count > 0)
-        qsort(items, count, sizeof *items, compare_lines);
     if (lines->budget.burst == 0)
         br_token_bucket_init(&lines->budget, QUESTIONS_PER_SECOND, QUESTIONS_MAX, start);
     br_token_bucket_fill(&lines->budget, start);
@@ -166,6 +215,16 @@ static void write_sentence(struct br_blob *out, struct br_cli *cli, const struct
         br_blob_printf(out, " (token unknown: %.*s)", BR_PRINT_BYTES(remark));
 }
 
+/* It follows the token, which is only that of the last delete. */
+static void write_folded(struct br_blob *out, struct br_cli *cli, const struct br_line *line)
+{
+    struct bruit_bytes folder = top_folder(reply_of(cli, &line->entry));
+    br_blob_printf(out, "; %zu more keys%s", line->folded, folder.size > 0 ? " below " : "");
+    if (folder.size > 0)
+        br_history_write_name(out, folder);
+    br_blob_text(out, " were deleted just before, which -kind=delete lists");
+}
+
 static void write_json(struct br_cli *cli, const struct br_line *line)
 {
     struct br_reply entry = reply_of(cli, &line->entry);
@@ -174,6 +233,8 @@ static void write_json(struct br_cli *cli, const struct br_line *line)
     if (line->answer.size > 0)
         write_json_fields(&cli->json, reply_of(cli, &line->answer));
     br_json_text(&cli->json, "text", br_reply_text(entry, "Text"));
+    if (line->folded > 0)
+        br_json_uint(&cli->json, "folded", line->folded);
     if (instances.count == 0)
         return;
     br_json_array(&cli->json, "instances");
@@ -190,6 +251,8 @@ static bool write_line(struct br_cli *cli, const struct br_line *line, bool is_s
     if (!cli->is_json) {
         br_blob_printf(&cli->text, "%s  ", BR_LINE_TIME(br_reply_uint(reply_of(cli, &line->entry), "Time")));
         write_sentence(&cli->text, cli, line);
+        if (line->folded > 0)
+            write_folded(&cli->text, cli, line);
         br_blob_text(&cli->text, "\n");
     } else if (is_stream) {
         write_json(cli, line);

@@ -9,6 +9,7 @@
 
 struct br_line {
     uint64_t id, first_id; /* these differ for a sum that has grown */
+    size_t folded;         /* so many deletes before this one have no line */
     struct br_blob entry;  /* as the agent has encoded it */
     struct br_blob answer; /* that of `history-token`; empty if nobody was asked */
 };
@@ -25,6 +26,12 @@ void br_lines_add(struct br_lines *lines, struct br_reply entry);
 
 /* Removes the earlier version of a sum, if the list has one. */
 void br_lines_remove(struct br_lines *lines, uint64_t first_id);
+
+/*
+ * For a list of deletes: folds each burst into its last line, and keeps the newest `limit` lines. Returns whether it
+ * has dropped older ones.
+ */
+bool br_lines_fold(struct br_lines *lines, struct br_cli *cli, size_t limit);
 
 /* Sorts the lines by time. With `may_ask`, it asks the members that made the changes for tokens and clients. */
 void br_lines_complete(struct br_lines *lines, struct br_cli *cli, bool may_ask);

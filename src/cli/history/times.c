@@ -35,6 +35,25 @@ static bool take_number(const char **at, size_t digits_min, size_t digits_max, i
     return digits >= digits_min;
 }
 
+/* "3 hours ago", "10min": a number, and a unit's name or the start of it. */
+static bool parse_ago_in_words(struct moment *out, const char *at)
+{
+    static const char *const units[] = {"seconds", "secs", "minutes", "mins", "hours", "days", "weeks"};
+    static const int64_t seconds[] = {1, 1, 60, 60, 3600, 86400, 604800};
+    int count;
+    if (!take_number(&at, 1, 4, &count))
+        return false;
+    (void)take_word(&at, " ");
+    size_t size = strcspn(at, " ");
+    for (size_t i = 0; size > 0 && i < sizeof units / sizeof units[0]; i++) {
+        if (strncasecmp(at, units[i], size) == 0 && (at[size] == 0 || strcmp(at + size, " ago") == 0)) {
+            out->ago_ms = count * seconds[i] * 1000;
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Go's durations know no days and weeks, which stand first here. */
 static bool parse_ago(struct moment *out, const char *text)
 {
@@ -100,9 +119,10 @@ static bool parse_zone(struct moment *out, const char *at)
 
 static bool parse_moment(struct moment *out, const char *text)
 {
+    text = strcasecmp(text, "midnight") == 0 ? "0:00" : text;
     const char *at = text;
     *out = (struct moment){.form = AGO};
-    if (strcasecmp(text, "now") == 0 || parse_ago(out, text))
+    if (strcasecmp(text, "now") == 0 || parse_ago_in_words(out, text) || parse_ago(out, text))
         return true;
     *out = (struct moment){.form = DATED, .zone_seconds = NO_ZONE, .days = -take_word(&at, "yesterday")};
     if (out->days == 0 && !take_word(&at, "today")) {

@@ -1,8 +1,8 @@
 /*
  * Times as people type them behind -since and -until, in the local time zone unless they name another:
  *
- *     3h  90m  1d12h  2w  "3h ago"  now            so long ago
- *     03:00  3:00:15                               a time of day
+ *     3h  90m  1d12h  2w  "3 hours ago"  now       so long ago
+ *     03:00  3:00:15  midnight                     a time of day
  *     2027-01-05  2027/01/05  today  yesterday     a day, also with a time of day behind a blank or T
  *     2027-01-05T03:00:00.250Z  "03:00 +02:00"     with a zone
  */

@@ -45,7 +45,10 @@ static void test_each_form_of_since(void **state)
         {"3:00:15", "01-06 03:00:15"},
         {"07:00", "01-06 07:00:00"},
         {"07:01", "01-05 07:01:00"},
-        {"0:00", "01-06 00:00:00"},
+        {"3 hours ago", "01-06 04:00:00"},
+        {"1 day ago", "01-05 07:00:00"},
+        {"10min", "01-06 06:50:00"},
+        {"midnight", "01-06 00:00:00"},
         {"23:30", "01-05 23:30:00"},
         {"today", "01-06 00:00:00"},
         {"yesterday 3:00", "01-05 03:00:00"},
@@ -90,7 +93,7 @@ static void test_days_follow_the_calendar_when_the_clocks_change(void **state)
 static void test_mistakes_are_refused_with_advice(void **state)
 {
     static const char *const mistakes[] = {
-        "",           "-",          "3",          "300",          " ago",   "3h later", "3x",
+        "",           "-",          "3",          "300",          " ago",   "3h later", "2 months",
         "24:00",      "3:60",       "3:5",        "3:00pm",       "3am",    "3h2d",     "todayx",
         "2027-02-30", "2027-13-01", "05.01.2027", "2027-01-05 3", "3:00+2", "3:00 CET", "1799215200"};
     (void)state;
