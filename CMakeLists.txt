@@ -11,7 +11,7 @@
 #   bruit             the program: agent and command line.
 #
 # New .c files are picked up by themselves.
-cmake_minimum_required(VERSION 3.21)
+cmake_minimum_required(VERSION 3.21...4.4)
 file(STRINGS include/bruit/version.h version REGEX "define BRUIT_VERSION_STRING")
 string(REGEX MATCH "[0-9.]+" version "${version}")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS include/bruit/version.h)
@@ -65,7 +65,8 @@ set(BRUIT_SANITIZE "" CACHE STRING "Sanitizers, such as address,undefined or thr
 
 include(CheckPIESupported)
 
-set(CMAKE_C_STANDARD 17)
+# Use only as much of C23 as Debian 12's compilers have, or ./demo fails there. The engine must stay valid C11.
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
 set(CMAKE_C_VISIBILITY_PRESET hidden)

@@ -1,5 +1,5 @@
 # engine.wasm: the engine, the simulated world and the scenario runner for a browser. tools/web configures this project.
-cmake_minimum_required(VERSION 3.21)
+cmake_minimum_required(VERSION 3.21...4.4)
 set(CMAKE_SYSTEM_NAME Generic)
 project(bruit-web LANGUAGES C)
 
@@ -28,7 +28,7 @@ include(${root}/cmake/batches.cmake)
 bruit_compile_in_batches(engine.wasm)
 target_include_directories(engine.wasm PRIVATE ${root}/include ${root}/src)
 target_compile_definitions(engine.wasm PRIVATE _GNU_SOURCE=)
-target_compile_options(engine.wasm PRIVATE -std=c17 -Os -mbulk-memory -ffp-contract=off -Wall -Wextra
+target_compile_options(engine.wasm PRIVATE -std=c2x -Os -mbulk-memory -ffp-contract=off -Wall -Wextra
     "-fmacro-prefix-map=${root}/src/=")
 # With the stack first, an overflow traps instead of overwriting data.
 target_link_options(engine.wasm PRIVATE -mexec-model=reactor

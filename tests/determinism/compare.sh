@@ -32,7 +32,7 @@ fi
 configure "build/determinism-$1" "$1-linux-gnu-gcc" -O1 -DCMAKE_SYSTEM_NAME=Linux -DBRUIT_TESTS=OFF
 cmake --build "$folder" --target br-sim br-cipher
 cd "$folder"
-$compiler -std=c17 -O1 -static -D_GNU_SOURCE= -I../../include -I../../src -I../../tests -o determinism \
+$compiler -std=c2x -O1 -static -D_GNU_SOURCE= -I../../include -I../../src -I../../tests -o determinism \
     ../../tests/determinism/*.c ../../tests/support/world.c ../../tests/support/memory.c \
     ../../tests/support/mirror.c ../../tests/support/rehearsal.c libbr-sim.a libbr-engine.a libbr-detect.a \
     libbr-spread.a libbr-module.a libbr-link.a libbr-member.a libbr-codec.a libbr-cipher.a libbr-base.a

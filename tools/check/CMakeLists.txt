@@ -1,5 +1,5 @@
 # The steps of ./check as tests of CTest. ./check sets top, jobs and LEVEL, and picks the steps by their labels.
-cmake_minimum_required(VERSION 3.21)
+cmake_minimum_required(VERSION 3.21...4.4)
 project(check NONE)
 enable_testing()
 # The sanitizers of some compilers cannot map their shadow memory when the kernel randomises addresses widely.
