@@ -16,7 +16,7 @@ def is_kept(name, parameters):
     owner = functools.reduce(getattr, path, bruit)
     if not parameters or not hasattr(owner, last):
         bases = getattr(owner, "__mro__", ())
-        return hasattr(owner, last) or any(last in vars(base).get("__annotations__", {}) for base in bases)
+        return hasattr(owner, last) or any(last in inspect.get_annotations(base) for base in bases)
     today = list(inspect.signature(getattr(owner, last)).parameters.values())
     by_place = [each.name for each in today if each.kind is each.POSITIONAL_OR_KEYWORD and each.name != "self"]
     by_name = {each.name for each in today if each.kind is each.KEYWORD_ONLY}

@@ -25,15 +25,19 @@ class BackgroundLoop:
         self._thread_id = thread_id()
         loop.run_forever()
 
-    def complete(self, work: Coroutine[Any, Any, T]) -> T:
+    def _start(self) -> asyncio.AbstractEventLoop:
         with self._lock:
             if self._loop is None:
                 loop = self._loop = asyncio.SelectorEventLoop(original("selectors", "DefaultSelector")())
                 start_thread(lambda: self._run(loop))
+            return self._loop
+
+    def complete(self, work: Coroutine[Any, Any, T]) -> T:
+        loop = self._loop or self._start()  # later calls take no lock, which an interruption could leave locked
         if thread_id() == self._thread_id:
             work.close()
             raise RuntimeError("a handler of bruit's log cannot wait for a member: use logging.handlers.QueueHandler")
-        return complete_on(self._loop, work)
+        return complete_on(loop, work)
 
     def call(self, function: Callable[[], T]) -> T:
         async def work() -> T:
