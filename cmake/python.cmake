@@ -8,13 +8,13 @@ if(NOT BRUIT_PYTHON)
     return()
 endif()
 
-find_package(Python 3.10 REQUIRED COMPONENTS Interpreter Development.Module)
+find_package(Python 3.15 REQUIRED COMPONENTS Interpreter Development.Module)
 set(native ${CMAKE_CURRENT_SOURCE_DIR}/python/native)
 set(wrapper ${CMAKE_CURRENT_BINARY_DIR}/generated/_ffi.c)
 add_custom_command(OUTPUT ${wrapper} COMMAND Python::Interpreter ${native}/generate.py ${wrapper}
     DEPENDS ${native}/generate.py ${native}/bruit.cdef ${native}/bridge.h VERBATIM)
 
-# cffi writes the wrapper for the stable ABI, so one wheel serves all versions of CPython.
+# cffi writes the wrapper for the stable ABI, so one wheel also serves later versions of CPython.
 Python_add_library(python MODULE ${wrapper})
 set_target_properties(python PROPERTIES OUTPUT_NAME _ffi SUFFIX .abi3.so C_EXTENSIONS ON)
 target_include_directories(python PRIVATE ${native} src)
