@@ -75,12 +75,10 @@ def mute() -> Iterator[str]:
      "    threading.main_thread().join(); global kept; kept = work()\n"
      "    [other.join() for other in threading.enumerate() if other is not threading.current_thread()]\n"
      "multiprocessing.get_context('fork').Process(target=lambda: threading.Thread(target=late).start()).start()", 0),
-    ("import multiprocessing.util, threading\n"  # every Python plays the order in which a worker of 3.13 ends
-     "def as_in_3_13():\n"
-     "    atexit._clear(); atexit.register(multiprocessing.util._exit_function)\n"
-     "    atexit.register(lambda: job.kv.put('last', 'a handler of atexit still has the member'))\n"
-     "    job = work(); threading._shutdown(); atexit._run_exitfuncs(); os._exit(0)\n"
-     "multiprocessing.get_context('fork').Process(target=as_in_3_13).start()", 0),
+    ("import multiprocessing\n"
+     "def with_handler():\n"
+     "    atexit.register(lambda: job.kv.put('last', 'a handler of atexit still has the member')); job = work()\n"
+     "multiprocessing.get_context('fork').Process(target=with_handler).start()", 0),
 ])
 def test_the_exit_flushes_and_leaves(seed: bruit.BlockingMember, text: str, code: int) -> None:
     result = run(text, seed.addr)
@@ -96,6 +94,30 @@ def test_a_spawned_worker_has_its_member_at_exit(seed: bruit.BlockingMember) -> 
     result = run("import multiprocessing\n"
                  f"multiprocessing.get_context('spawn').Process(target=exec, args=[{work!r}]).start()")
     assert (result.stderr, seed.kv.get("last")) == ("", b"word")
+
+
+@pytest.mark.parametrize("method", ["forkserver", "spawn"])
+def test_a_worker_stops_the_member_that_an_import_has_started(seed: bruit.BlockingMember, tmp_path: Path,
+                                                              method: str) -> None:
+    """The fork server has imported bruit, so its worker gets no handler of atexit from an import of its own."""
+    (tmp_path / "tasks.py").write_text(f"""
+import bruit, sys
+if sys.modules["__main__"].__name__ != "__main__":
+    job = bruit.BlockingMember("job", bind="{HOST}:0", join="{seed.addr}").start()
+def work():
+    job.kv.put("last", "word", ack=1)
+""")
+    (tmp_path / "main.py").write_text(f"""
+import bruit, multiprocessing
+if __name__ == "__main__":
+    import tasks
+    worker = multiprocessing.get_context("{method}").Process(target=tasks.work)
+    worker.start(); worker.join()
+""")
+    result = subprocess.run([sys.executable, tmp_path / "main.py"], capture_output=True, timeout=PATIENCE, check=True)
+    assert (result.stderr, seed.kv.get("last")) == (b"", b"word")
+    wait_until(lambda: len(seed.alive) == 1)
+    assert [peer.state for peer in seed.members if peer.name == "job"] == ["left"]
 
 
 def test_the_exit_of_the_last_member_is_quiet() -> None:

@@ -22,7 +22,6 @@ if TYPE_CHECKING:
 FLUSH_TIME = 1.4
 STOP_TIME = 1.75
 POLL_PAUSE = 0.002
-THREADS_PAUSE = 0.05
 # An exception that drops a member on its way, as out of asyncio.run(), has so long to prove uncaught.
 UNWINDING_TIME = 0.5
 
@@ -31,26 +30,24 @@ dropped: "set[EngineThread]" = set()  # stopping on a thread of their own
 
 
 def is_worker() -> bool:
-    """Also true while a spawned worker imports the main module."""
+    """Also true while a new worker imports the main module, or that of its target."""
     package = sys.modules["multiprocessing"]
     return package.parent_process() is not None or hasattr(package.current_process(), "_inheriting")
 
 
-def is_forked_worker() -> bool:
-    """A spawned worker ends like any program, and its handlers of atexit may still use a member."""
-    package = sys.modules["multiprocessing"]
-    return package.parent_process() is not None and package.get_start_method(allow_none=True) != "spawn"
-
-
 def register(engine: "EngineThread") -> None:
     util = sys.modules.get("multiprocessing.util")
-    if util is not None and is_worker():
+    if util is not None and not running and is_worker():
         observe_worker()
-    if util is not None and not running and is_forked_worker():
-        util.Finalize(None, stop_all_in_worker, exitpriority=-1000)
-        if util.is_exiting():  # a thread has outlived the worker's target, and finalizers run no more
-            stop_all_from_thread()
+        stop_at_end_of_worker()
+        # A worker of a fork server imports its target's module first, and then multiprocessing drops all finalizers.
+        util.register_after_fork(running, lambda _: stop_at_end_of_worker())
     running.add(engine)
+
+
+def stop_at_end_of_worker() -> None:
+    """A forked worker drops the handlers of atexit that it inherits. Finalizers run after its threads and handlers."""
+    sys.modules["multiprocessing.util"].Finalize(None, stop_all, exitpriority=-1000)
 
 
 def stop_together(engines: "list[EngineThread]") -> None:
@@ -103,42 +100,6 @@ def quiet_daemon_threads() -> None:
             report(failure)
 
     threading.excepthook = report_others
-
-
-def stop_all_in_worker() -> None:
-    """A forked worker skips our atexit. It comes here after its threads in Python 3.13, and before them in 3.11."""
-    if not threading.main_thread().is_alive():
-        stop_all()
-        return
-    wait_for_threads = vars(threading)["_shutdown"]
-
-    def stop_after_threads() -> None:
-        try:
-            wait_for_threads()
-        finally:
-            stop_all()
-
-    # Those threads may still use a member. A thread of ours cannot wait for them, because one may join all others.
-    vars(threading)["_shutdown"] = stop_after_threads
-
-
-def stop_all_from_thread() -> None:
-    def stop_after_others() -> None:
-        # Python goes on waiting for this thread, but one that joins all others no longer finds it.
-        listed = vars(threading)["_active"]
-        this = listed.pop(threading.get_ident())
-        is_hidden.set()
-        try:
-            while any(not thread.daemon and thread.is_alive() for thread in threading.enumerate()):
-                time.sleep(THREADS_PAUSE)  # join() would list this thread again, as one that nobody can join
-        finally:
-            listed[threading.get_ident()] = this
-        stop_all()
-
-    is_hidden = threading.Event()
-    with contextlib.suppress(RuntimeError):  # the interpreter is ending, and starts no thread
-        threading.Thread(target=stop_after_others, daemon=False).start()
-        is_hidden.wait()
 
 
 def disown_all() -> None:
