@@ -81,8 +81,7 @@ def test_an_uncaught_exception_is_a_failure(seed: bruit.BlockingMember, tmp_path
 @pytest.mark.parametrize(("text", "command"), [
     ("work(); sys.exit(1)", "job.py"),
     ("work(); raise KeyboardInterrupt", "job.py"),
-    pytest.param("work(); raise BaseExceptionGroup('', [KeyboardInterrupt()])", "job.py",
-                 marks=pytest.mark.skipif(sys.version_info < (3, 11), reason="has no groups of exceptions")),
+    ("work(); raise BaseExceptionGroup('', [KeyboardInterrupt()])", "job.py"),
     ("work(); 1 / 0", "-i job.py"),
     ("def test_job(): work(); 1 / 0", "-m pytest job.py"),
     ("work(); import code; code.InteractiveInterpreter().runsource('1 / 0')", "job.py"),

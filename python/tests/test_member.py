@@ -69,7 +69,7 @@ async def test_each_reader_gets_all_events_and_survives_a_timeout():
     async with member("a") as a:
         await next_event(a, bruit.Joined)
         first, second = a.events(), a.events()
-        with pytest.raises(asyncio.TimeoutError):
+        with pytest.raises(TimeoutError):
             await asyncio.wait_for(anext(first), 0.01)
         await a.send("one")
         assert (await anext(first)).name == (await anext(second)).name == "one"

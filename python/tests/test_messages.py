@@ -340,7 +340,7 @@ async def test_tasks_share_a_subscription_and_a_cancelled_wait_loses_nothing():
             for payload in "123":
                 await topic.publish(payload)
             assert sorted(each.payload for each in await asyncio.gather(*tasks)) == [b"1", b"2", b"3"]
-            with pytest.raises(asyncio.TimeoutError):
+            with pytest.raises(TimeoutError):
                 await asyncio.wait_for(anext(topic), 0.01)
             assert not a._inbox.parked and topic._reader._native.parked == bruit._ffi.ffi.NULL
             await topic.publish("4")

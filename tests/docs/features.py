@@ -8,6 +8,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = (ROOT / "docs/reference/features.md").read_text()
+TYPE_PARAMETERS = re.compile(r"\b((?:def|class) \w+)\[.*?\]")  # Python 3.11 cannot parse them
 GAP = re.compile(r"no \((\d+)\)")
 
 
@@ -26,7 +27,8 @@ def names_in_header(text: str, prefix: str) -> set[str]:
 
 def python_names() -> set[str]:
     classes = {node.name: node for path in ROOT.glob("python/src/bruit/*.py")
-               for node in ast.parse(path.read_text()).body if isinstance(node, ast.ClassDef)}
+               for node in ast.parse(TYPE_PARAMETERS.sub(r"\1", path.read_text())).body
+               if isinstance(node, ast.ClassDef)}
 
     def parts_of(name: str) -> Iterator[str]:
         for base in classes[name].bases:

@@ -3,13 +3,11 @@ import asyncio
 import os
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 from ._inbox import within
 from ._queues import take_first
 from ._unpatched import Handover, RLock, original, start_thread, thread_id
-
-T = TypeVar("T")
 
 
 class BackgroundLoop:
@@ -32,21 +30,21 @@ class BackgroundLoop:
                 start_thread(lambda: self._run(loop))
             return self._loop
 
-    def complete(self, work: Coroutine[Any, Any, T]) -> T:
+    def complete[T](self, work: Coroutine[Any, Any, T]) -> T:
         loop = self._loop or self._start()  # later calls take no lock, which an interruption could leave locked
         if thread_id() == self._thread_id:
             work.close()
             raise RuntimeError("a handler of bruit's log cannot wait for a member: use logging.handlers.QueueHandler")
         return complete_on(loop, work)
 
-    def call(self, function: Callable[[], T]) -> T:
+    def call[T](self, function: Callable[[], T]) -> T:
         async def work() -> T:
             return function()
 
         return self.complete(work())
 
 
-def complete_on(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
+def complete_on[T](loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
     started: list[asyncio.Task[T]] = []
     finished: Handover[asyncio.Task[T]] = Handover()
 
@@ -67,7 +65,7 @@ background = BackgroundLoop()
 os.register_at_fork(after_in_child=background.reset)
 
 
-class BlockingIterator(Iterator[T]):
+class BlockingIterator[T](Iterator[T]):
     """Ctrl-C or gevent.Timeout may interrupt a wait just as its item arrives. The next call gets that item."""
 
     def __init__(self, source: AsyncIterator[T], timeout: float | None) -> None:

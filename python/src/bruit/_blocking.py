@@ -3,7 +3,7 @@ import inspect
 import os
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Literal, TypeVar, overload
+from typing import Literal, Self, overload
 
 from ._background import BlockingIterator, background
 from ._config import Profile, Settings, Watching
@@ -18,8 +18,6 @@ from ._store import Change, LocalStore, Mark, Store
 from ._tls import TLS
 from ._topics import Check, Message, Subscription, Topic, TopicInfo, Verdict
 from ._worker import Worker
-
-S = TypeVar("S", bound="BlockingSubscription")
 
 
 class BlockingStore(LocalStore):
@@ -103,7 +101,7 @@ class BlockingSubscription(BlockingIterator[Message | Lost]):
         self.name = subscription.name
         self._subscription = subscription
 
-    def __enter__(self: S) -> S:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *exception: object) -> None:

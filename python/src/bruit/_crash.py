@@ -13,22 +13,23 @@ def has_crashed() -> bool:
 
 def is_ctrl_c(error: BaseException) -> bool:
     """Task groups may wrap it."""
-    if any(kind.__name__ == "BaseExceptionGroup" for kind in type(error).__mro__):  # Python 3.10 has only a backport
-        return all(map(is_ctrl_c, getattr(error, "exceptions", ())))
+    if isinstance(error, BaseExceptionGroup):
+        return all(map(is_ctrl_c, error.exceptions))
     return isinstance(error, KeyboardInterrupt)
 
 
 def uncaught_error() -> BaseException | None:
-    """Python keeps it in sys.last_value. So do pytest, IPython and Tk with one that they catch, and Python's prompt.
+    """Python keeps it in sys.last_exc. So do pytest, IPython and Tk with one that they catch, and Python's prompt.
 
     Only a traceback that nobody has caught begins in the program's outermost frame.
     """
-    last = getattr(sys, "last_traceback", None)
+    error: BaseException | None = getattr(sys, "last_exc", None)
+    last = None if error is None else error.__traceback__
     if last is None or hasattr(sys, "ps1") or last.tb_frame.f_back is not None:
         return None
     place = last.tb_frame.f_globals.get("__name__"), last.tb_frame.f_code.co_name
     is_outermost = place in (("__main__", "<module>"), ("runpy", "_run_module_as_main"))
-    return getattr(sys, "last_value", None) if is_outermost else None
+    return error if is_outermost else None
 
 
 @functools.cache

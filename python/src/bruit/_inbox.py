@@ -6,7 +6,7 @@ import math
 import weakref
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 from ._convert import to_nanoseconds
 from ._errors import Closed, Error, Timeout
@@ -16,7 +16,6 @@ from ._thread import LOG_LEVELS, EngineThread
 from ._worker import Worker
 from ._writes import Writes
 
-T = TypeVar("T")
 logger = logging.getLogger("bruit")
 # A task that never has to wait lets others run after so many messages. A turn of the loop costs as much as ten.
 MESSAGES_PER_TURN = 64
@@ -26,7 +25,7 @@ def trace_level() -> int:
     return sum(logger.isEnabledFor(level) for level in LOG_LEVELS.values())
 
 
-async def within(timeout: float | None, work: Callable[[], Awaitable[T]], explain: Callable[[], str]) -> T:
+async def within[T](timeout: float | None, work: Callable[[], Awaitable[T]], explain: Callable[[], str]) -> T:
     """Limits the time of `work`. Unlike asyncio.wait_for(), it lets work succeed that needs no time."""
     if timeout is None:
         return await work()

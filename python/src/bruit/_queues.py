@@ -1,13 +1,9 @@
 """Takes from a queue so that a signal handler's exception, such as that of Ctrl-C, loses no item."""
 from collections import deque
 from collections.abc import Callable
-from typing import TypeVar
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 
-def take_first(items: deque[T], convert: Callable[[T], R]) -> R:
+def take_first[T, R](items: deque[T], convert: Callable[[T], R]) -> R:
     """Raises IndexError if there is none. Python handles signals at calls, so the caller must make none with it."""
     taken: list[T] = []
     try:

@@ -2,17 +2,15 @@
 import asyncio
 import contextlib
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from ._errors import Closed
 from ._ffi import ffi
 from ._inbox import Inbox
 
-T = TypeVar("T")
 
-
-async def watch_until(inbox: Inbox, subject: int, name: bytes, look: Callable[[], T | None],
-                      skip_to: Callable[[int], None] | None = None) -> T:
+async def watch_until[T](inbox: Inbox, subject: int, name: bytes, look: Callable[[], T | None],
+                         skip_to: Callable[[int], None] | None = None) -> T:
     """Repeats `look` after each change that may concern `name`, until it has a result.
 
     After each wait, `skip_to` gets the cursor up to which all changes of keys were those of other names.

@@ -2,7 +2,7 @@
 import time
 from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass, field
-from typing import Any, Literal, TypeVar, overload
+from typing import Any, Literal, overload
 
 from ._convert import Arena, Data, Engine, to_bytes, to_count, to_nanoseconds
 from ._errors import Error, Incomplete, Invalid, Timeout, Unsynced, check
@@ -10,10 +10,8 @@ from ._ffi import ffi, lib
 from ._inbox import Inbox, within
 from ._reader import watch_until
 
-T = TypeVar("T")
 Change = tuple[str, bytes | None]
 Mark = tuple[None, None]
-
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,9 +71,9 @@ class LocalStore:
     @overload
     def get(self, key: Data) -> bytes | None: ...
     @overload
-    def get(self, key: Data, default: T) -> bytes | T: ...
+    def get[T](self, key: Data, default: T) -> bytes | T: ...
 
-    def get(self, key: Data, default: T | None = None) -> bytes | T | None:
+    def get[T](self, key: Data, default: T | None = None) -> bytes | T | None:
         """The value; of concurrent values, the one that wins on all members. Raises Unsynced as entries() does."""
         entries = self.entries(key)
         return entries[0].value if entries else default

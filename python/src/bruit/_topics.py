@@ -8,7 +8,7 @@ import time
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass, field
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal, Self
 
 from ._config import choose
 from ._convert import Data, to_bytes
@@ -21,7 +21,6 @@ from ._reader import Reader
 
 Verdict = bool | Literal["accept", "ignore", "reject"]
 VERDICTS = {"accept": lib.BRUIT_TOPIC_ACCEPT, "ignore": lib.BRUIT_TOPIC_IGNORE, "reject": lib.BRUIT_TOPIC_REJECT}
-S = TypeVar("S", bound="Subscription")
 CHECKS_MAX = 64  # that run at once; further messages wait in the engine, which bounds their memory
 
 
@@ -92,13 +91,13 @@ class Subscription(AsyncIterator[Message | Lost]):
     def __repr__(self) -> str:
         return f"<bruit.{type(self).__name__} {self.name!r}>"
 
-    def __enter__(self: S) -> S:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *exception: object) -> None:
         self.close()
 
-    async def __aenter__(self: S) -> S:
+    async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *exception: object) -> None:

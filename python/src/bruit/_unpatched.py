@@ -6,9 +6,7 @@ all greenlets would see a running asyncio loop, and Django, for one, then refuse
 import importlib
 import sys
 from collections.abc import Callable
-from typing import Any, Generic, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 def original(module: str, name: str) -> Any:
@@ -23,7 +21,7 @@ thread_id = original("_thread", "get_ident")
 start_new_thread = original("_thread", "start_new_thread")
 
 
-class Handover(Generic[T]):
+class Handover[T]:
     """Brings one value from any thread to the caller that has made it. Under gevent, other greenlets run meanwhile.
 
     Unlike a concurrent future, it holds no lock that would stop the giver while a signal handler interrupts the taker.

@@ -4,11 +4,9 @@ import contextlib
 import functools
 import weakref
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from ._unpatched import SimpleQueue, start_thread
-
-T = TypeVar("T")
 
 
 class Worker:
@@ -19,7 +17,7 @@ class Worker:
         start_thread(functools.partial(run_jobs, self._jobs))
         weakref.finalize(self, self._jobs.put, None).atexit = False
 
-    def run(self, function: Callable[[], T]) -> "asyncio.Future[T]":
+    def run[T](self, function: Callable[[], T]) -> asyncio.Future[T]:
         future: asyncio.Future[T] = asyncio.get_running_loop().create_future()
         self._jobs.put(functools.partial(run_job, function, future))
         return future
@@ -31,11 +29,10 @@ def run_jobs(jobs: Any) -> None:
         del job  # it may hold the last reference to a member
 
 
-def run_job(function: Callable[[], T], future: "asyncio.Future[T]") -> None:
+def run_job[T](function: Callable[[], T], future: asyncio.Future[T]) -> None:
     try:
         finish = functools.partial(future.set_result, function())
-    except BaseException as error:  # a future cannot carry StopIteration
-        carried = RuntimeError(error) if isinstance(error, StopIteration) else error
-        finish = functools.partial(future.set_exception, carried)
+    except BaseException as error:
+        finish = functools.partial(future.set_exception, error)
     with contextlib.suppress(RuntimeError):  # the loop has ended, so nobody waits
         future.get_loop().call_soon_threadsafe(lambda: future.done() or finish())

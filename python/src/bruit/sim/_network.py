@@ -1,7 +1,7 @@
 """Runs a protocol written in Python. Its datagrams cross the same simulated network as those of the engines."""
 import random
 from collections.abc import Callable, Hashable, Iterator
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgpack
 
@@ -67,10 +67,7 @@ class Protocol:
         self._network._note_delivery(self.id, rumour)
 
 
-P = TypeVar("P", bound=Protocol)
-
-
-class Network(CheckedSimulation, Generic[P]):
+class Network[P: Protocol](CheckedSimulation):
     """`nodes` instances of a Protocol. A round takes `interval` seconds, at all nodes at once if `in_step`.
 
     A datagram takes `latency` seconds and up to `jitter` more, and the fraction `loss` is lost.

@@ -2,14 +2,13 @@
 import os
 import threading
 from collections.abc import Callable, Iterable
-from typing import Any, TypeVar
+from typing import Any, Self
 
 from .._convert import Arena, call_explained, take_blob, to_count, to_nanoseconds, unpack
 from .._errors import Closed, Invalid, Timeout, check
 from .._ffi import ffi, lib
 
 Nodes = int | Iterable[int]
-Self = TypeVar("Self", bound="Simulation")
 
 
 def to_millionths(name: str, fraction: float) -> int:
@@ -44,7 +43,7 @@ class Simulation:
         call_explained(lib.bruit_sim_new, out, config)
         self._pointer = out[0]
 
-    def __enter__(self: Self) -> Self:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
