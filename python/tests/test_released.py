@@ -25,6 +25,16 @@ def is_kept(name, parameters):
     return by_place[:len(ordered)] == ordered and required <= set(parameters)
 
 
+def test_all_annotations_can_be_evaluated():
+    """Python evaluates them only when a tool asks, so an import does not notice a wrong name."""
+    exported = [getattr(package, name) for package in (bruit, bruit.sim) for name in package.__all__]
+    parts = [part for each in exported if inspect.isclass(each) for base in each.__mro__
+             if base.__module__.startswith("bruit") for part in (base, *vars(base).values())]
+    for each in exported + [getattr(part, "fget", part) for part in parts]:
+        if inspect.isclass(each) or inspect.isfunction(each):
+            inspect.get_annotations(each)
+
+
 def test_released_names_are_kept():
     lines = [line.split() for path in RECORDS.glob("*/python-names.txt") for line in path.read_text().splitlines()]
     assert len(lines) > 100
