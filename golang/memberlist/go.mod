@@ -1,6 +1,6 @@
 module github.com/hashicorp/memberlist
 
-go 1.23
+go 1.27
 
 // These are the versions that memberlist 0.5.2 requires, so that a replace line upgrades nothing else in a program.
 require (

@@ -5,12 +5,15 @@ prerequisite, so none profits from what another has installed.
 """
 import contextlib
 import re
+import shutil
+import tempfile
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
 from manual import blocks_of, inline_code, inline_codes, section_blocks
 from rig.waiting import Failure
 from sentences import is_command
-from system import Layers, boot, discard
+from system import Layers, boot, discard, output_of
 from terminal import COMMAND_SECONDS_MAX, Terminal
 
 README = "../README.md"
@@ -169,9 +172,18 @@ def follow_python(reader: Reader) -> None:
         ada.await_text(line_of(inline_code(PYTHON, "online: ada")))
 
 
+def with_go(state: Layers) -> Layers:
+    """The page sends its reader to Go's site, which the system may not reach. So the system gets this host's Go."""
+    layer = Path(tempfile.mkdtemp())
+    shutil.copytree(output_of("go", "env", "GOROOT").strip(), layer / "usr/local/go")
+    (layer / "usr/local/bin").mkdir()
+    (layer / "usr/local/bin/go").symlink_to("../go/bin/go")
+    return (layer, *state)
+
+
 def follow_go(reader: Reader) -> None:
     install, program, commands = (block.text for block in blocks_of(GO)[:3])
-    with reader.terminal(reader.bare) as a:
+    with reader.terminal(with_go(reader.bare)) as a:
         follow(a, install)
         a.save(inline_code(GO, "first.go"), program)
         b = Terminal(a.system)

@@ -69,6 +69,11 @@ class WithoutApt(Case):
             self.assertRegex(said, command)
         self.assertNotIn("Look for", said)
 
+    def test_an_old_go_is_told_where_to_get_a_new_one(self) -> None:
+        (self.scratch / "go").write_text("#!/bin/sh\necho '[go1.25 go1.26]'\n")
+        (self.scratch / "go").chmod(0o755)
+        self.assertRegex(self.needs("go", code=1), "Go 1.27 or later .*go.dev/dl")
+
     def test_the_demo_asks_for_nothing_that_only_the_tests_use(self) -> None:
         for module in "libuv", "libcurl", "jansson", "libmicrohttpd":
             (self.scratch / f"{module}.pc").write_text(f"Name: {module}\nDescription: present\nVersion: 1\n")

@@ -38,8 +38,8 @@ os.environ.update(CGO_ENABLED="0", GOWORK="off")
 def require_tools(*others: str) -> None:
     go_releases = subprocess.getoutput("go list -f {{context.ReleaseTags}} unsafe")
     has_programs = all(map(shutil.which, ["unshare", *others]))
-    if "go1.26" not in go_releases or not has_programs or subprocess.call([*ISOLATED, "true"]) != 0:
-        print(", ".join(["needs Go 1.26 or later", *others, "ip and network namespaces"]))
+    if "go1.27" not in go_releases or not has_programs or subprocess.call([*ISOLATED, "true"]) != 0:
+        print(", ".join(["needs Go 1.27 or later (https://go.dev/dl)", *others, "ip and network namespaces"]))
         sys.exit(CANNOT_RUN)
 
 
@@ -76,8 +76,10 @@ def new_module(name: str) -> Path:
 
 
 def go(folder: Path, library: str, verb: str, *arguments: str | Path, package: Path = PACKAGE) -> str:
-    """Runs the go command in a module. Go refuses if the `replace` line is not the only change that go.mod needs."""
+    """Runs the go command in a module. Go refuses if go.mod needs more changes than the `go` and `replace` lines."""
     flags = ["-mod=readonly", "-buildvcs=false"]
+    # Both libraries get the same `go` line, because it sets the defaults of the runtime.
+    subprocess.run(["go", "mod", "edit", "-go=1.27"], cwd=folder, check=True)
     if library == BRUIT:
         if not (package / "go.mod").exists():
             sys.exit(f"there is no {package}: run `packaging/build go-memberlist` first")

@@ -218,7 +218,7 @@ class Ordinary(Case):
         module = self.scratch / "go"
         module.mkdir()
         shutil.copy(PROGRAMS / f"{self.stem}.go", module)
-        (module / "go.mod").write_text("module member\ngo 1.21\nrequire bruit v0.0.0\n"
+        (module / "go.mod").write_text("module member\ngo 1.27\nrequire bruit v0.0.0\n"
                                        f'replace bruit => "{self.tree()}"\n')
         # With the flags of tools/test-go, Go's cache has the engine.
         output_of("go", "build", "-C", module, f"{self.stem}.go", CGO_CFLAGS=os.environ.get("CGO_CFLAGS", "-O0"))

@@ -2,7 +2,7 @@
 package core
 
 /*
-#cgo CFLAGS: -std=gnu17 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -I${SRCDIR}/../../../include -I${SRCDIR}/../../../src
+#cgo CFLAGS: -std=gnu2x -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -I${SRCDIR}/../../../include -I${SRCDIR}/../../../src
 #cgo 386 CFLAGS: -msse2 -mfpmath=sse
 #include "base/bytes.h"
 #include "codec/serf.h"

@@ -1,5 +1,5 @@
 # engine.wasm: the engine without its modules. `packaging/build go-memberlist` translates it to Go.
-cmake_minimum_required(VERSION 3.21)
+cmake_minimum_required(VERSION 3.21...4.4)
 set(CMAKE_SYSTEM_NAME Generic)
 set(CMAKE_C_COMPILER_TARGET wasm32-wasi)
 project(bruit-memberlist LANGUAGES C)
@@ -20,7 +20,7 @@ include(${root}/cmake/batches.cmake)
 bruit_compile_in_batches(engine.wasm)
 target_include_directories(engine.wasm PRIVATE ${root}/include ${root}/src)
 target_compile_definitions(engine.wasm PRIVATE _GNU_SOURCE= BRUIT_NATIVE)
-target_compile_options(engine.wasm PRIVATE -std=c17 -Os -mbulk-memory -msign-ext -mnontrapping-fptoint
+target_compile_options(engine.wasm PRIVATE -std=c2x -Os -mbulk-memory -msign-ext -mnontrapping-fptoint
     -ffp-contract=off -Wall -Wextra "-fmacro-prefix-map=${root}/=")
 # With the stack first, an overflow panics instead of overwriting data. Go's compiler names a function that Go lacks.
 target_link_options(engine.wasm PRIVATE -mexec-model=reactor ${exports}

@@ -1,4 +1,4 @@
 // Keeps these tests out of bruit's own module. ../stories.py builds them with memberlist's requirements.
 module stories
 
-go 1.25
+go 1.27
