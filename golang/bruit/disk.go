@@ -77,8 +77,7 @@ func (m *Member) writeDisk() {
 			return
 		}
 		token, status := d.ops[len(d.ops)-1].token, 0
-		var failure *core.Failure
-		if errors.As(d.write(), &failure) {
+		if failure, ok := errors.AsType[*core.Failure](d.write()); ok {
 			if status = failure.Code; !wasFailing {
 				m.log.add(slog.LevelError, failure.Why, "component", "disk")
 			}

@@ -45,7 +45,6 @@ func TestFlushesOfManyGoroutinesEachDeliverTheirOwn(t *testing.T) {
 	a, b := pair(ctx, t)
 	var results []<-chan error
 	for worker := 0; worker < 8; worker++ {
-		worker := worker
 		results = append(results, inBackground(func() (err error) {
 			for task := 0; task < 5 && err == nil; task++ {
 				name := fmt.Sprint(worker, "/", task)

@@ -219,12 +219,10 @@ func (m *Member) lookupSeeds(ctx context.Context, seeds []string) []lookup {
 	var all sync.WaitGroup
 	for i := range seeds {
 		running <- struct{}{}
-		all.Add(1)
-		go func(i int) {
-			defer all.Done()
+		all.Go(func() {
 			found[i] = m.lookupSeed(ctx, seeds[i])
 			<-running
-		}(i)
+		})
 	}
 	all.Wait()
 	mayHaveAddress := func(l lookup) bool { return len(l.addrs) > 0 || !seed.IsAnswer(l.err) }

@@ -198,13 +198,7 @@ func (m *Member) openEngine(config *Config, advertise netip.AddrPort) error {
 }
 
 // spawn runs work on a goroutine for which Close waits. The caller holds the lock.
-func (m *Member) spawn(work func()) {
-	m.workers.Add(1)
-	go func() {
-		defer m.workers.Done()
-		work()
-	}()
-}
+func (m *Member) spawn(work func()) { m.workers.Go(work) }
 
 // Name returns the name of this member.
 func (m *Member) Name() string { return m.name }

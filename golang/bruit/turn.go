@@ -131,10 +131,8 @@ func (m *Member) keepWallTime() {
 
 // sleep returns false if the context or the member ends first.
 func (m *Member) sleep(ctx context.Context, duration time.Duration) bool {
-	timer := time.NewTimer(duration)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(duration):
 		return true
 	case <-ctx.Done():
 	case <-m.life.Done():

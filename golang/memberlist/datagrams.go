@@ -92,8 +92,7 @@ func (m *Memberlist) dropIdleSenders() {
 func (m *Memberlist) whenSent(then func()) {
 	var all sync.WaitGroup
 	for _, sender := range m.senders {
-		all.Add(1)
-		go func() { sender.flush(); all.Done() }()
+		all.Go(sender.flush)
 	}
 	m.afterTurn(func() { go func() { all.Wait(); then() }() })
 }

@@ -76,16 +76,14 @@ func (t *NetTransport) listen(host string) error {
 	for size := 2 << 20; size > len(buffer) && socket.SetReadBuffer(size) != nil; {
 		size /= 2
 	}
-	t.readers.Add(2)
-	go t.repeat("accepting TCP connection", func() error { return t.accept(listener) })
-	go t.repeat("reading UDP packet", func() error { return t.read(socket, buffer) })
+	t.readers.Go(func() { t.repeat("accepting TCP connection", func() error { return t.accept(listener) }) })
+	t.readers.Go(func() { t.repeat("reading UDP packet", func() error { return t.read(socket, buffer) }) })
 	return nil
 }
 
 // repeat runs step until its socket is closed. Errors in a row slow the loop down, since a process that is out of
 // file descriptors would otherwise spin and flood its log.
 func (t *NetTransport) repeat(activity string, step func() error) {
-	defer t.readers.Done()
 	for failures := 0; ; {
 		switch err := step(); {
 		case err == nil:

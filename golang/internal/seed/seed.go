@@ -91,8 +91,7 @@ var errNoAddress = errors.New("it lists no address")
 
 // IsAnswer reports whether a lookup that ended with err has told which addresses there are, be it that there are none.
 func IsAnswer(err error) bool {
-	var dns *net.DNSError
-	if errors.As(err, &dns) {
+	if dns, ok := errors.AsType[*net.DNSError](err); ok {
 		return dns.IsNotFound
 	}
 	return err == nil || errors.Is(err, errNoAddress) || errors.Is(err, os.ErrNotExist)
