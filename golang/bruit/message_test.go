@@ -145,18 +145,23 @@ func TestAWaitingSubscriptionGetsExactlyItsTopics(t *testing.T) {
 // The first burst needs a link and a session, and the second only a neighbour's request.
 func TestMessagesOnANewTopicLeaveBeforeAClose(t *testing.T) {
 	ctx := begin(t)
-	for _, topics := range [][]string{{"prices"}, {"status", "prices"}} {
+	for bursts := [][]string{{"prices"}, {"status", "prices"}}; len(bursts) > 0; expect(t, ctx.Err(), nil) {
 		// With link monitoring, the reader could declare the crash and close its link before it has read the bytes.
 		members := cluster(ctx, t, bruit.Config{Keys: [][]byte{key}, Watching: bruit.WatchOff}, "a", "b")
 		job, prices := members[0], members[1].Subscribe("prices")
-		for _, topic := range topics {
-			for i := 0; i < 20; i++ {
+		began := time.Now()
+		for _, topic := range bursts[0] {
+			for range 20 {
 				expect(t, job.Publish(ctx, topic, []byte("result")), nil)
 			}
 		}
 		job.Close()
-		for i := 0; i < 20; i++ {
+		if time.Since(began) > 800*time.Millisecond {
+			continue // this process was paused, and Publish waits for less than a second
+		}
+		for range 20 {
 			expect(t, string(must(prices.Next(ctx)).Payload), "result")
 		}
+		bursts = bursts[1:]
 	}
 }
