@@ -63,15 +63,8 @@ func printAll(prefix string, tokens []string, length int, forms ...string) {
 
 func printClasses() {
 	names := slices.Concat([]string{"Any", "Assigned", "ASCII", "Nothing"},
-		slices.Sorted(maps.Keys(unicode.Categories)), slices.Sorted(maps.Keys(unicode.CategoryAliases)))
-	for _, script := range slices.Sorted(maps.Keys(unicode.Scripts)) {
-		// Go 1.26 does not find its own scripts with names of two words, such as Old_Italic. Older versions do.
-		if _, err := regexp.Compile(`\p{` + script + `}`); err == nil {
-			names = append(names, script)
-		} else {
-			fmt.Fprintln(os.Stderr, "not compared, because this Go refuses it:", script)
-		}
-	}
+		slices.Sorted(maps.Keys(unicode.Categories)), slices.Sorted(maps.Keys(unicode.CategoryAliases)),
+		slices.Sorted(maps.Keys(unicode.Scripts)))
 	for _, name := range names {
 		spellings := []string{name, strings.ToLower(name), strings.ToUpper(name), " " + name + "-", name + "x"}
 		printAll("", spellings, 1, `\p{%s}`, `\P{%s}`, `(?i)\p{%s}`, `(?i)[^\p{^%s}a]`)

@@ -27,12 +27,12 @@ static void test_classes_hold_as_many_as_in_go(void **state)
         const char *name;
         size_t count;
     } rows[] = {
-        {"Lu", 1831},   {"Ll", 2233},       {"Lo", 131612},
-        {"Nd", 680},    {"Zs", 17},         {"Sm", 948},
-        {"L", 136104},  {"M", 2450},        {"N", 1831},
-        {"P", 842},     {"S", 7770},        {"Z", 19},
-        {"Greek", 518}, {"Latin", 1481},    {"Common", 8301},
-        {"Han", 98408}, {"Old_Italic", 39}, {"Zanabazar_Square", 72},
+        {"Lu", 1886},    {"Ll", 2283},       {"Lo", 141062},
+        {"Nd", 770},     {"Zs", 17},         {"Sm", 960},
+        {"L", 145672},   {"M", 2543},        {"N", 1924},
+        {"P", 856},      {"S", 8617},        {"Z", 19},
+        {"Greek", 518},  {"Latin", 1492},    {"Common", 9123},
+        {"Han", 103351}, {"Old_Italic", 39}, {"Zanabazar_Square", 72},
     };
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
@@ -56,8 +56,8 @@ static void test_folding_goes_in_circles(void **state)
         for (unsigned i = 1; each != rune; i++, each = br_unicode_fold(each))
             assert_true(i < BR_UNICODE_ORBIT_MAX);
     }
-    assert_int_equal(count, 2878);
-    assert_int_equal(sum, UINT64_C(6164152731685516368));
+    assert_int_equal(count, 2994);
+    assert_int_equal(sum, UINT64_C(4285044264782357024));
 }
 
 static void test_other_names_are_none(void **state)
