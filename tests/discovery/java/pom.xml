@@ -5,12 +5,16 @@
   <groupId>invalid.bruit</groupId>
   <artifactId>clients</artifactId>
   <version>1</version>
+  <properties>
+    <maven.compiler.release>25</maven.compiler.release>
+  </properties>
   <dependencyManagement>
     <dependencies>
+      <!-- Micronaut 4 goes with the discovery client 4 below: raise both together. -->
       <dependency>
-        <groupId>io.micronaut.platform</groupId>
-        <artifactId>micronaut-platform</artifactId>
-        <version>4.10.8</version>
+        <groupId>io.micronaut</groupId>
+        <artifactId>micronaut-core-bom</artifactId>
+        <version>4.10.31</version>
         <type>pom</type>
         <scope>import</scope>
       </dependency>
@@ -20,6 +24,7 @@
     <dependency>
       <groupId>io.micronaut.discovery</groupId>
       <artifactId>micronaut-discovery-client</artifactId>
+      <version>4.7.2</version>
     </dependency>
     <dependency>
       <groupId>io.micronaut</groupId>
@@ -36,6 +41,7 @@
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
+      <version>2.0.20</version>
     </dependency>
     <dependency>
       <groupId>com.orbitz.consul</groupId>
