@@ -9,7 +9,7 @@ from support import Rpc, RpcError, Skip, interop, random_key, skip_if_static, un
 from test_files import Folder
 
 # Preloaded into the agent. While the file $HUNG_DISK/hang exists, calls on other files of that folder wait. Each
-# waiting call creates NAME.waits beside its file.
+# waiting call creates NAME.waits beside its file. With NAME.hang, only the calls on NAME wait.
 HUNG_DISK = r"""
 #define _GNU_SOURCE
 #include <fcntl.h>
@@ -25,7 +25,9 @@ static long call_late(long number, int fd, const void *bytes, size_t size)
     const char *folder = getenv("HUNG_DISK");
     snprintf(name, sizeof name, "/proc/self/fd/%d", fd);
     if (readlink(name, path, 500) > 0 && strncmp(path, folder, strlen(folder)) == 0) {
-        snprintf(name, sizeof name, "%s/hang", folder);
+        snprintf(name, sizeof name, "%.500s.hang", path);
+        if (access(name, F_OK) != 0)
+            snprintf(name, sizeof name, "%s/hang", folder);
         for (strcat(path, ".waits"); access(name, F_OK) == 0; usleep(20000))
             close(creat(path, 0600));
     }
@@ -126,6 +128,16 @@ def test_a_hung_data_directory_lets_the_agent_end(lab):
         agents.append(agent)
     assert [agent.process.wait(60) for agent in agents] == [1, 1]
     assert writer.wait(60) != 0
+
+
+@interop(needs_serf=False, long=True)
+def test_a_hung_history_alone_is_no_failure_of_the_agent(lab):
+    folder, agent = agent_with_files(lab, random_key(16), has_data=True)
+    folder.file("data/history.db.hang", "")
+    agent.process.send_signal(signal.SIGINT)
+    assert agent.process.wait(60) == 0
+    await_waiting(folder, "data/history.db")
+    assert "entries of the history may not be saved" in folder.text("console") + folder.text("stderr")
 
 
 # The agent has left and stopped, but its files are late. Signals must not cost it the leave or the last log lines.

@@ -60,9 +60,11 @@ static void on_driver_closed(void *context)
 _Noreturn void br_agent_abandon_disk(struct br_agent *agent)
 {
     BR_ASSERT(agent->state == BR_AGENT_STOPPED);
-    br_log_note(&agent->log, "Exiting although a disk hangs: the latest changes may not be saved");
+    bool is_saved = agent->uv == NULL && agent->disk.vital_count == 0;
+    br_log_note(&agent->log, "Exiting although a disk hangs: the latest %s may not be saved",
+                is_saved ? "entries of the history" : "changes");
     br_log_fini(&agent->log);
-    _exit(agent->exit_code == BR_EXIT_UNSENT ? BR_EXIT_UNSENT : 1);
+    _exit(is_saved || agent->exit_code == BR_EXIT_UNSENT ? agent->exit_code : 1);
 }
 
 static void on_store_timeout(uv_timer_t *timer)

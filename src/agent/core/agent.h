@@ -119,7 +119,7 @@ void br_agent_give_up(struct br_agent *agent);
 /* Closes everything and ends the loop. Only the first call counts. */
 void br_agent_stop(struct br_agent *agent, int exit_code);
 
-/* Ends the process of a stopped agent with an error, because a thread that waits for a disk cannot be cancelled. */
+/* Ends the process of a stopped agent, because a thread that waits for a disk cannot be cancelled. */
 _Noreturn void br_agent_abandon_disk(struct br_agent *agent);
 
 /* Frees the features, the options and the log, after the loop has ended. */

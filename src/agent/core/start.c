@@ -219,7 +219,7 @@ static void on_disk_overdue(struct br_disk *disk)
 {
     struct br_agent *agent = BR_LIST_OF(disk, struct br_agent, disk);
     if (agent->state == BR_AGENT_STOPPED && agent->uv == NULL &&
-        uv_now(disk->loop) - agent->stopped_at_ms >= BR_JOB_PATIENCE_MS)
+        (disk->vital_count == 0 || uv_now(disk->loop) - agent->stopped_at_ms >= BR_JOB_PATIENCE_MS))
         br_agent_abandon_disk(agent);
 }
 
@@ -227,7 +227,7 @@ void br_agent_start(struct br_agent *agent, const struct br_feature *const *feat
 {
     BR_ASSERT(agent->state == BR_AGENT_STARTING);
     agent->features = features;
-    agent->disk = (struct br_disk){&agent->loop, &agent->log, on_disk_overdue};
+    agent->disk = (struct br_disk){&agent->loop, &agent->log, on_disk_overdue, 0};
     br_log_step(&agent->log, "Starting Bruit agent...");
     if (!check_step(agent, allocate_feature_states(agent), NULL) ||
         !check_step(agent, load_saved_files(agent), "Failed to setup the Bruit agent: ") ||

@@ -27,6 +27,7 @@ static void on_handle_closed(uv_handle_t *handle)
         return;
     }
     job->state = BR_JOB_IDLE;
+    job->disk->vital_count -= !job->is_expendable;
     job->done(job->context);
 }
 
@@ -61,6 +62,7 @@ void br_job_start(struct br_job *job)
         return;
     }
     job->state = BR_JOB_WORKING;
+    job->disk->vital_count += !job->is_expendable;
     /* These calls cannot fail: they allocate nothing, and the loop already has its wakeup descriptor. */
     (void)uv_async_init(job->disk->loop, &job->finished, on_finished);
     (void)uv_timer_init(job->disk->loop, &job->timer);

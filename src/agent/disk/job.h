@@ -23,6 +23,7 @@ struct br_disk {
     uv_loop_t *loop;
     struct br_log *log;
     void (*on_overdue)(struct br_disk *disk); /* called each second for each job that takes too long */
+    size_t vital_count;                       /* of the jobs that are neither idle nor expendable */
 };
 
 /* job.c has the table of transitions. */
@@ -35,6 +36,7 @@ struct br_job {
     void (*work)(void *context); /* on the thread; the loop must not touch its data meanwhile */
     void (*done)(void *context); /* on the loop, even after the agent has stopped; may start the job again */
     void *context;
+    bool is_expendable; /* a stop that abandons it is still a success */
 
     enum br_job_state state;
     bool has_thread;

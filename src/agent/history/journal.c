@@ -173,8 +173,12 @@ static int prepare_history(struct br_agent *agent, struct br_engine_setup *setup
     history->agent = agent;
     history->last_run_ms = history->summary.last_ms;
     history->saved_at_ms = br_wall_ms();
-    history->job = (struct br_job){
-        .disk = &agent->disk, .name = "the history", .work = do_job, .done = on_job_done, .context = history};
+    history->job = (struct br_job){.disk = &agent->disk,
+                                   .name = "the history",
+                                   .work = do_job,
+                                   .done = on_job_done,
+                                   .context = history,
+                                   .is_expendable = true};
     br_history_shares_init(&history->shares, history->summary.last_id, history->saved_at_ms);
     if (history->folder != NULL)
         note_disk(history, why);

@@ -532,7 +532,7 @@ static void ignore_overdue(struct br_disk *disk)
 static void test_changes_during_a_slow_write_are_written_later(void **state)
 {
     uv_loop_t loop;
-    struct br_disk disk = {&loop, &log_, ignore_overdue};
+    struct br_disk disk = {&loop, &log_, ignore_overdue, 0};
     (void)state;
     assert_int_equal(uv_loop_init(&loop), 0);
     struct br_snapshot *s = open_it(false);

@@ -39,7 +39,7 @@ static void start(void)
     history = (struct br_history){.agent = NULL};
     agent = (struct br_agent){.features = features, .feature_count = 1, .feature_states = {&history}};
     agent.options.data_dir = folder;
-    agent.disk = (struct br_disk){&agent.loop, &agent.log, ignore_slow_disk};
+    agent.disk = (struct br_disk){&agent.loop, &agent.log, ignore_slow_disk, 0};
     assert_int_equal(uv_loop_init(&agent.loop), 0);
     br_log_init(&agent.log, -1, BRUIT_TRACE_OFF);
     assert_int_equal(br_feature_history.prepare(&agent, NULL), 0);
