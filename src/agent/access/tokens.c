@@ -240,9 +240,11 @@ static int gather_token(struct br_token *token, const struct br_grant *grants, s
         token->writes_all |= grant->kind == BR_SCOPE_NONE && grant->may_write;
     }
     if (name.size > 0)
-        (void)snprintf(token->label, sizeof token->label, "the token '%.*s'", BR_PRINT_BYTES(name));
+        (void)snprintf(token->name, sizeof token->name, "%.*s", BR_PRINT_BYTES(name));
     else
-        (void)snprintf(token->label, sizeof token->label, "the token of line %u", grants->line);
+        (void)snprintf(token->name, sizeof token->name, "line %u", grants->line);
+    (void)snprintf(token->label, sizeof token->label, name.size > 0 ? "the token '%s'" : "the token of %s",
+                   token->name);
     return 0;
 }
 

@@ -46,6 +46,7 @@ struct br_token {
     size_t grant_count;
     uint64_t used_at; /* by this process, in seconds since 1970; or 0 */
     bool reads_all, writes_all;
+    char name[BR_TOKEN_NAME_MAX + 1];   /* for the journal: "shop" or "line 3" */
     char label[BR_TOKEN_NAME_MAX + 16]; /* for sentences and the log: "the token 'shop'" or "the token of line 3" */
 };
 

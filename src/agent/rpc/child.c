@@ -7,7 +7,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-const struct br_token br_token_of_child = {.reads_all = true, .writes_all = true, .label = "the agent's own command"};
+const struct br_token br_token_of_child = {
+    .reads_all = true, .writes_all = true, .name = "the agent's own command", .label = "the agent's own command"};
 
 /* One byte with one descriptor. */
 struct passed_socket {

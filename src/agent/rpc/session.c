@@ -27,7 +27,7 @@ static const char *execute_handshake(struct br_request *request)
 }
 
 static const struct br_token token_of_rpc_auth = {
-    .reads_all = true, .writes_all = true, .label = "the token of rpc_auth"};
+    .reads_all = true, .writes_all = true, .name = "rpc_auth", .label = "the token of rpc_auth"};
 
 /*
  * An agent that needs no token takes any, so that its clients can get theirs before it begins to ask. A token without

@@ -126,18 +126,6 @@ static bool is_param_set(const struct br_http_request *request, const char *name
     return text != NULL && (text[0] == 0 || (br_switch_parse(text, &is_set) && is_set));
 }
 
-/* A token without a name goes by its place: "line 3", or "rpc_auth". */
-static struct bruit_bytes name_of_token(const struct br_token *token)
-{
-    static const char named[] = "the token '", placed[] = "the token of ";
-    if (token == &br_token_unasked)
-        return br_bytes(NULL, 0);
-    struct bruit_bytes label = br_bytes_string(token->label);
-    if (br_bytes_has_prefix(label, br_bytes_string(named)))
-        return br_bytes(label.data + strlen(named), label.size - strlen(named) - 1);
-    return br_bytes_has_prefix(label, br_bytes_string(placed)) ? br_bytes_string(token->label + strlen(placed)) : label;
-}
-
 /* The route's pattern, and not the request's path, which is the client's text. */
 static struct bruit_bytes describe_route(const struct br_http_request *request, struct br_served *served)
 {
@@ -181,7 +169,7 @@ static void begin_command(const struct br_request *request)
                                               .member = read_field(request, kind->member),
                                               .instance = read_field(request, kind->instance),
                                               .detail = read_field(request, kind->detail),
-                                              .token = name_of_token(br_request_token(request)),
+                                              .token = br_bytes_string(br_request_token(request)->name),
                                               .client = br_bytes_string(request->client->peer)};
     begin_request(sources, kind, is_field_set(request, kind->flag));
 }
@@ -209,7 +197,7 @@ static void begin_route(const struct br_http_request *request)
                                   .key = read_rest(request, is_recursive ? REST : NULL),
                                   .is_prefix = is_recursive || kind->traits & IS_OF_ALL_KEYS,
                                   .detail = read_rest(request, kind->detail),
-                                  .token = name_of_token(br_http_token(request)),
+                                  .token = br_bytes_string(br_http_token(request)->name),
                                   .client = br_bytes(served->address, br_addr_format(&peer, served->address))};
     begin_request(sources, kind, is_flag_set);
     served->is_noted = is_recursive && request->context != NULL; /* a later part: the first has made the entry */
@@ -241,7 +229,7 @@ static bool credit_wrapper(struct br_agent *agent, struct br_history_entry *chan
     (void)snprintf(id, sizeof id, "%.*s", BR_PRINT_BYTES(change->instance));
     const struct br_caller *wrapper = br_local_wrapper_of(br_agent_local(agent), id);
     if (wrapper != NULL) {
-        change->token = name_of_token(wrapper->token);
+        change->token = br_bytes_string(wrapper->token->name);
         change->client = br_bytes_string(wrapper->peer);
     }
     return wrapper != NULL;
