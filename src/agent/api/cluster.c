@@ -15,17 +15,11 @@
 #define STEP_NODE_COUNT 32
 #define FOUND_INSTANCES_MAX 1000
 
-/* The health of an instance or a node by its own checks alone, in the words of the journal. */
+/* The health of an instance or a node by its own checks alone. */
 static const char *own_health_of(const struct bruit_check *checks, size_t count)
 {
-    enum bruit_health worst = BRUIT_HEALTH_PASSING;
-    for (size_t i = 0; i < count; i++) {
-        if (strcmp(checks[i].type, "maintenance") == 0)
-            return "maintenance";
-        if (checks[i].health > worst && strcmp(checks[i].id, BR_CHECK_SERF) != 0)
-            worst = checks[i].health;
-    }
-    return bruit_health_text(worst);
+    const struct bruit_check *maintenance, *worst = br_worst_check(checks, count, BR_CHECK_SERF, &maintenance);
+    return br_health_word(maintenance != NULL, worst);
 }
 
 static void write_instance_fields(struct br_json *json, const struct br_catalog_instance *instance)

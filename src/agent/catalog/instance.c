@@ -100,3 +100,17 @@ unsigned br_instance_compare(const struct br_catalog_instance *old, const struct
     return (br_bytes_equal(a.definition, b.definition) ? 0u : BR_CHANGED_DEFINITION) |
            (br_bytes_equal(a.checks, b.checks) ? 0u : BR_CHANGED_CHECKS);
 }
+
+const struct bruit_check *br_worst_check(const struct bruit_check *checks, size_t count, const char *except,
+                                         const struct bruit_check **maintenance)
+{
+    const struct bruit_check *worst = NULL;
+    *maintenance = NULL;
+    for (size_t i = 0; i < count; i++) {
+        if (strcmp(checks[i].type, "maintenance") == 0)
+            *maintenance = &checks[i];
+        else if ((worst == NULL || checks[i].health > worst->health) && strcmp(checks[i].id, except) != 0)
+            worst = &checks[i];
+    }
+    return worst;
+}

@@ -108,4 +108,14 @@ static inline struct br_catalog_service *br_instance_service(const struct br_cat
     return instance->has_memo ? instance->link.memo->service : instance->link.service;
 }
 
+/* Returns the worst check, or NULL. It leaves out the one with the ID `except`, and sets maintenance apart. */
+const struct bruit_check *br_worst_check(const struct bruit_check *checks, size_t count, const char *except,
+                                         const struct bruit_check **maintenance);
+
+/* A health in the words of the journal and the page. `worst` may be NULL. */
+static inline const char *br_health_word(bool is_in_maintenance, const struct bruit_check *worst)
+{
+    return is_in_maintenance ? "maintenance" : bruit_health_text(worst != NULL ? worst->health : BRUIT_HEALTH_PASSING);
+}
+
 #endif

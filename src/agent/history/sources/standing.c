@@ -123,13 +123,7 @@ void br_standing_read(struct br_standing *out, const struct br_store_view *view,
         read_external_records(out, view, subject);
     else
         read_member_record(out, view, subject);
-    for (size_t i = 0; i < out->check_count; i++) {
-        const struct bruit_check *check = &out->checks[i];
-        if (strcmp(check->type, "maintenance") == 0)
-            out->maintenance = check;
-        else if (out->worst == NULL || check->health > out->worst->health)
-            out->worst = check;
-    }
+    out->worst = br_worst_check(out->checks, out->check_count, "", &out->maintenance);
     out->is_marked = out->exists && is_marked(out, view, subject);
 }
 
@@ -137,7 +131,5 @@ const char *br_standing_health(const struct br_standing *standing)
 {
     if (!standing->exists)
         return "";
-    if (standing->is_marked || standing->maintenance != NULL)
-        return "maintenance";
-    return bruit_health_text(standing->worst != NULL ? standing->worst->health : BRUIT_HEALTH_PASSING);
+    return br_health_word(standing->is_marked || standing->maintenance != NULL, standing->worst);
 }
