@@ -58,11 +58,7 @@ struct asking {
 
 static bool is_same_requester(const struct br_history_entry *a, const struct br_history_entry *b)
 {
-    size_t host = a->client.size;
-    while (host > 0 && a->client.data[host - 1] != ':') /* each connection has another port */
-        host--;
-    return br_bytes_equal(a->token, b->token) && (host == 0) == (b->client.size == 0) &&
-           br_bytes_has_prefix(b->client, br_bytes(a->client.data, host));
+    return br_bytes_equal(a->token, b->token) && br_bytes_equal(br_history_client_host(a), br_history_client_host(b));
 }
 
 static uint64_t less(uint64_t time_ms, uint64_t span_ms)

@@ -58,6 +58,15 @@ static inline bool br_history_is(const struct br_history_entry *entry, const cha
     return br_bytes_equal(entry->action, br_bytes_string(action));
 }
 
+/* `client` without its port, which is another for each connection. */
+static inline struct bruit_bytes br_history_client_host(const struct br_history_entry *entry)
+{
+    struct bruit_bytes host = entry->client;
+    while (host.size > 0 && host.data[--host.size] != ':')
+        continue;
+    return host;
+}
+
 /* Appends an instance to a list for `instances`, unless the list would exceed BR_HISTORY_INSTANCES_SIZE_MAX. */
 void br_history_list_instance(struct br_blob *list, struct bruit_bytes service, struct bruit_bytes instance);
 

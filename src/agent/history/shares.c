@@ -81,11 +81,9 @@ static uint64_t hash_subject(const struct br_history_shares *shares, const struc
                                        .health = entry->health,
                                        .by = entry->by,
                                        .token = entry->token,
-                                       .client = entry->client};
+                                       .client = br_history_client_host(entry)};
     if (entry->kind == BR_HISTORY_REQUEST)
         subject.detail = entry->detail;
-    while (subject.client.size > 0 && subject.client.data[--subject.client.size] != ':')
-        continue; /* each connection has another port */
     return br_siphash13_salted(shares->salt + share_of(entry), br_history_encode(&subject, buffer));
 }
 
