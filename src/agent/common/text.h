@@ -69,4 +69,15 @@ static inline void br_secret_release(struct br_blob *blob)
     br_blob_release(blob);
 }
 
+/* The size of `text` if it is cut to at most `max` bytes, and not within a character of UTF-8. */
+static inline size_t br_cut_size(struct bruit_bytes text, size_t max)
+{
+    if (text.size <= max)
+        return text.size;
+    size_t size = max;
+    while (size > 0 && max - size < 3 && (text.data[size] & 0xc0) == 0x80)
+        size--;
+    return size;
+}
+
 #endif

@@ -213,7 +213,7 @@ static const char *clean_output(json_t *check, struct br_blob *out)
 {
     const json_t *value = field_of(check, "Output");
     struct bruit_bytes text = br_bytes(json_string_value(value), json_string_length(value));
-    br_blob_add(out, br_bytes(text.data, br_local_cut_output(text, BR_EXTERNAL_RECORD_MAX - ROOM_BESIDE_OUTPUT)));
+    br_blob_add(out, br_bytes(text.data, br_cut_size(text, BR_EXTERNAL_RECORD_MAX - ROOM_BESIDE_OUTPUT)));
     for (size_t i = 0; i < out->size; i++)
         out->data[i] = out->data[i] == 0 ? ' ' : out->data[i];
     return br_blob_string(out);

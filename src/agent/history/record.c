@@ -1,6 +1,7 @@
 /* Entries as bytes; see record.h. */
 #include "agent/history/record.h"
 
+#include "agent/common/text.h"
 #include "base/check.h"
 
 #include <stddef.h>
@@ -40,17 +41,6 @@ static struct bruit_bytes read_sized(struct br_reader *r)
     return br_read_bytes(r, br_read_u16(r));
 }
 
-/* Does not cut within a character of UTF-8. */
-static struct bruit_bytes cut_text(struct bruit_bytes text, size_t size_max)
-{
-    if (text.size <= size_max)
-        return text;
-    size_t size = size_max;
-    while (size > size_max - 3 && (text.data[size] & 0xc0) == 0x80)
-        size--;
-    return br_bytes(text.data, size);
-}
-
 struct bruit_bytes br_history_encode(const struct br_history_entry *entry, uint8_t buffer[BR_HISTORY_BLOCK_MAX])
 {
     const char *fields = (const char *)entry;
@@ -76,7 +66,7 @@ struct bruit_bytes br_history_encode(const struct br_history_entry *entry, uint8
         if (text.size == 0)
             continue;
         present |= bit;
-        write_sized(&w, cut_text(text, texts[i].size_max));
+        write_sized(&w, br_bytes(text.data, br_cut_size(text, texts[i].size_max)));
     }
     br_write_bytes(&w, entry->instances);
     br_write_u16_at(&w, 0, (uint16_t)(br_writer_size(&w) - 2));

@@ -5,6 +5,7 @@
  */
 #include "agent/history/sentence.h"
 
+#include "agent/common/text.h"
 #include "text/quote.h"
 
 #include <inttypes.h>
@@ -137,9 +138,7 @@ static void write_quoted_detail(struct br_blob *out, struct bruit_bytes text)
 {
     while (text.size > 0 && text.data[text.size - 1] <= ' ')
         text.size--;
-    size_t size = text.size < QUOTED_DETAIL_MAX ? text.size : QUOTED_DETAIL_MAX;
-    while (size > 0 && size < text.size && (text.data[size] & 0xc0) == 0x80) /* not within a character */
-        size--;
+    size_t size = br_cut_size(text, QUOTED_DETAIL_MAX);
     br_quote(out, br_bytes(text.data, size));
     br_blob_text(out, size < text.size ? "..." : "");
 }

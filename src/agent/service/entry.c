@@ -297,7 +297,7 @@ static int publish_service(struct br_agent *agent, struct bruit_service view)
     for (size_t i = 0; i < view.check_count; i++, text += BR_LOCAL_GOSSIPED_OUTPUT_MAX + 1) {
         struct bruit_bytes output = br_bytes_string(agent->options.discard_check_output ? "" : view.checks[i].output);
         checks[i] = view.checks[i];
-        checks[i].output = memcpy(text, output.data, br_local_cut_output(output, BR_LOCAL_GOSSIPED_OUTPUT_MAX));
+        checks[i].output = memcpy(text, output.data, br_cut_size(output, BR_LOCAL_GOSSIPED_OUTPUT_MAX));
     }
     view.checks = checks;
     int error = bruit_service_put(agent->engine, &view, br_agent_now(agent));

@@ -29,16 +29,6 @@
 /* A busy loop is this late without a pause. */
 #define LATENESS_MAX (20 * BRUIT_MILLISECOND)
 
-size_t br_local_cut_output(struct bruit_bytes text, size_t max)
-{
-    if (text.size <= max)
-        return text.size;
-    size_t size = max;
-    while (size > 0 && max - size < 3 && (text.data[size] & 0xc0) == 0x80)
-        size--;
-    return size;
-}
-
 /* As in Consul, a check may lower the agent's limit, but not raise it. */
 static size_t output_max_of(const struct br_local_check *check)
 {
@@ -59,7 +49,7 @@ static bool replace_output(struct br_local_check *check, struct bruit_check *vie
         output.size = 0;
     else if (was_discarded) /* the operator has asked for outputs again, and should not wait for minutes */
         check->service->publish_at = 0;
-    size_t size = br_local_cut_output(output, br_local_is_process(check) ? BR_RUNNER_OUTPUT_MAX : output_max_of(check));
+    size_t size = br_cut_size(output, br_local_is_process(check) ? BR_RUNNER_OUTPUT_MAX : output_max_of(check));
     char *text = calloc(1, size + 1);
     if (text == NULL)
         return false;

@@ -72,7 +72,4 @@ void br_local_cancel_wait(struct br_local *local, struct br_local_waiter *waiter
 /* Fills all of `view` but its checks from a canonical definition. Returns the memory of its lists, or NULL. */
 void *br_local_describe_service(json_t *definition, struct bruit_service *view);
 
-/* The size of the longest start of `text` that has at most `max` bytes and splits no character. */
-size_t br_local_cut_output(struct bruit_bytes text, size_t max);
-
 #endif

@@ -73,7 +73,7 @@ static void print_check_state(struct br_json *json, struct br_local_check *check
 {
     const struct bruit_check *view = br_local_check_view(check);
     struct bruit_bytes output = br_bytes_string(view->output);
-    output.size = br_local_cut_output(output, OUTPUTS_SIZE_MAX / check->local->check_count);
+    output.size = br_cut_size(output, OUTPUTS_SIZE_MAX / check->local->check_count);
     check->saved_until = check->valid_until;
     br_json_object(json, check->id);
     br_json_string(json, "service", check->service->view.id);

@@ -159,7 +159,7 @@ bool br_local_put_maintenance(struct br_local *local, const char *id, const char
 {
     struct bruit_bytes given = br_bytes_string(reason == NULL || reason[0] == 0 ? "No reason was given" : reason);
     char notes[REASON_MAX + 1] = "";
-    size_t size = br_local_cut_output(given, REASON_MAX);
+    size_t size = br_cut_size(given, REASON_MAX);
     memcpy(notes, given.data, size);
     for (size_t i = 0; i < size; i += br_rune_size(br_bytes(notes + i, size - i)))
         if (br_rune_size(br_bytes(notes + i, size - i)) == 0 || (uint8_t)notes[i] < ' ')
