@@ -1,6 +1,7 @@
 /* The journal in memory; see shares.h. */
 #include "agent/history/shares.h"
 
+#include "agent/common/text.h"
 #include "base/check.h"
 #include "base/siphash.h"
 
@@ -9,17 +10,23 @@
 
 /* A subject gets this many single entries, each within PAUSE_MS of the one before. Further changes are summed up. */
 #define SINGLES_MAX 5
+#define SUM_RANK (SINGLES_MAX + 1)
 #define PAUSE_MS 120000
 /* Then the next sum begins, so that a reader can tell in which hours the subject changed how often. */
 #define SUM_SPAN_MS 3600000
+/* The sums of hundreds of checks must fit into memory together. A sentence quotes less than this. */
+#define SUM_DETAIL_MAX 256
 
 #define BUCKETS 2048
+/* Services have half of the traces, so that a flood of keys cannot take theirs. A subject may use one of 8 places. */
+#define TRACES 2048
+#define TRACE_WAYS 8
 
 /* Multiples of a share's size: when the disk is asked to hurry, and when entries are dropped before it has them. */
 #define BACKLOG_URGENT 4
 #define BACKLOG_MAX 16
 
-/* With the buckets, these make less than 1 MiB of memory. They make 32 MiB on disk, and SQLite's undo log as much. */
+/* With buckets and traces, these make 1 MiB of memory. They make 32 MiB on disk, and SQLite's undo log as much. */
 const struct br_history_share_rule br_history_share_rules[] = {
     [BR_HISTORY_MEMBER] = {"member", BR_HISTORY_MEMBER, 96, 3072},
     [BR_HISTORY_SERVICE] = {"service", BR_HISTORY_SERVICE, 192, 6144},
@@ -52,6 +59,7 @@ void br_history_shares_fini(struct br_history_shares *shares)
             free(BR_HISTORY_ITEM_OF(link));
     }
     free(shares->buckets);
+    free(shares->traces);
 }
 
 static size_t share_of(const struct br_history_entry *entry)
@@ -111,30 +119,70 @@ static void note_change(struct br_history_share *share, uint64_t id)
     share->changed_id = id < share->changed_id ? id : share->changed_id;
 }
 
-/* If the latest item of the subject is a sum that goes on, `entry` takes its place. Returns the entry's streak. */
-static uint8_t continue_streak(struct br_history_shares *shares, struct br_history_entry *entry, uint64_t subject)
+static bool is_recent(const struct br_history_shares *shares, const struct br_history_trace *trace)
+{
+    return (uint32_t)(shares->last_ms / 1000) - trace->seconds <= PAUSE_MS / 1000;
+}
+
+/*
+ * Returns the subject's trace, or else one that has expired, or NULL. No subject takes the place of a recent one:
+ * among many that change by turns, each would then lose its trace before its next change.
+ */
+static struct br_history_trace *find_trace(struct br_history_shares *shares, size_t index, uint64_t subject)
+{
+    struct br_history_trace *unused = NULL;
+    size_t first = (index == BR_HISTORY_SERVICE ? 0 : TRACES / 2) + (subject >> 32) * TRACE_WAYS % (TRACES / 2);
+    for (size_t i = first; i < first + TRACE_WAYS && shares->traces != NULL; i++) {
+        if (shares->traces[i].subject == (uint32_t)subject)
+            return &shares->traces[i];
+        unused = is_recent(shares, &shares->traces[i]) ? unused : &shares->traces[i];
+    }
+    return unused;
+}
+
+static void leave_trace(struct br_history_shares *shares, size_t index, uint64_t subject, uint64_t time_ms)
+{
+    struct br_history_trace trace = {(uint32_t)subject, (uint32_t)(time_ms / 1000)};
+    if (!is_recent(shares, &trace))
+        return;
+    if (shares->traces == NULL)
+        shares->traces = calloc(TRACES, sizeof trace);
+    struct br_history_trace *place = find_trace(shares, index, subject);
+    if (place != NULL)
+        *place = trace;
+}
+
+/*
+ * Decides from the subject's previous entry whether `entry` is a single entry or a sum, and returns its `rank`. If the
+ * previous entry is a sum that goes on, this adds its count to `entry` and removes it.
+ *
+ * If memory has dropped the previous entry although it is recent, the share is flooded, and a sum begins at once.
+ */
+static uint8_t rank_entry(struct br_history_shares *shares, struct br_history_entry *entry, uint64_t subject)
 {
     struct br_history_share *share = &shares->each[share_of(entry)];
     struct br_history_item *item = take_latest(shares, subject);
     struct br_history_entry latest;
-    if (item == NULL)
-        return 1;
-    uint8_t streak = item->streak;
-    item->streak = 0;
+    if (item == NULL) {
+        const struct br_history_trace *trace = find_trace(shares, share_of(entry), subject);
+        return trace != NULL && is_recent(shares, trace) ? SUM_RANK : 1;
+    }
+    uint8_t rank = item->rank;
+    item->rank = 0;
     (void)br_history_decode(br_history_record_at(&item->link), &latest); /* we have encoded it */
     uint64_t earliest_ms = latest.earliest_ms != 0 ? latest.earliest_ms : latest.time_ms;
     if (entry->time_ms - latest.time_ms > PAUSE_MS) /* or the clock was set back */
         return 1;
-    if (streak <= SINGLES_MAX)
-        return streak + 1;
+    if (rank < SUM_RANK)
+        return rank + 1;
     if (entry->time_ms - earliest_ms > SUM_SPAN_MS)
-        return streak;
+        return SUM_RANK;
     entry->count = (entry->count > 0 ? entry->count : 1) + (latest.count > 0 ? latest.count : 1);
     entry->earliest_ms = earliest_ms;
     entry->replaces = latest.replaces != 0 ? latest.replaces : latest.id;
     note_change(share, latest.id);
     remove_item(share, item);
-    return streak;
+    return SUM_RANK;
 }
 
 static void trim_share(struct br_history_shares *shares, size_t index)
@@ -149,12 +197,18 @@ static void trim_share(struct br_history_shares *shares, size_t index)
         bool is_unsaved = id >= share->changed_id || id >= share->writing_id;
         if (is_unsaved && shares->awaits_disk && share->size <= size_max * BACKLOG_MAX)
             return;
+        /* Only a sum in memory can be replaced. Otherwise each change would add an entry, and fill the disk's share. */
+        bool is_open_sum = oldest->rank == SUM_RANK && shares->last_ms - loss.until_ms <= PAUSE_MS;
+        if (is_open_sum && shares->awaits_disk && share->size <= size_max * BACKLOG_URGENT)
+            return;
         if (is_unsaved)
             br_history_add_loss(&share->unsaved, loss);
         br_history_add_loss(&share->dropped, loss);
         share->first_id = id + 1;
-        if (oldest->streak > 0)
+        if (oldest->rank > 0) {
             (void)take_latest(shares, oldest->subject);
+            leave_trace(shares, index, oldest->subject, loss.until_ms);
+        }
         remove_item(share, oldest);
     }
 }
@@ -177,7 +231,10 @@ bool br_history_shares_add(struct br_history_shares *shares, const struct br_his
         shares->buckets = calloc(BUCKETS, sizeof(struct br_history_item *));
     may_sum &= shares->buckets != NULL;
     uint64_t subject = may_sum ? hash_subject(shares, &entry) : 0;
-    uint8_t streak = may_sum ? continue_streak(shares, &entry, subject) : 0;
+    shares->last_ms = entry.time_ms;
+    uint8_t rank = may_sum ? rank_entry(shares, &entry, subject) : 0;
+    if (rank == SUM_RANK)
+        entry.detail.size = br_cut_size(entry.detail, SUM_DETAIL_MAX);
     entry.id = ++shares->last_id;
     note_change(share, entry.id);
     struct bruit_bytes record = br_history_encode(&entry, buffer);
@@ -189,7 +246,7 @@ bool br_history_shares_add(struct br_history_shares *shares, const struct br_his
     }
     item->subject = subject;
     item->size = (uint16_t)record.size;
-    item->streak = streak;
+    item->rank = rank;
     memcpy(item->record, record.data, record.size);
     if (may_sum) {
         item->next_in_bucket = shares->buckets[subject % BUCKETS];

@@ -38,12 +38,17 @@ struct br_history_item {
     struct br_history_item *next_in_bucket;
     uint64_t subject; /* a hash */
     uint16_t size;
-    uint8_t streak; /* entries of the subject in quick succession, up to this one; 0: the item is in no bucket */
+    uint8_t rank; /* 1 to 5: the subject's first to fifth single entry; 6: its sum; 0: the item is in no bucket */
     uint8_t record[];
 };
 
 #define BR_HISTORY_ITEM_OF(pointer) BR_LIST_OF(pointer, struct br_history_item, link)
 #define BR_HISTORY_NO_ID UINT64_MAX
+
+/* When a subject last changed. Both numbers are cut: a wrong match only begins a sum early. */
+struct br_history_trace {
+    uint32_t subject, seconds;
+};
 
 struct br_history_share {
     struct br_list items; /* by rising IDs */
@@ -58,8 +63,9 @@ struct br_history_share {
 struct br_history_shares {
     struct br_history_share each[BR_HISTORY_SHARES];
     struct br_history_item **buckets; /* the latest item of each subject; NULL until there is one */
-    uint64_t last_id, salt;
-    bool awaits_disk; /* a share may exceed its size while the disk lacks its entries */
+    struct br_history_trace *traces;  /* of subjects whose latest item was dropped; NULL until there is one */
+    uint64_t last_id, last_ms, salt;
+    bool awaits_disk; /* a share may exceed its size while the disk lacks its entries, and for its sums */
 };
 
 /* IDs continue after `last_id`, or after `now_ms` in microseconds, so they rise over a restart without a disk too. */

@@ -209,6 +209,24 @@ static void test_a_full_share_drops_its_oldest_and_says_so(void **state)
     assert_int_equal(about.st_mode & 0777, 0600);
 }
 
+/* The checks change by turns, and one round of their entries is larger than the share in memory. */
+static void test_many_flapping_checks_do_not_push_out_an_earlier_failure(void **state)
+{
+    (void)state;
+    char key[32];
+    add(BR_HISTORY_SERVICE, "failed", "victim", 0);
+    for (int round = 0; round < 60; round++) {
+        for (int i = 0; i < 500; i++, await_job()) {
+            (void)snprintf(key, sizeof key, "web-%d", i);
+            add(BR_HISTORY_SERVICE, round % 2 == 0 ? "failed" : "passed", key, BR_HISTORY_TEXT_MAX);
+        }
+        begin_write();
+    }
+    restart();
+    assert_int_equal(ask_about("victim"), 1);
+    assert_int_equal(count_changes("web-", true, 1000), 60 * 500);
+}
+
 static void overwrite(off_t offset, const char *bytes, size_t size)
 {
     int fd = open(path, O_WRONLY | O_CLOEXEC);
@@ -317,6 +335,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_each_change_is_counted_once),
         TEST(test_a_full_share_drops_its_oldest_and_says_so),
+        TEST(test_many_flapping_checks_do_not_push_out_an_earlier_failure),
         TEST(test_a_changed_byte_is_never_shown),
         TEST(test_the_file_of_a_later_release_stays_as_it_is),
         TEST(test_a_disk_that_works_again_gets_what_it_has_missed),

@@ -112,6 +112,24 @@ static void test_a_flapping_check_keeps_the_output_of_its_failures_and_its_last_
     assert_true(br_bytes_equal(found(11).health, T("passing")));
 }
 
+/* The first rounds do not fit into memory, so each subject's entry is gone before its next change. */
+static void test_checks_that_flap_by_turns_are_summed_up_without_a_disk(void **state)
+{
+    (void)state;
+    static const uint8_t output[BR_HISTORY_TEXT_MAX];
+    char id[32];
+    for (int i = 0; i < 200 * 40; i++) {
+        if (i == 200 * 20)
+            ADD(SERVICE, "health", .instance = T("victim"));
+        (void)snprintf(id, sizeof id, "web-%d", i % 200);
+        ADD(SERVICE, "health", .instance = T(id), .health = T(i / 200 % 2 ? "passing" : "critical"),
+            .detail = {output, sizeof output});
+    }
+    assert_int_equal(ask_about("victim"), 1);
+    assert_int_equal(ask_about("web-7"), 2);
+    assert_true(found(1).count >= 10);
+}
+
 static void test_requests_of_one_host_are_summed_up_across_connections(void **state)
 {
     (void)state;
@@ -147,7 +165,7 @@ static void test_a_flood_of_writes_pushes_out_only_writes(void **state)
 static void test_the_shares_keep_the_promised_sizes(void **state)
 {
     (void)state;
-    size_t memory_kib = 16 /* the buckets */, disk_kib = 0;
+    size_t memory_kib = 32 /* buckets and traces */, disk_kib = 0;
     for (size_t i = 0; i < BR_HISTORY_SHARES; i++) {
         memory_kib += br_history_share_rules[i].memory_kib;
         disk_kib += br_history_share_rules[i].disk_kib;
@@ -254,6 +272,7 @@ int main(void)
         TEST(test_a_key_that_changes_all_the_time_is_summed_up),
         TEST(test_a_sum_ends_after_an_hour),
         TEST(test_a_flapping_check_keeps_the_output_of_its_failures_and_its_last_state),
+        TEST(test_checks_that_flap_by_turns_are_summed_up_without_a_disk),
         TEST(test_requests_of_one_host_are_summed_up_across_connections),
         TEST(test_a_flood_of_writes_pushes_out_only_writes),
         TEST(test_the_shares_keep_the_promised_sizes),
