@@ -1,4 +1,4 @@
-/* A block of history.db. A search reads it before its checksum is verified, and writes sentences of what it finds. */
+/* A block of history.db. Its checksum keeps no program from forging it. A search writes sentences of what it finds. */
 #include "fuzz.h"
 
 #include "agent/access/rights.h"
@@ -11,14 +11,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct br_history_shares shares;
     struct br_history_query query = {.shares = 1, .limit = 3, .after = size % 2, .name = "web", .name_size = size % 4};
     struct br_blob sentence = BR_BLOB_EMPTY;
-    bool has_taken;
     br_history_shares_init(&shares, BR_HISTORY_ID_END, 1);
     struct br_history_search *search = br_history_search_new(&query, &br_token_unasked, &shares);
     BR_ASSERT(search != NULL);
-    (void)br_history_search_block(search, BR_HISTORY_MEMBER, br_bytes(data, size), &has_taken); /* the only block */
+    (void)br_history_search_block(search, BR_HISTORY_MEMBER, br_bytes(data, size)); /* the only block */
     br_history_search_end(search);
     BR_ASSERT(search->count <= query.limit);
-    BR_ASSERT(has_taken == (search->count > 0));
     for (size_t i = 0; i < search->count; i++) {
         struct br_history_entry entry = br_history_search_entry(search, i);
         br_history_sentence(&entry, &sentence);

@@ -1,11 +1,12 @@
 /*
  * history.db; see file.h.
  *
- * A block's number is its share times 2^32, plus its place in the share. Places have no holes. Its `sum` is the
+ * A block's number is its share times 2^32, plus its place in the share. Only damage leaves holes. Its `sum` is the
  * SipHash-1-3 of its records, with the number as the salt. The table `shares` says what each share has dropped.
  */
 #include "agent/history/file.h"
 
+#include "agent/common/host.h"
 #include "base/loader/library.h"
 #include "base/siphash.h"
 #include "driver/disk/database.h"
@@ -30,6 +31,9 @@
 /* Our own results, beside those of SQLite. */
 enum { FOREIGN_FORMAT = -1, VOLUME_SHORT = -2 };
 
+#define NAME "history.db"
+#define DAMAGED_NAME NAME ".damaged" /* only during salvage() */
+
 #define FORMAT 1
 /* The application is "bruh". Freed pages go back to the volume at each commit. */
 #define CREATE                                                                                       \
@@ -48,13 +52,15 @@ struct file {
     BR_DATABASE_FUNCTIONS(MEMBER)
 #undef MEMBER
     sqlite3 *database;
-    int code;    /* the first error; after one, the functions of this file do nothing */
-    bool is_new; /* it has no tables yet */
+    int code;                            /* the first error; after one, the functions of this file do nothing */
+    bool is_new;                         /* it has no tables yet */
+    uint64_t damaged[BR_HISTORY_SHARES]; /* 1 more than the highest number of a block that was passed over, or 0 */
+    const char *folder;
     char path[PATH_MAX];
 };
 
 struct block {
-    uint64_t number, sum;
+    uint64_t number;
     struct bruit_bytes records; /* valid until the next step */
 };
 
@@ -115,29 +121,41 @@ static uint64_t run(struct file *file, sqlite3_stmt *statement)
     return number;
 }
 
+/* Passes over damaged blocks. */
 static bool next_block(struct file *file, sqlite3_stmt *statement, struct block *block)
 {
-    if (!next_row(file, statement))
-        return false;
-    block->number = (uint64_t)file->column_int64(statement, 0);
-    block->sum = (uint64_t)file->column_int64(statement, 1);
-    block->records.data = file->column_blob(statement, 2);
-    block->records.size = (size_t)file->column_bytes(statement, 2);
-    return true;
+    while (next_row(file, statement)) {
+        block->number = (uint64_t)file->column_int64(statement, 0);
+        block->records.data = file->column_blob(statement, 2);
+        block->records.size = (size_t)file->column_bytes(statement, 2);
+        if (block->records.size <= BR_HISTORY_BLOCK_MAX &&
+            br_siphash13_salted(block->number, block->records) == (uint64_t)file->column_int64(statement, 1))
+            return true;
+        uint64_t *damaged = &file->damaged[(block->number >> 32) % BR_HISTORY_SHARES];
+        *damaged = block->number >= *damaged ? block->number + 1 : *damaged;
+    }
+    return false;
 }
 
-static bool verify(struct file *file, const struct block *block)
+/* The damaged blocks that were passed over count as one entry, and reach until the next sound block. */
+static struct br_history_loss loss_by_damage(struct file *file, size_t share)
 {
-    if (block->records.size > BR_HISTORY_BLOCK_MAX || br_siphash13_salted(block->number, block->records) != block->sum)
-        note(file, SQLITE_CORRUPT);
-    return file->code == SQLITE_OK;
+    struct block block;
+    struct bruit_bytes record;
+    if (file->damaged[share] == 0)
+        return (struct br_history_loss){0};
+    sqlite3_stmt *rows = PREPARE(file, SELECT_BLOCKS "ASC", file->damaged[share], last_number(share));
+    bool has_next = next_block(file, rows, &block) && br_history_next_record(&block.records, &record);
+    struct br_history_loss loss = {has_next ? br_history_record_time(record) : br_wall_ms(), 1};
+    finish(file, rows);
+    return loss;
 }
 
 /* Without `creates`, a file that does not exist is new. */
-static void open_file(struct file *file, const char *folder, bool creates)
+static void open_file(struct file *file, const char *folder, const char *name, bool creates)
 {
-    *file = (struct file){.is_new = true};
-    (void)snprintf(file->path, sizeof file->path, "%s/history.db", folder); /* the path of state.db-wal fits */
+    *file = (struct file){.is_new = true, .folder = folder};
+    (void)snprintf(file->path, sizeof file->path, "%s/%s", folder, name); /* a cut path fails to open */
     struct br_library library = BR_LIBRARY_OPEN(BR_SQLITE_LIBRARY);
 #define BIND(name) BR_LIBRARY_BIND(library, file->name, sqlite3_##name)
     BR_DATABASE_FUNCTIONS(BIND)
@@ -158,12 +176,18 @@ static void open_file(struct file *file, const char *folder, bool creates)
 }
 
 /* SQLite rolls an open transaction back. */
-static bool close_file(struct file *file, char why[BR_WHY_MAX])
+static void close_database(struct file *file)
 {
-    char damaged[PATH_MAX + 16];
-    const char *problem, *advice;
     if (file->database != NULL)
         (void)file->close(file->database); /* each statement is finished */
+}
+
+static bool salvage(const char *folder);
+
+static bool close_file(struct file *file, char why[BR_WHY_MAX])
+{
+    const char *problem, *advice;
+    close_database(file);
     switch (file->code < 0 ? file->code : file->code & 0xff) {
     case SQLITE_OK: return true;
     case FOREIGN_FORMAT:
@@ -178,9 +202,8 @@ static bool close_file(struct file *file, char why[BR_WHY_MAX])
     case SQLITE_ERROR: /* a table is missing */
     case SQLITE_CORRUPT:
     case SQLITE_NOTADB:
-        (void)snprintf(damaged, sizeof damaged, "%s.damaged", file->path);
-        problem = "it is damaged";
-        advice = rename(file->path, damaged) == 0 ? "it is history.db.damaged now, which you may delete" : "delete it";
+        problem = "it was damaged";
+        advice = salvage(file->folder) ? "a new file has what could be saved of it" : "delete it";
         break;
     default: problem = file->errstr(file->code), advice = "look at its disk and its owner"; break;
     }
@@ -204,7 +227,7 @@ static void summarize(struct file *file, struct br_history_summary *summary)
     finish(file, rows);
     for (size_t i = 0; i < BR_HISTORY_SHARES; i++) {
         rows = PREPARE(file, SELECT_BLOCKS "DESC", first_number(i), last_number(i));
-        bool has_block = next_block(file, rows, &block) && verify(file, &block);
+        bool has_block = next_block(file, rows, &block);
         while (has_block && br_history_next_record(&block.records, &record)) {
             if (br_history_record_id(record) > summary->last_id && br_history_record_id(record) < BR_HISTORY_ID_END) {
                 summary->last_id = br_history_record_id(record);
@@ -212,20 +235,18 @@ static void summarize(struct file *file, struct br_history_summary *summary)
             }
         }
         finish(file, rows);
+        br_history_add_loss(&summary->losses[i], loss_by_damage(file, i));
+        summary->has_damage |= file->damaged[i] != 0;
     }
 }
 
-/* Only the blocks that give entries are verified, because that takes as long as the search. */
 static void search_share(struct file *file, struct br_history_search *search, size_t share)
 {
     struct block block;
     sqlite3_stmt *rows = PREPARE(file, search->is_forward ? SELECT_BLOCKS "ASC" : SELECT_BLOCKS "DESC",
                                  first_number(share), last_number(share));
-    for (bool goes_on = true, has_taken; goes_on && next_block(file, rows, &block);) {
-        goes_on = br_history_search_block(search, share, block.records, &has_taken);
-        if (has_taken)
-            (void)verify(file, &block); /* an error ends the loop */
-    }
+    while (next_block(file, rows, &block) && br_history_search_block(search, share, block.records))
+        continue;
     finish(file, rows);
 }
 
@@ -233,13 +254,13 @@ bool br_history_file_search(const char *folder, struct br_history_search *search
                             char why[BR_WHY_MAX])
 {
     struct file file;
-    open_file(&file, folder, false);
+    open_file(&file, folder, NAME, false);
     if (!file.is_new)
         execute(&file, "BEGIN");
-    summarize(&file, summary);
     for (size_t i = 0; i < BR_HISTORY_SHARES && search != NULL && !file.is_new; i++)
         if (br_history_search_needs_disk(search, i))
             search_share(&file, search, i);
+    summarize(&file, summary);
     return close_file(&file, why);
 }
 
@@ -250,11 +271,11 @@ bool br_history_file_walk(const char *folder, size_t share, br_history_entry_fn 
     struct block block;
     struct bruit_bytes record;
     struct br_history_entry entry;
-    open_file(&file, folder, false);
+    open_file(&file, folder, NAME, false);
     if (file.is_new)
         return close_file(&file, why);
     sqlite3_stmt *rows = PREPARE(&file, SELECT_BLOCKS "ASC", first_number(share), last_number(share));
-    while (next_block(&file, rows, &block) && verify(&file, &block))
+    while (next_block(&file, rows, &block))
         while (br_history_next_record(&block.records, &record) && br_history_decode(record, &entry))
             fn(context, &entry);
     finish(&file, rows);
@@ -272,6 +293,14 @@ static void note_loss(struct file *file, size_t share, struct br_history_loss lo
                                 loss.until_ms, loss.count, share));
 }
 
+/* Deletes blocks that the caller has read. The table `shares` must then tell of the damaged ones among them. */
+static void delete_blocks(struct file *file, size_t share, uint64_t first, uint64_t last)
+{
+    if (file->damaged[share] > first && file->damaged[share] <= last + 1)
+        note_loss(file, share, loss_by_damage(file, share));
+    (void)run(file, PREPARE(file, "DELETE FROM blocks WHERE number BETWEEN ? AND ?", first, last));
+}
+
 /* Drops the oldest blocks of a share whose newest has the number `last`, so that it fits `room` on the volume. */
 static void drop_old_blocks(struct file *file, size_t share, uint64_t last, uint64_t room)
 {
@@ -282,13 +311,12 @@ static void drop_old_blocks(struct file *file, size_t share, uint64_t last, uint
     if (last < first_number(share) + kept)
         return;
     sqlite3_stmt *rows = PREPARE(file, SELECT_BLOCKS "ASC", first_number(share), last - kept);
-    while (next_block(file, rows, &block) && verify(file, &block))
+    while (next_block(file, rows, &block))
         while (br_history_next_record(&block.records, &record))
             br_history_add_loss(&loss, (struct br_history_loss){br_history_record_time(record), 1});
     finish(file, rows);
-    if (loss.count > 0)
-        (void)run(file,
-                  PREPARE(file, "DELETE FROM blocks WHERE number BETWEEN ? AND ?", first_number(share), last - kept));
+    if (loss.count > 0 || file->damaged[share] != 0)
+        delete_blocks(file, share, first_number(share), last - kept);
     note_loss(file, share, loss);
 }
 
@@ -298,12 +326,11 @@ static uint64_t cut_share(struct file *file, size_t share, uint64_t id, struct b
     struct block block = {.number = first_number(share)};
     struct bruit_bytes record;
     sqlite3_stmt *rows = PREPARE(file, SELECT_BLOCKS "DESC", first_number(share), last_number(share));
-    while (br_writer_size(tail) == 0 && next_block(file, rows, &block) && verify(file, &block))
+    while (br_writer_size(tail) == 0 && next_block(file, rows, &block))
         while (br_history_next_record(&block.records, &record) && br_history_record_id(record) < id)
             br_write_bytes(tail, record);
     finish(file, rows);
-    (void)run(file,
-              PREPARE(file, "DELETE FROM blocks WHERE number > ? AND number <= ?", block.number, last_number(share)));
+    delete_blocks(file, share, block.number, last_number(share));
     return block.number;
 }
 
@@ -342,16 +369,69 @@ static void create_tables(struct file *file, uint64_t since_ms)
     file->is_new = false;
 }
 
+static uint64_t free_size_of(const char *folder)
+{
+    struct statvfs volume;
+    bool is_measured = statvfs(folder, &volume) == 0 && volume.f_blocks > 0; /* some file systems do not say */
+    return is_measured ? (uint64_t)volume.f_bavail * volume.f_frsize : ROOM_AMPLE;
+}
+
+/* SQLite stops at a damaged page, so this reads each share from both ends. */
+static void copy_blocks(struct file *source, struct file *target)
+{
+    struct block block;
+    for (size_t i = 0; i < 2 * BR_HISTORY_SHARES; i++) {
+        source->code = SQLITE_OK;
+        sqlite3_stmt *rows = PREPARE(source, i % 2 == 0 ? SELECT_BLOCKS "ASC" : SELECT_BLOCKS "DESC",
+                                     first_number(i / 2), last_number(i / 2));
+        while (next_block(source, rows, &block))
+            put_block(target, block.number, block.records);
+        finish(source, rows);
+    }
+}
+
+static void remove_damaged_file(const char *folder)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/" DAMAGED_NAME, folder);
+    (void)unlink(path); /* usually there is none */
+}
+
+/*
+ * Replaces a damaged file by one with its sound blocks, if the volume has room for both. Nobody knows what is missing,
+ * so the new file calls its shares complete only from now on. Returns false if the damaged file is still in its place.
+ */
+static bool salvage(const char *folder)
+{
+    char path[PATH_MAX], damaged[PATH_MAX];
+    struct file source, target;
+    struct stat about;
+    (void)snprintf(path, sizeof path, "%s/" NAME, folder);
+    (void)snprintf(damaged, sizeof damaged, "%s/" DAMAGED_NAME, folder);
+    if (stat(path, &about) != 0 || rename(path, damaged) != 0)
+        return false;
+    open_file(&source, folder, DAMAGED_NAME, false);
+    if (source.code == SQLITE_OK && free_size_of(folder) > (uint64_t)about.st_size + FREE_MIN) {
+        open_file(&target, folder, NAME, true);
+        create_tables(&target, br_wall_ms());
+        copy_blocks(&source, &target);
+        execute(&target, "COMMIT");
+        close_database(&target);
+    }
+    close_database(&source);
+    remove_damaged_file(folder);
+    return true;
+}
+
 bool br_history_file_write(const char *folder, const struct br_history_batch *batch, struct br_history_summary *summary,
                            char why[BR_WHY_MAX])
 {
     struct file file;
-    struct statvfs volume;
     struct stat about;
-    bool is_measured = statvfs(folder, &volume) == 0 && volume.f_blocks > 0; /* some file systems do not say */
-    uint64_t free_size = is_measured ? (uint64_t)volume.f_bavail * volume.f_frsize : ROOM_AMPLE;
+    remove_damaged_file(folder); /* after a crash during salvage() */
+    uint64_t free_size = free_size_of(folder);
     bool is_short = free_size < FREE_MIN;
-    open_file(&file, folder, !is_short);
+    open_file(&file, folder, NAME, !is_short);
     uint64_t size = stat(file.path, &about) == 0 ? (uint64_t)about.st_size : 0, room = free_size + size;
     room = room > ROOM_AMPLE ? ROOM_AMPLE : room < ROOM_FLOOR ? ROOM_FLOOR : room;
     if (file.is_new && is_short)

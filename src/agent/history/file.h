@@ -26,13 +26,14 @@ struct br_history_batch {
 struct br_history_summary {
     struct br_history_loss losses[BR_HISTORY_SHARES];
     uint64_t last_id, last_ms;
+    bool has_damage; /* the call has passed over a damaged block, which counts as a loss of its share */
 };
 
 typedef void br_history_entry_fn(void *context, const struct br_history_entry *entry);
 
 /*
- * Each returns false with a sentence in `why`. They move a damaged file to history.db.damaged, so that the next write
- * begins a new one. `summary` is valid only after a success.
+ * Each returns false with a sentence in `why`. If SQLite finds the file damaged, they first replace it by one with the
+ * blocks that can still be read. `summary` is valid only after a success.
  */
 bool br_history_file_write(const char *folder, const struct br_history_batch *batch, struct br_history_summary *summary,
                            char why[BR_WHY_MAX]);

@@ -122,6 +122,10 @@ static void on_job_done(void *context)
     bool has_failed = history->job_error[0] != 0;
     history->search = NULL;
     history->summary = has_failed ? (struct br_history_summary){.last_id = 0} : history->job_summary;
+    if (history->summary.has_damage && !history->has_told_damage)
+        BR_LOG(history->agent, WARN, "The history lacks some entries, because a part of %s/history.db is damaged",
+               history->folder);
+    history->has_told_damage |= history->summary.has_damage;
     if (has_failed || search == NULL) /* a full disk can still be read */
         note_disk(history, history->job_error);
     if (search == NULL)

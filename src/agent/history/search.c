@@ -85,8 +85,7 @@ void br_history_search_end(struct br_history_search *search)
     memmove(search->found, search->found + first, search->count * sizeof *search->found);
 }
 
-/* Returns whether the record matches. */
-static bool offer(struct br_history_search *search, struct bruit_bytes record)
+static void offer(struct br_history_search *search, struct bruit_bytes record)
 {
     const struct br_history_query *query = &search->query;
     struct br_history_entry entry;
@@ -94,16 +93,15 @@ static bool offer(struct br_history_search *search, struct bruit_bytes record)
     if (id <= query->after || id >= query->before || br_history_record_time(record) < query->since_ms ||
         !br_history_decode(record, &entry) || !is_about(search, &entry) ||
         (entry.earliest_ms != 0 ? entry.earliest_ms : entry.time_ms) > query->until_ms || !may_read(search, &entry))
-        return false;
+        return;
     void *copy = malloc(record.size);
     search->failed |= copy == NULL;
     if (copy == NULL)
-        return false;
+        return;
     search->found[search->count++] = br_bytes(memcpy(copy, record.data, record.size), record.size);
     search->size += record.size;
     if (search->count == 2 * query->limit || search->size > 2 * ANSWER_SIZE_MAX)
         br_history_search_end(search);
-    return true;
 }
 
 static bool is_past_end(const struct br_history_search *search, uint64_t id)
@@ -118,7 +116,7 @@ static void search_share(struct br_history_search *search, const struct br_histo
                                                  : share->items.prev;
          link != &share->items && !is_past_end(search, br_history_record_id(br_history_record_at(link)));
          link = is_forward ? link->next : link->prev)
-        (void)offer(search, br_history_record_at(link));
+        offer(search, br_history_record_at(link));
 }
 
 struct br_history_search *br_history_search_new(const struct br_history_query *query, const struct br_token *token,
@@ -173,15 +171,14 @@ static bool may_have_name(const struct br_history_search *search, size_t share, 
            memmem(block.data, block.size, search->query.name, search->query.name_size) != NULL;
 }
 
-bool br_history_search_block(struct br_history_search *search, size_t share, struct bruit_bytes block, bool *has_taken)
+bool br_history_search_block(struct br_history_search *search, size_t share, struct bruit_bytes block)
 {
     struct bruit_bytes rest = block, first, record;
-    *has_taken = false;
     if (!br_history_next_record(&rest, &first))
         return true;
     for (rest = may_have_name(search, share, block) ? block : br_bytes(NULL, 0);
          br_history_next_record(&rest, &record) && br_history_record_id(record) < search->first_ids[share];)
-        *has_taken |= offer(search, record);
+        offer(search, record);
     return !is_past_end(search, br_history_record_id(first));
 }
 

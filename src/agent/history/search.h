@@ -60,9 +60,9 @@ bool br_history_search_needs_disk(const struct br_history_search *search, size_t
 
 /*
  * Takes a block of a share on disk. Blocks must come oldest first if `is_forward`, else newest first. Returns whether
- * further blocks could matter, and sets `*has_taken` if the answer may now have entries of this one.
+ * further blocks could matter.
  */
-bool br_history_search_block(struct br_history_search *search, size_t share, struct bruit_bytes block, bool *has_taken);
+bool br_history_search_block(struct br_history_search *search, size_t share, struct bruit_bytes block);
 
 void br_history_search_end(struct br_history_search *search);
 

@@ -14,6 +14,7 @@ struct br_history {
     char disk_error[BR_WHY_MAX]; /* "" after a job that succeeded */
     uv_timer_t write_timer;
     bool is_write_due;
+    bool has_told_damage;
     bool has_written; /* the latest job was a write */
 
     /* One job at a time writes or searches. Its thread owns these until it is done. */

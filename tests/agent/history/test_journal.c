@@ -234,27 +234,73 @@ static void overwrite(off_t offset, const char *bytes, size_t size)
     assert_int_equal(close(fd), 0);
 }
 
-static void test_a_changed_byte_is_never_shown(void **state)
+/* Writes 20 blocks of keys between "first" and "last", with "victim" in the middle, and a delete. */
+static void write_blocks(void)
+{
+    char key[32];
+    add(BR_HISTORY_KEY, "deleted", "gone", 0);
+    for (int i = 0; i <= 140; i++) {
+        (void)snprintf(key, sizeof key, i == 0 ? "first" : i == 70 ? "victim" : i == 140 ? "last" : "key/%d", i);
+        add(BR_HISTORY_KEY, "written", key, 1000);
+    }
+    restart();
+}
+
+/* Spoils the last letter of `text`, or the head of its page. Free space in a page may have a copy of the text. */
+static void damage(const char *text, bool is_page)
+{
+    static char file[1 << 19];
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t size = read(fd, file, sizeof file), length = (ssize_t)strlen(text);
+    assert_int_equal(close(fd), 0);
+    for (ssize_t at = 0; at < size - length; at++)
+        if (memcmp(file + at, text, (size_t)length) == 0)
+            overwrite(is_page ? at / 8192 * 8192 : at + length - 1, "x", 1);
+}
+
+static void test_a_changed_byte_costs_one_block_and_the_answer_says_so(void **state)
 {
     (void)state;
-    static char file[1 << 17];
-    add(BR_HISTORY_KEY, "written", "victim", 0);
-    for (int i = 0; i < 10; i++) /* so that a start does not read the first block */
-        add(BR_HISTORY_KEY, "written", (char[]){(char)('a' + i), 0}, 1000);
+    write_blocks();
+    (void)ask_about("victim");
+    uint64_t written_ms = br_history_record_time(br_blob_bytes(&answer.records));
+    assert_int_equal(answer.losses[BR_HISTORY_KEY].count, 0);
+    damage("victim", false);
+    assert_int_equal(ask_about("victim"), 0);
+    assert_true(answer.losses[BR_HISTORY_KEY].count > 0 && answer.losses[BR_HISTORY_KEY].until_ms >= written_ms);
+    assert_int_equal(answer.losses[BR_HISTORY_DELETES].count, 0);
+    assert_int_equal(ask_about("vict"), 0);
+    assert_int_equal(count_changes("", true, 1000), 142 - 7);
+
+    /* The next write would go on with the last block. */
+    damage("last", false);
     restart();
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t size = read(fd, file, sizeof file);
-    assert_int_equal(close(fd), 0);
-    for (ssize_t at = 0; at < size - 6; at++) /* free space in a page may have a copy */
-        if (memcmp(file + at, "victim", 6) == 0)
-            overwrite(at + 5, "x", 1);
-    add(BR_HISTORY_KEY, "written", "victor", 0);
-    assert_int_equal(ask_about("vict"), 1);
-    assert_non_null(strstr(history.disk_error, "history.db.damaged"));
-    assert_int_equal(access(damaged_path, F_OK), 0);
+    add(BR_HISTORY_KEY, "written", "later", 0);
     restart();
-    assert_int_equal(ask_about("vict"), 1);
+    assert_int_equal(ask_about("first") + ask_about("gone") + ask_about("later"), 3);
+    assert_true(answer.losses[BR_HISTORY_KEY].count > 0);
     assert_string_equal(history.disk_error, "");
+}
+
+static void test_the_blocks_around_a_damaged_page_are_kept(void **state)
+{
+    (void)state;
+    write_blocks();
+    damage("victim", true);
+    assert_int_equal(ask_about("victim"), 0);
+    assert_non_null(strstr(history.disk_error, "damaged"));
+    assert_int_not_equal(access(damaged_path, F_OK), 0);
+    restart();
+    assert_int_equal(count_changes("", true, 1000), 142 - 7);
+    assert_string_equal(history.disk_error, "");
+
+    stop();
+    overwrite(0, "x", 1);
+    start();
+    add(BR_HISTORY_KEY, "written", "later", 0);
+    restart();
+    assert_int_equal(ask_about(""), 1);
+    assert_int_not_equal(access(damaged_path, F_OK), 0);
 }
 
 static void test_the_file_of_a_later_release_stays_as_it_is(void **state)
@@ -336,7 +382,8 @@ int main(void)
         TEST(test_each_change_is_counted_once),
         TEST(test_a_full_share_drops_its_oldest_and_says_so),
         TEST(test_many_flapping_checks_do_not_push_out_an_earlier_failure),
-        TEST(test_a_changed_byte_is_never_shown),
+        TEST(test_a_changed_byte_costs_one_block_and_the_answer_says_so),
+        TEST(test_the_blocks_around_a_damaged_page_are_kept),
         TEST(test_the_file_of_a_later_release_stays_as_it_is),
         TEST(test_a_disk_that_works_again_gets_what_it_has_missed),
         TEST(test_a_disk_that_hangs_holds_no_question_for_ever),
