@@ -111,6 +111,25 @@ def test_external_services_are_told_as_readers_see_them(lab: Any) -> None:
 
 
 @discovery()
+def test_a_failed_host_is_in_the_history_of_each_of_its_instances(lab: Any) -> None:
+    data = folder(lab)
+    alpha = Node(lab, flags=["-data-dir=" + data])
+    beta, _ = Node(lab, "beta", join=alpha), Node(lab, "gamma", join=alpha)
+    names = [f"service-with-a-long-name-{i:03}" for i in range(100)]
+    for name in names:
+        beta.register(name, ID=name + "-1")
+    becomes(lambda: len(entries(alpha, "service")), len(names))
+    beta.kill()
+    last(alpha, "member", "Action InstanceCount", "failed", len(names))
+    alpha.stop(signal.SIGTERM)
+    alpha.kill()
+    alpha.start()
+    for name in names[0], names[-1], names[-1] + "-1":
+        assert ("failed", "beta") in told(alpha, "member", "Action", "Member", name=name), name
+    same(entries(alpha, "member", "absent"), [])
+
+
+@discovery()
 def test_the_results_of_an_external_check_are_told_without_its_credentials(lab: Any) -> None:
     site = Site(lab, [1, 2])
     first, second = site.nodes

@@ -11,7 +11,8 @@
 /* The journal cuts a longer `detail`, and other texts above BR_HISTORY_NAME_MAX. */
 #define BR_HISTORY_NAME_MAX 512
 #define BR_HISTORY_TEXT_MAX 1024
-#define BR_HISTORY_INSTANCES_SIZE_MAX 4096
+#define BR_HISTORY_INSTANCES_SIZE_MAX 4096 /* of `instances` and `name_filter` together */
+#define BR_HISTORY_FILTER_SIZE 3072
 
 /* The numbers are on disk. */
 enum br_history_kind {
@@ -44,6 +45,7 @@ struct br_history_entry {
     struct bruit_bytes token, client;                  /* of a request: a name, and an address */
     struct bruit_bytes instances;                      /* of a member; see br_history_list_instance() */
     uint64_t instance_count;                           /* also those for which the list had no room */
+    struct bruit_bytes name_filter;                    /* if it had none: a Bloom filter of all their names and IDs */
     bool is_prefix;                                    /* it is about all keys that begin with `key` */
     bool writes_keys; /* a request that writes keys and deletes none; such requests have a share of their own */
 };
@@ -67,8 +69,12 @@ static inline struct bruit_bytes br_history_client_host(const struct br_history_
     return host;
 }
 
-/* Appends an instance to a list for `instances`, unless the list would exceed BR_HISTORY_INSTANCES_SIZE_MAX. */
-void br_history_list_instance(struct br_blob *list, struct bruit_bytes service, struct bruit_bytes instance);
+/* Appends an instance to a list for `instances`. Returns false if that would exceed BR_HISTORY_INSTANCES_SIZE_MAX. */
+bool br_history_list_instance(struct br_blob *list, struct bruit_bytes service, struct bruit_bytes instance);
+
+/* For `name_filter`. Of the names that it lacks, it has 1 in 600 with 1,000 names in it, and 1 in 10 with 5,000. */
+void br_history_filter_add(uint8_t filter[BR_HISTORY_FILTER_SIZE], struct bruit_bytes name);
+bool br_history_filter_has(struct bruit_bytes filter, struct bruit_bytes name);
 
 /* Removes the first instance of such a list. Returns false at the end. */
 bool br_history_next_instance(struct bruit_bytes *list, struct bruit_bytes *service, struct bruit_bytes *instance);

@@ -7,7 +7,7 @@
 #include <bruit/engine.h>
 
 /*
- * Sets `instances` and `instance_count` of an entry whose `member` is a member or an external node. The list lies in
+ * Sets the three fields for the instances of an entry whose `member` is a member or an external node. They lie in
  * `space`, which the caller releases. It reads only the store, so an observer of the engine may call it.
  */
 void br_history_list_instances(const struct bruit_engine *engine, struct br_history_entry *entry,

@@ -3,6 +3,7 @@
 
 #include "agent/common/text.h"
 #include "base/check.h"
+#include "base/siphash.h"
 
 #include <stddef.h>
 
@@ -28,6 +29,7 @@ static const struct {
     {AT(detail), BR_HISTORY_TEXT_MAX},
     {AT(token), 128},
     {AT(client), 128},
+    {AT(name_filter), BR_HISTORY_FILTER_SIZE},
 };
 
 static void write_sized(struct br_writer *w, struct bruit_bytes text)
@@ -47,7 +49,7 @@ struct bruit_bytes br_history_encode(const struct br_history_entry *entry, uint8
     unsigned present = entry->is_prefix, bit = 2;
     struct br_writer w;
     BR_ASSERT(entry->kind < BR_HISTORY_KINDS);
-    BR_ASSERT(entry->instances.size <= BR_HISTORY_INSTANCES_SIZE_MAX);
+    BR_ASSERT(entry->instances.size + entry->name_filter.size <= BR_HISTORY_INSTANCES_SIZE_MAX);
     br_writer_init(&w, buffer, BR_HISTORY_BLOCK_MAX);
     br_write_u16(&w, 0);
     br_write_u64(&w, entry->id);
@@ -107,15 +109,38 @@ bool br_history_decode(struct bruit_bytes record, struct br_history_entry *entry
     return !r.failed && kind < BR_HISTORY_KINDS;
 }
 
-void br_history_list_instance(struct br_blob *list, struct bruit_bytes service, struct bruit_bytes instance)
+bool br_history_list_instance(struct br_blob *list, struct bruit_bytes service, struct bruit_bytes instance)
 {
     size_t size = 4 + service.size + instance.size;
     if (list->size + size > BR_HISTORY_INSTANCES_SIZE_MAX)
-        return;
+        return false;
     struct br_writer w = br_blob_writer(list, size);
     write_sized(&w, service);
     write_sized(&w, instance);
     br_blob_written(list, &w);
+    return true;
+}
+
+/* A name has three bits, each from 21 bits of its hash. */
+static size_t filter_bit(uint64_t hash, unsigned index)
+{
+    return (hash >> 21 * index & 0x1fffff) % ((size_t)8 * BR_HISTORY_FILTER_SIZE);
+}
+
+void br_history_filter_add(uint8_t filter[BR_HISTORY_FILTER_SIZE], struct bruit_bytes name)
+{
+    uint64_t hash = br_siphash13_salted(0, name);
+    for (unsigned i = 0; i < 3; i++)
+        filter[filter_bit(hash, i) / 8] |= (uint8_t)(1u << filter_bit(hash, i) % 8);
+}
+
+bool br_history_filter_has(struct bruit_bytes filter, struct bruit_bytes name)
+{
+    bool has = filter.size == BR_HISTORY_FILTER_SIZE;
+    uint64_t hash = has ? br_siphash13_salted(0, name) : 0;
+    for (unsigned i = 0; i < 3 && has; i++)
+        has = (filter.data[filter_bit(hash, i) / 8] >> filter_bit(hash, i) % 8 & 1) != 0;
+    return has;
 }
 
 bool br_history_next_instance(struct bruit_bytes *list, struct bruit_bytes *service, struct bruit_bytes *instance)

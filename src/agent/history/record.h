@@ -23,8 +23,14 @@ struct bruit_bytes br_history_encode(const struct br_history_entry *entry, uint8
 /* Removes the first record of `records`. Returns false at their end, and if they are malformed. */
 bool br_history_next_record(struct bruit_bytes *records, struct bruit_bytes *record);
 
-/* These three take a record of the two functions above. The entry borrows from it. */
+/* These take a record of the two functions above. The entry borrows from it. */
 bool br_history_decode(struct bruit_bytes record, struct br_history_entry *entry);
+
+/* Whether the entry may be about a name that is not among its bytes: it has a prefix or a filter. */
+static inline bool br_history_record_is_broad(struct bruit_bytes record)
+{
+    return (br_load_u32(record.data + 19) & (1u | 1u << 17)) != 0;
+}
 
 static inline uint64_t br_history_record_id(struct bruit_bytes record)
 {

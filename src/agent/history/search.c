@@ -39,7 +39,7 @@ static void hide_fields(const struct br_history_search *search, struct br_histor
     if (!search->reads_all)
         entry->token = entry->client = br_bytes(NULL, 0);
     if (!search->reads_services) {
-        entry->instances = br_bytes(NULL, 0);
+        entry->instances = entry->name_filter = br_bytes(NULL, 0);
         entry->instance_count = 0;
     }
 }
@@ -58,7 +58,7 @@ static bool is_about(const struct br_history_search *search, const struct br_his
         if (br_bytes_equal(name, service) || br_bytes_equal(name, instance))
             return true;
     } while (list.size > 0 && search->reads_services && br_history_next_instance(&list, &service, &instance));
-    return false;
+    return search->reads_services && br_history_filter_has(entry->name_filter, name);
 }
 
 static int compare_ids(const void *a, const void *b)
@@ -167,7 +167,6 @@ bool br_history_search_needs_disk(const struct br_history_search *search, size_t
 static bool may_have_name(const struct br_history_search *search, size_t share, struct bruit_bytes block)
 {
     return search->query.name_size == 0 || share == BR_HISTORY_AGENT ||
-           share == BR_HISTORY_REQUEST || /* its entries may be about a prefix of the name */
            memmem(block.data, block.size, search->query.name, search->query.name_size) != NULL;
 }
 
@@ -176,9 +175,10 @@ bool br_history_search_block(struct br_history_search *search, size_t share, str
     struct bruit_bytes rest = block, first, record;
     if (!br_history_next_record(&rest, &first))
         return true;
-    for (rest = may_have_name(search, share, block) ? block : br_bytes(NULL, 0);
-         br_history_next_record(&rest, &record) && br_history_record_id(record) < search->first_ids[share];)
-        offer(search, record);
+    bool has_name = may_have_name(search, share, block);
+    for (rest = block; br_history_next_record(&rest, &record) && br_history_record_id(record) < search->first_ids[share];)
+        if (has_name || br_history_record_is_broad(record))
+            offer(search, record);
     return !is_past_end(search, br_history_record_id(first));
 }
 

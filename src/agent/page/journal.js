@@ -6,7 +6,7 @@ import { encodeName } from "./names.js";
  * @typedef {{ID?: number, Replaces?: number, Time: number, Earliest?: number, Count?: number, Kind: string,
  *            Action: string, Text: string, Member?: string, Service?: string, Instance?: string, Key?: string,
  *            Health?: string, Was?: string, Instances?: {Service: string, Instance: string}[],
- *            By?: string, Written?: number, Prefix?: boolean}} Entry
+ *            InstanceCount?: number, By?: string, Written?: number, Prefix?: boolean}} Entry
  */
 
 const PAGE_SIZE = 500;

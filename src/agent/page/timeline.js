@@ -323,8 +323,8 @@ export const memberTimeline = (name) => timelineCards({ name }, (health) => {
  */
 export const serviceTimeline = (name) => timelineCards({ name }, (own, period) => {
   const isOurs = (service = "") => serviceKey(service) === serviceKey(name);
-  const entries = own.entries.filter(({ Kind, Service, Instances = [] }) =>
-    Kind === "agent" || isOurs(Service) || Instances.some((each) => isOurs(each.Service)));
+  const entries = own.entries.filter(({ Kind, Service, Instances = [], InstanceCount = 0 }) => Kind === "agent" ||
+    isOurs(Service) || InstanceCount > Instances.length || Instances.some((each) => isOurs(each.Service)));
   const hasNodeChecks = entries.some(({ Kind, Instance }) => Kind === "service" && !Instance);
   const nodes = journal({ kinds: hasNodeChecks ? ["member", "service"] : ["member"] });
   nodes.reach(period.start);

@@ -255,8 +255,8 @@ static void test_the_longest_entry_fits_and_is_cut_between_characters(void **sta
         br_history_list_instance(&list, T("ab"), T("cd"));
     }
     struct bruit_bytes t = br_blob_bytes(&text);
-    add((struct br_history_entry){BR_HISTORY_MEMBER,    1, 1,    1,    1, 1, 1, t, t, t, t, t, t, t, t, t, t, t,
-                                  br_blob_bytes(&list), 1, true, false});
+    add((struct br_history_entry){BR_HISTORY_MEMBER,    1, 1,   1,    1,    1, 1, t, t, t, t, t, t, t, t, t, t, t,
+                                  br_blob_bytes(&list), 1, {0}, true, false});
     assert_int_equal(ask_about(""), 1);
     assert_int_equal(found(0).detail.size, 1023);
     assert_int_equal(found(0).instances.size, BR_HISTORY_INSTANCES_SIZE_MAX);
