@@ -106,8 +106,24 @@ def test_external_services_are_told_as_readers_see_them(lab: Any) -> None:
     beta.put("catalog/deregister", {"Node": "RDS"})
     same(told(beta, "service", "Action", "Health", name="db"),
          [("registered", "critical"), ("health", "passing"), ("health", "critical"), ("deregistered", None)])
-    same(told(beta, "request", "Action", "Instance")[-1], ("PUT /v1/catalog/deregister", "db-1"))
     same(entries(alpha, "key"), [])
+
+
+@discovery()
+def test_the_removal_of_an_external_node_is_a_request_about_the_node(lab: Any) -> None:
+    node = Node(lab)
+    for name, count in ("small", 3), ("large", 200):
+        for i in range(count):  # the keys of these IDs sort before the node's own
+            service = {"ID": f"-{name}-{i}", "Service": "db"}
+            node.put("catalog/register", {"Node": name, "Address": "10.0.0.9", "Service": service})
+    node.put("catalog/deregister", {"Node": "small", "ServiceID": "-small-0"})
+    node.put("catalog/deregister", {"Node": "small"})
+    node.put("catalog/deregister", {"Node": "large"})
+    fields = "Member", "Instance", "InstanceCount"
+    same(told(node, "request", *fields, name="db")[-3:],
+         [("small", "-small-0", None), ("small", None, 2), ("large", None, 200)])
+    same(told(node, "service", "Action", *fields, name="db")[-2:],
+         [("deregistered", "small", "-small-2", None), ("deregistered", "large", None, 200)])
 
 
 @discovery()

@@ -371,6 +371,12 @@ static void refuse_stray_fields(struct br_registration *plan, json_t *body)
 }
 
 /* As in Consul, a ServiceID overrides a CheckID. */
+static bool has_node(const struct br_registration *plan)
+{
+    struct br_external_space space;
+    return br_external_read(plan->engine, plan->node, "", &space) != NULL;
+}
+
 static void plan_removal(struct br_registration *plan, json_t *body)
 {
     const char *service = text_of(plan, body, "ServiceID", BRUIT_SERVICE_ID_MAX);
@@ -383,6 +389,9 @@ static void plan_removal(struct br_registration *plan, json_t *body)
         refuse_stray_fields(plan, body);
     if (check[0] != 0 && strcmp(check, BR_EXTERNAL_MAKER) != 0)
         plan_delete_of_check(plan, check, NULL);
+    /* The node's own record goes first, so that readers and the journal see all its services go in one change. */
+    if (service[0] == 0 && check[0] == 0 && has_node(plan))
+        plan_delete(plan, "", "");
     for (struct bruit_kv_entry entry = {0}; check[0] == 0 && br_external_next(plan->engine, prefix, &entry, &path);)
         plan_delete(plan, path.service, path.check);
 }
@@ -405,12 +414,6 @@ static void refuse_other_scopes(struct br_registration *plan, json_t *body)
     refuse_other_scope(plan, field_of(body, "Check"));
     for (size_t i = 0; i < json_array_size(checks); i++)
         refuse_other_scope(plan, json_array_get(checks, i));
-}
-
-static bool has_node(const struct br_registration *plan)
-{
-    struct br_external_space space;
-    return br_external_read(plan->engine, plan->node, "", &space) != NULL;
 }
 
 int br_registration_plan(struct br_registration *plan, const struct bruit_engine *engine,

@@ -73,3 +73,11 @@ void br_history_list_instances(const struct bruit_engine *engine, struct br_hist
         list_external_instances(engine, &listing);
     end_listing(&listing);
 }
+
+void br_history_list_external_instances(const struct bruit_engine *engine, struct br_history_entry *entry,
+                                        struct br_blob *space)
+{
+    struct listing listing = {.entry = entry, .space = space};
+    list_external_instances(engine, &listing);
+    end_listing(&listing);
+}

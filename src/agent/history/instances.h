@@ -13,4 +13,8 @@
 void br_history_list_instances(const struct bruit_engine *engine, struct br_history_entry *entry,
                                struct br_blob *space);
 
+/* The same for an external node, even if a member has its name. */
+void br_history_list_external_instances(const struct bruit_engine *engine, struct br_history_entry *entry,
+                                        struct br_blob *space);
+
 #endif

@@ -31,7 +31,8 @@ static bool may_read(const struct br_history_search *search, const struct br_his
         return false;
     if (entry->key.size > 0)
         return may_read_key(search, entry->key);
-    return search->reads_services && (entry->kind == BR_HISTORY_SERVICE || entry->service.size > 0);
+    return search->reads_services &&
+           (entry->kind == BR_HISTORY_SERVICE || entry->service.size > 0 || entry->instance_count > 0);
 }
 
 static void hide_fields(const struct br_history_search *search, struct br_history_entry *entry)
@@ -176,7 +177,8 @@ bool br_history_search_block(struct br_history_search *search, size_t share, str
     if (!br_history_next_record(&rest, &first))
         return true;
     bool has_name = may_have_name(search, share, block);
-    for (rest = block; br_history_next_record(&rest, &record) && br_history_record_id(record) < search->first_ids[share];)
+    for (rest = block;
+         br_history_next_record(&rest, &record) && br_history_record_id(record) < search->first_ids[share];)
         if (has_name || br_history_record_is_broad(record))
             offer(search, record);
     return !is_past_end(search, br_history_record_id(first));

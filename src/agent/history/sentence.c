@@ -132,6 +132,7 @@ static void write_request(struct br_blob *out, const struct br_history_entry *en
     if (entry->is_prefix || entry->key.size + entry->instance.size + entry->service.size + entry->member.size > 0)
         br_blob_text(out, " for ");
     write_object(out, entry);
+    write_instances(out, entry);
 }
 
 static void write_quoted_detail(struct br_blob *out, struct bruit_bytes text)

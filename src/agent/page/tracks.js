@@ -141,6 +141,8 @@ export function pastOf(entries, isWanted = () => true) {
     if (Instance) instanceOf(Member, Instance, Service).entries.push(entry);
     else nodeOf(Member)[entry.Kind === "member" ? "status" : "checks"].push(entry);
     for (const each of Instances) instanceOf(Member, each.Instance, each.Service);
+    if (!Instance && entry.Action === "deregistered") /* a large external node takes its instances with it */
+      for (const own of nodeOf(Member).instances.values()) own.entries.push(entry);
   }
   return [...nodes].map(([node, { status, checks, instances, present }]) => {
     const layers = [

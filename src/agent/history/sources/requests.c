@@ -217,6 +217,9 @@ static void take_subject(struct br_served *served, const struct br_history_entry
     entry->member = change->member;
     entry->service = change->service;
     entry->instance = change->instance;
+    entry->instances = change->instances;
+    entry->instance_count = change->instance_count;
+    entry->name_filter = change->name_filter;
     entry->writes_keys = change->kind == BR_HISTORY_KEY && br_history_is(change, "written");
 }
 

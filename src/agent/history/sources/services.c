@@ -11,8 +11,8 @@
 #include "codec/catalog/result.h"
 #include "module/service/core.h"
 
-/* The mark of a tag gets entries for so many members. Thousands would hold the loop, and push out older entries. */
-#define MARKED_MEMBERS_MAX 128
+/* One change gets entries for so many members or instances. Thousands would hold the loop, and push out older ones. */
+#define SUBJECTS_MAX 128
 
 /* One instance or node across one change. */
 struct step {
@@ -220,18 +220,41 @@ static void note_member_record(struct step *step)
     note_subject(step, (struct br_subject){node, id, false});
 }
 
-/* The services of an external node come and go with the node's record. */
+static void note_external_services(struct step *step, const char *node)
+{
+    const char *prefix = BR_EXTERNAL_KEY(node, NULL, NULL);
+    struct br_external_path path;
+    for (struct bruit_kv_entry record = {0}; br_external_next(step->sources->agent->engine, prefix, &record, &path);)
+        if (path.service[0] != 0 && path.check[0] == 0)
+            note_subject(step, (struct br_subject){node, path.service, true});
+}
+
+/* The services of an external node come and go with the node's record. Many of them share one entry. */
 static void note_external_record(struct step *step, const struct br_external_path *path)
 {
-    const struct bruit_engine *engine = step->sources->agent->engine;
-    struct br_external_path other;
-    note_subject(step, (struct br_subject){path->node, path->service, true});
-    if (path->service[0] != 0 || path->check[0] != 0 || step->change->before.exists == step->change->after.exists)
+    struct br_blob instances = BR_BLOB_EMPTY;
+    bool is_node = path->service[0] == 0 && path->check[0] == 0;
+    /* Thousands of deletes may follow that of the node in one turn of the loop. None is news, so each must be cheap. */
+    if (!is_node && bruit_kv_get(step->sources->agent->engine, br_bytes_string(BR_EXTERNAL_KEY(path->node, "", "")), 0,
+                                 &(struct bruit_kv_entry){0}) != 0)
         return;
-    const char *prefix = BR_EXTERNAL_KEY(path->node, NULL, NULL);
-    for (struct bruit_kv_entry record = {0}; br_external_next(engine, prefix, &record, &other);)
-        if (other.service[0] != 0 && other.check[0] == 0)
-            note_subject(step, (struct br_subject){path->node, other.service, true});
+    note_subject(step, (struct br_subject){path->node, path->service, true});
+    if (!is_node || step->before.exists == step->after.exists)
+        return;
+    bool is_removed = step->before.exists;
+    struct br_history_entry entry = {.kind = BR_HISTORY_SERVICE,
+                                     .action = br_bytes_string(is_removed ? "deregistered" : "registered"),
+                                     .member = br_bytes_string(is_removed ? step->before.node : step->after.node),
+                                     .health = br_bytes_string(br_standing_health(&step->after)),
+                                     .was = br_bytes_string(br_standing_health(&step->before))};
+    br_history_list_external_instances(step->sources->agent->engine, &entry, &instances);
+    if (is_removed && step->change->cause == BR_KV_BY_OWN_WRITE)
+        br_sources_credit(step->sources, &entry); /* the request is about the node, and not about its first service */
+    if (entry.instance_count > SUBJECTS_MAX)
+        br_sources_add(step->sources, step->change, &entry);
+    else
+        note_external_services(step, path->node);
+    br_blob_release(&instances);
 }
 
 /* ------------------------------------------------------------------ marks */
@@ -288,12 +311,12 @@ static void note_mark(struct step *step)
     for (size_t at = 0; mark.tag[0] != 0 && bruit_status_next(step->sources->agent->engine, &at, &member);) {
         char node[BRUIT_NAME_MAX + 1];
         if (member.status == BRUIT_STATUS_LEFT || !br_mark_is_about(&mark, member.name, member.meta) ||
-            ++count > MARKED_MEMBERS_MAX)
+            ++count > SUBJECTS_MAX)
             continue;
         copy_name(node, member.name);
         note_marked_node(step, &mark, is_set, node);
     }
-    if (count > 0 && count <= MARKED_MEMBERS_MAX)
+    if (count > 0 && count <= SUBJECTS_MAX)
         return;
     if (mark.tag[0] != 0)
         br_blob_printf(&step->detail, "%zu members have it", count);
