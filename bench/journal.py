@@ -3,13 +3,12 @@
 
     bench/journal.py build/release/bruit [OLD/bruit]
 
-Prints a Markdown table. With a second program, which has no journal, it also compares the memory at rest.
-Requests fill the shares of services, keys and requests; those of members and evidence (5 of 31 MiB) stay nearly empty.
+Prints a Markdown table. With a second program, which has no journal, it also compares the memory and a removal.
+It needs bench/full_journal beside the first program.
 """
 import argparse
 import contextlib
 import os
-import socket
 import statistics
 import subprocess
 import sys
@@ -19,12 +18,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import common
-from rig import msgpack
 from rig.agent import Agent
 
 IP, DNS_PORT = "127.113.0.1", 8600
 REST_SECONDS = 5
-QUESTIONS = {"a name that it lacks": "absent", "an old key": "victim", "a name that is part of most keys": "lood",
+QUESTIONS = {"a name that it lacks": "absent", "an old key": "flood/50000", "a name that is part of most keys": "lood",
              "a prefix of most keys": "flood/"}
 
 # Asks DNS in a process of its own until its input ends, and prints the longest wait in milliseconds.
@@ -66,36 +64,33 @@ def at_rest(agent: Agent) -> tuple[int, int]:
     return int(status.split("RssAnon:")[1].split()[0]), written_bytes(agent.process.pid) - before
 
 
-def send_all(agent: Agent, command: str, keys: range) -> None:
-    """Pipelined, but slowly enough for the disk."""
-    line, head = agent.rpc(), msgpack.pack({"Command": command, "Seq": 0})
-    line.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    for start in range(keys.start, keys.stop, 500):
-        line.socket.sendall(b"".join(head + msgpack.pack({"Key": b"flood/%d" % i}) for i in range(start, start + 500)))
-        for _ in range(2 * 500):
-            line.read()
+def cpu_ms(agent: Agent) -> float:
+    """Also of the threads that have ended. Linux derives the ID of a process's CPU clock in this way."""
+    return 1000 * time.clock_gettime(~agent.process.pid << 3 | 2)
 
 
-def fill(agent: Agent) -> None:
-    send_all(agent, "kv-put", range(120_000))
-    send_all(agent, "kv-delete", range(60_000))
-    agent.put("kv/victim", "x")
-    for i in range(7000):
-        agent.put("agent/service/register", {"Name": "web", "ID": f"web-{i}"})
-        agent.put(f"agent/service/maintenance/web-{i}?enable=true&reason={'x' * 1000}")
-        agent.put(f"agent/service/deregister/web-{i}")
+def time_removal(agent: Agent) -> str:
+    for i in range(5000):
+        service = {"ID": f"db-{i}", "Service": "db"}
+        agent.put("catalog/register", {"Node": "rds", "Address": "10.0.0.9", "Service": service})
+    time.sleep(2)
+    begun = cpu_ms(agent)
+    agent.put("catalog/deregister", {"Node": "rds"})
+    return f"{cpu_ms(agent) - begun:.0f} ms of CPU"
 
 
 def time_question(agent: Agent, name: str) -> str:
-    times = []
+    times, costs = [], []
     with subprocess.Popen([sys.executable, "-c", RESOLVER], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as resolver:
         time.sleep(0.2)
         for _ in range(20):
-            begun = time.monotonic()
+            begun, used = time.monotonic(), cpu_ms(agent)
             agent.get("bruit/history?name=" + name).expect(200)
             times.append(1000 * (time.monotonic() - begun))
+            costs.append(cpu_ms(agent) - used)
         longest = float(resolver.communicate()[0])
-    return f"{statistics.median(times):.1f} ms, at most {max(times):.0f}; DNS at most {longest:.1f} ms"
+    return (f"{statistics.median(times):.1f} ms, at most {max(times):.0f}; "
+            f"CPU {statistics.median(costs):.1f} ms, at most {max(costs):.0f}; DNS at most {longest:.1f} ms")
 
 
 def main() -> None:
@@ -111,12 +106,16 @@ def main() -> None:
                 kib, written = at_rest(agent)
                 disk = "with a disk" if has_disk else "without a disk"
                 print(f"| at rest {disk}: {program} | {kib} KiB; {written} bytes written |")
-    with tempfile.TemporaryDirectory() as folder, running(programs[0], folder) as agent:
-        fill(agent)
-        time.sleep(2)
+    with tempfile.TemporaryDirectory() as folder:
+        subprocess.run([Path(programs[0]).parent / "bench/full_journal", folder], check=True)
         print(f"| the full file | {Path(folder, 'history.db').stat().st_size / 2**20:.1f} MiB |")
-        for words, name in QUESTIONS.items():
-            print(f"| a question about {words} | {time_question(agent, name)} |")
+        with running(programs[0], folder) as agent:
+            time.sleep(2)
+            for words, name in QUESTIONS.items():
+                print(f"| a question about {words} | {time_question(agent, name)} |")
+    for program in programs:
+        with tempfile.TemporaryDirectory() as folder, running(program, folder) as agent:
+            print(f"| removing an external node with 5,000 services: {program} | {time_removal(agent)} |")
 
 
 if __name__ == "__main__":
