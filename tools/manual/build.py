@@ -15,8 +15,8 @@ from lengths import length_warnings
 from links import broken_links
 from pages import ROOT, copy_pages, navigation
 
-PYTHON_TOOLS = ["mkdocs==1.6.1", "mkdocs-material==9.8.3", "Markdown==3.11.4", "pymdown-extensions==14.0.1",
-                "Pygments==2.21.1"]
+PYTHON_TOOLS = ["mkdocs==1.6.1", "mkdocs-material==9.8.4", "Markdown==3.11.5", "pymdown-extensions==14.1.1",
+                "Pygments==3.0.0"]
 JAVASCRIPT_TOOL = "iframe-worker@1.0.4"
 TOOLS = ROOT / "build/site-tools"
 SOURCE = ROOT / "build/site-source"
