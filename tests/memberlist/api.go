@@ -65,9 +65,13 @@ func printType(name string, t types.Type) {
 	}
 }
 
-// describe leaves out the names of parameters, on which no caller depends.
+// describe leaves out the names of parameters and of aliases, on which no caller depends.
 func describe(t types.Type) string {
 	switch t := t.(type) {
+	case *types.Alias:
+		return describe(t.Rhs())
+	case *types.Slice:
+		return "[]" + describe(t.Elem())
 	case *types.Signature:
 		return fmt.Sprintf("func%s %s variadic: %t", describe(t.Params()), describe(t.Results()), t.Variadic())
 	case *types.Tuple:
