@@ -23,7 +23,7 @@ from rig.agent import Agent
 IP, DNS_PORT = "127.113.0.1", 8600
 REST_SECONDS = 5
 QUESTIONS = {"a name that it lacks": "absent", "an old key": "flood/50000", "a name that is part of most keys": "lood",
-             "a prefix of most keys": "flood/"}
+             "a prefix of most keys": "flood/", "the member that wrote all keys": "a"}
 
 # Asks DNS in a process of its own until its input ends, and prints the longest wait in milliseconds.
 RESOLVER = f"""

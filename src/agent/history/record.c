@@ -109,6 +109,32 @@ bool br_history_decode(struct bruit_bytes record, struct br_history_entry *entry
     return !r.failed && kind < BR_HISTORY_KINDS;
 }
 
+bool br_history_record_may_name(struct bruit_bytes record, struct bruit_bytes name)
+{
+    unsigned present = br_load_u32(record.data + HEAD_SIZE - 4), bit = 2;
+    size_t at = HEAD_SIZE;
+    if (present & 1) /* a prefix */
+        return true;
+#pragma GCC unroll 8
+    for (size_t i = 0; i < COUNT_OF(numbers); i++, bit <<= 1) {
+        if (present & bit && numbers[i] == AT(instance_count))
+            return true;
+        at += present & bit ? 8 : 0;
+    }
+#pragma GCC unroll 8
+    for (size_t i = 0; texts[i].offset <= AT(key); i++, bit <<= 1) { /* the action, and then the four names */
+        if (!(present & bit) || at + 2 + name.size > record.size)
+            continue;
+        size_t size = br_load_u16(record.data + at);
+        const uint8_t *text = record.data + at + 2;
+        if (i > 0 && size >= name.size && text[name.size - 1] == name.data[name.size - 1] &&
+            memcmp(text, name.data, name.size) == 0)
+            return true;
+        at += 2 + size;
+    }
+    return false;
+}
+
 bool br_history_list_instance(struct br_blob *list, struct bruit_bytes service, struct bruit_bytes instance)
 {
     size_t size = 4 + service.size + instance.size;

@@ -26,11 +26,8 @@ bool br_history_next_record(struct bruit_bytes *records, struct bruit_bytes *rec
 /* These take a record of the two functions above. The entry borrows from it. */
 bool br_history_decode(struct bruit_bytes record, struct br_history_entry *entry);
 
-/* Whether the entry may be about a name that is not among its bytes: it has a prefix or a filter. */
-static inline bool br_history_record_is_broad(struct bruit_bytes record)
-{
-    return (br_load_u32(record.data + 19) & (1u | 1u << 17)) != 0;
-}
+/* False if the entry cannot be about `name`, which is not empty. It is several times as fast as decoding. */
+bool br_history_record_may_name(struct bruit_bytes record, struct bruit_bytes name);
 
 static inline uint64_t br_history_record_id(struct bruit_bytes record)
 {

@@ -164,22 +164,15 @@ bool br_history_search_needs_disk(const struct br_history_search *search, size_t
     return br_history_search_covers(search, share) && search->query.after < search->first_ids[share] - 1;
 }
 
-/* Most blocks lack the name, and memmem() finds that out ten times as fast as decoding does. */
-static bool may_have_name(const struct br_history_search *search, size_t share, struct bruit_bytes block)
-{
-    return search->query.name_size == 0 || share == BR_HISTORY_AGENT ||
-           memmem(block.data, block.size, search->query.name, search->query.name_size) != NULL;
-}
-
 bool br_history_search_block(struct br_history_search *search, size_t share, struct bruit_bytes block)
 {
     struct bruit_bytes rest = block, first, record;
     if (!br_history_next_record(&rest, &first))
         return true;
-    bool has_name = may_have_name(search, share, block);
-    for (rest = block;
-         br_history_next_record(&rest, &record) && br_history_record_id(record) < search->first_ids[share];)
-        if (has_name || br_history_record_is_broad(record))
+    struct bruit_bytes name = br_bytes(search->query.name, share == BR_HISTORY_AGENT ? 0 : search->query.name_size);
+    rest = block;
+    while (br_history_next_record(&rest, &record) && br_history_record_id(record) < search->first_ids[share])
+        if (name.size == 0 || br_history_record_may_name(record, name))
             offer(search, record);
     return !is_past_end(search, br_history_record_id(first));
 }

@@ -227,6 +227,21 @@ static void test_many_flapping_checks_do_not_push_out_an_earlier_failure(void **
     assert_int_equal(count_changes("web-", true, 1000), 60 * 500);
 }
 
+static void test_the_file_is_searched_by_each_kind_of_name(void **state)
+{
+    (void)state;
+    struct br_history_entry entry = {
+        .kind = BR_HISTORY_REQUEST, .action = T("put"), .written_ms = 1, .by = T("writer")};
+    entry.member = T("host"), entry.service = T("web"), entry.instance = T("web-1"), entry.key = T("app/colour");
+    br_history_add(&agent, &entry);
+    br_history_add(&agent, &(struct br_history_entry){.kind = BR_HISTORY_REQUEST, .key = T("old/"), .is_prefix = true});
+    restart();
+    const char *const names[] = {"host", "web", "web-1", "app/", "app/colour", "old/key"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        assert_int_equal(ask_about(names[i]), 1);
+    assert_int_equal(ask_about("hos") + ask_about("writer") + ask_about("colour") + ask_about("put"), 0);
+}
+
 static void overwrite(off_t offset, const char *bytes, size_t size)
 {
     int fd = open(path, O_WRONLY | O_CLOEXEC);
@@ -382,6 +397,7 @@ int main(void)
         TEST(test_each_change_is_counted_once),
         TEST(test_a_full_share_drops_its_oldest_and_says_so),
         TEST(test_many_flapping_checks_do_not_push_out_an_earlier_failure),
+        TEST(test_the_file_is_searched_by_each_kind_of_name),
         TEST(test_a_changed_byte_costs_one_block_and_the_answer_says_so),
         TEST(test_the_blocks_around_a_damaged_page_are_kept),
         TEST(test_the_file_of_a_later_release_stays_as_it_is),
