@@ -4,6 +4,7 @@ Every command comes from a page. Each page starts from a system that has only wh
 prerequisite, so none profits from what another has installed.
 """
 import contextlib
+import functools
 import re
 import shutil
 import tempfile
@@ -11,9 +12,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from manual import blocks_of, inline_code, inline_codes, section_blocks
-from rig.waiting import Failure
+from rig.waiting import Failure, Skip
 from sentences import is_command
-from system import Layers, boot, discard, output_of
+from system import Layers, boot, copy_file, discard, output_of
 from terminal import COMMAND_SECONDS_MAX, Terminal
 
 README = "../README.md"
@@ -133,7 +134,7 @@ def follow_readme(reader: Reader) -> None:
         terminal.save(name, text)
         follow_console(terminal, scenario)
         expect_lessons(terminal, inline_code(README, "bruit sim page"))
-    reader.after(reader.bare, python)
+    install_python(reader, python)
 
 
 def follow_start(reader: Reader) -> None:
@@ -153,9 +154,23 @@ def follow_c(reader: Reader) -> None:
         follow(terminal, example)
 
 
+@functools.cache
+def with_micromamba(state: Layers) -> Layers:
+    """The page sends its reader to micromamba's site, which the system may not reach. So it gets this host's."""
+    if not (program := shutil.which("micromamba")):
+        raise Skip("needs micromamba on PATH, to get Python 3.15")
+    layer = Path(tempfile.mkdtemp())
+    copy_file(Path(program).resolve(), layer / "usr/local/bin/micromamba")
+    return (layer, *state)
+
+
+def install_python(reader: Reader, block: str) -> Layers:
+    return reader.after(with_micromamba(reader.bare), inline_code(PYTHON, "micromamba create") + "\n" + block)
+
+
 def follow_python(reader: Reader) -> None:
     install, program, commands = (block.text for block in blocks_of(PYTHON)[:3])
-    with reader.terminal(reader.after(reader.bare, install)) as ada:
+    with reader.terminal(install_python(reader, install)) as ada:
         bob = Terminal(ada.system)
         for terminal in ada, bob:
             terminal.run(inline_code(PYTHON, ". ~/"))

@@ -64,6 +64,7 @@ def make_base(suite: str, *packages: str) -> Layers:
     for path in (Path(CERTIFICATES), *Path("/usr/local/share/ca-certificates").rglob("*.crt")):
         if path.exists():
             copy_file(path.resolve(), root / path.relative_to("/"))
+    (root / "etc/pip.conf").write_text(f"[global]\ncert = {CERTIFICATES}\n")  # conda's Python has a list of its own
     copy_working_tree(root / CLONE.lstrip("/"))
     return (root,)
 
