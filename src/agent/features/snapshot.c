@@ -5,6 +5,7 @@
 #include "agent/features/list.h"
 
 #include "agent/disk/snapshot.h"
+#include "agent/history/journal.h"
 #include "agent/dropin/takeover.h"
 #include "agent/metrics/feature.h"
 #include "module/partition/remembered.h"
@@ -53,6 +54,7 @@ static int open_snapshot(struct br_agent *agent)
         return error;
     br_snapshot_use_disk(snapshot->file, &agent->disk);
     br_snapshot_reap(snapshot->file, options->reconnect_timeout);
+    br_history_recall_snapshot(agent, snapshot->file);
     struct br_snapshot_clocks clocks = br_snapshot_clocks(snapshot->file);
     bruit_status_witness(agent->engine, clocks.member);
     if (options->snapshot == NULL)

@@ -134,7 +134,7 @@ static void add_restart(struct br_agent *agent, const struct br_trace_restart_an
                                                      .action = br_bytes_text("changed"),
                                                      .member = restart->node,
                                                      .was = br_bytes_text("alive"),
-                                                     .detail = br_bytes_text("it has announced a restart")});
+                                                     .detail = br_bytes_text(BR_HISTORY_RESTART)});
 }
 
 static void hear_record(void *context, const struct bruit_trace_record *record, struct bruit_bytes text)

@@ -18,6 +18,16 @@ uint64_t br_history_last_ms(const struct br_agent *agent);
 /* Calls `fn` for each entry of the kind `member` from earlier runs, oldest first. Only in `open`: it reads the disk. */
 void br_history_recall_members(struct br_agent *agent, br_history_entry_fn *fn, void *context);
 
+/* members.c: the detail of a member's entry that changes nothing. */
+#define BR_HISTORY_RESTART "it has announced a restart"
+
+/* members.c: takes the members that the engine will look for. Only before the journal's features are open. */
+struct br_snapshot;
+void br_history_recall_snapshot(struct br_agent *agent, const struct br_snapshot *file);
+
+/* members.c: the first sync is over. Tells of the members of earlier runs that are gone, if that has not been done. */
+void br_history_note_absent_members(struct br_agent *agent);
+
 struct br_history_question {
     struct br_history_query query;
     bruit_time wait;     /* with `after`: for how long the answer may wait for a first entry */

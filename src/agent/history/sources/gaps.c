@@ -94,6 +94,7 @@ static void review_sync(struct br_sources *sources)
         return;
     }
     gaps->is_syncing = false;
+    br_history_note_absent_members(sources->agent);
     bool is_founder = gaps->was_empty && gaps->was_alone;
     (void)snprintf(detail, sizeof detail, "%s %" PRIu64 " %s%s",
                    gaps->was_empty ? "its first sync brought" : "it had missed", gaps->synced_count,
