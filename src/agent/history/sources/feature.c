@@ -6,7 +6,9 @@
 void br_sources_add(struct br_sources *sources, const struct br_kv_observed *change, struct br_history_entry *entry)
 {
     entry->time_ms = br_wall_ms();
-    entry->earliest_ms = br_gaps_earliest_ms(sources, change, entry->time_ms);
+    entry->earliest_ms = br_returns_earliest_ms(sources, change, entry->time_ms);
+    if (entry->earliest_ms == 0)
+        entry->earliest_ms = br_gaps_earliest_ms(sources, change, entry->time_ms);
     entry->written_ms = change->stamp / BRUIT_MILLISECOND;
     if (change->writer != 0 && entry->by.size == 0)
         entry->by = br_agent_writer_name(sources->agent, change->writer);
@@ -79,6 +81,11 @@ static void stop_sources(struct br_agent *agent)
     br_gaps_stop(sources);
 }
 
+static void fini_sources(struct br_agent *agent)
+{
+    br_blob_release(&br_sources_of(agent)->absences);
+}
+
 const struct br_feature br_feature_history_sources = {
     .state_size = sizeof(struct br_sources),
     .module = &br_gaps_module,
@@ -87,4 +94,5 @@ const struct br_feature br_feature_history_sources = {
     .leave = note_leave,
     .give_up = note_giving_up,
     .stop = stop_sources,
+    .fini = fini_sources,
 };

@@ -49,6 +49,16 @@ static void extend_gap(struct br_sources *sources)
     sources->gaps.ended_at = now;
 }
 
+uint64_t br_gaps_open_since_ms(const struct br_sources *sources)
+{
+    bool is_founder = sources->gaps.was_alone && sources->gaps.met_ms == 0;
+    return is_gap_open(sources) && !is_founder ? sources->gaps.since_ms : 0;
+}
+
+/*
+ * Gossip comes late too, and without a gap of ours: a partition may heal before anybody notices it.
+ * A writer whose clock is behind looks the same, but the range then still contains the true time.
+ */
 uint64_t br_gaps_earliest_ms(const struct br_sources *sources, const struct br_kv_observed *change, uint64_t now_ms)
 {
     if (change->cause == BR_KV_BY_OWN_WRITE || change->cause == BR_KV_BY_EXPIRY)
@@ -58,8 +68,8 @@ uint64_t br_gaps_earliest_ms(const struct br_sources *sources, const struct br_k
         earliest_ms = change->before.stamp / BRUIT_MILLISECOND;
         if (is_gap_open(sources) && sources->gaps.since_ms > earliest_ms)
             earliest_ms = sources->gaps.since_ms;
-    } else if (earliest_ms + GAP_MIN_MS > now_ms || (change->cause == BR_KV_BY_WRITE && !is_gap_open(sources))) {
-        return 0; /* at most the writer's clock is behind */
+    } else if (earliest_ms + GAP_MIN_MS > now_ms) {
+        return 0;
     }
     return earliest_ms >= STAMP_MIN_MS && earliest_ms < now_ms ? earliest_ms : 0;
 }
@@ -137,6 +147,9 @@ static void note_minority(struct br_sources *sources, bool is_minority)
     bruit_reach_get(sources->agent->engine, &reach);
     (void)snprintf(detail, sizeof detail, "it reaches %u of %u members", reach.reached, reach.total);
     extend_gap(sources);
+    /* The last comparison may have been with a member on our side of the partition. */
+    if (is_minority && gaps->since_ms > br_wall_ms() - BR_NOTICE_MS)
+        gaps->since_ms = br_wall_ms() - BR_NOTICE_MS;
     add_agent_entry(sources->agent, is_minority ? "minority" : "majority", gaps->minority_since_ms, detail);
     gaps->minority_since_ms = is_minority ? br_wall_ms() : 0;
 }
@@ -147,6 +160,7 @@ void br_gaps_on_event(struct br_agent *agent, const struct bruit_event *event)
     if (sources->agent == NULL)
         return;
     review_sync(sources);
+    br_returns_on_event(sources, event);
     if (event->type == BRUIT_EVENT_CUT_OFF)
         note_minority(sources, event->changes != 0);
 }

@@ -8,11 +8,13 @@
 #define TOKENS_NAMED_MAX 8
 
 static void add_security_entry(struct br_agent *agent, const char *action, struct bruit_bytes member,
-                               struct bruit_bytes detail)
+                               struct bruit_bytes detail, uint64_t earliest_ms)
 {
-    br_history_add(
-        agent, &(struct br_history_entry){
-                   .kind = BR_HISTORY_SECURITY, .action = br_bytes_string(action), .member = member, .detail = detail});
+    br_history_add(agent, &(struct br_history_entry){.kind = BR_HISTORY_SECURITY,
+                                                     .action = br_bytes_string(action),
+                                                     .member = member,
+                                                     .detail = detail,
+                                                     .earliest_ms = earliest_ms});
 }
 
 /* ------------------------------------------------------------------ tokens */
@@ -20,6 +22,7 @@ static void add_security_entry(struct br_agent *agent, const char *action, struc
 struct token_news {
     struct br_blob text;
     size_t count;
+    uint64_t earliest_ms;
 };
 
 static void tell_of_token(struct token_news *news, const char *verb, const struct br_token *token)
@@ -34,7 +37,7 @@ static void add_token_news(struct br_agent *agent, struct token_news *news, cons
         br_blob_printf(&news->text, ", and %zu more", news->count - TOKENS_NAMED_MAX);
     if (news->count > 0) {
         br_blob_text(&news->text, place);
-        add_security_entry(agent, "tokens", br_bytes(NULL, 0), br_blob_bytes(&news->text));
+        add_security_entry(agent, "tokens", br_bytes(NULL, 0), br_blob_bytes(&news->text), news->earliest_ms);
     }
     br_blob_release(&news->text);
 }
@@ -79,6 +82,7 @@ void br_history_note_signed_tokens(struct br_agent *agent, const struct br_acces
     struct token_news news = {.count = 0};
     if (sources->agent == NULL || br_gaps_is_first_sync(sources))
         return;
+    news.earliest_ms = br_gaps_open_since_ms(sources);
     tell_of_missing_tokens(&news, "removed", old, &agent->access);
     for (size_t i = 0; i < file->count; i++) /* a signed removal also ends a token of the file */
         if (br_access_is_removed(&agent->access, &file->items[i].hash) &&
@@ -93,7 +97,7 @@ void br_history_note_rpc_auth(struct br_agent *agent, const char *rpc_auth)
     struct br_sha256 *seen = &br_sources_of(agent)->secrets.rpc_auth;
     struct br_sha256 hash = br_sha256_of(br_bytes_string(rpc_auth != NULL ? rpc_auth : ""));
     if (memcmp(&hash, seen, sizeof hash) != 0)
-        add_security_entry(agent, "tokens", br_bytes(NULL, 0), br_bytes_text("changed this agent's rpc_auth"));
+        add_security_entry(agent, "tokens", br_bytes(NULL, 0), br_bytes_text("changed this agent's rpc_auth"), 0);
     *seen = hash;
 }
 
@@ -120,7 +124,7 @@ void br_history_note_gossip_keys(struct br_agent *agent)
                    has_other_keys && uses_other ? ", and " : "", uses_other ? "began to use another gossip key" : "",
                    seen->key_count);
     if (has_other_keys || uses_other)
-        add_security_entry(agent, "gossip-key", br_bytes(NULL, 0), br_bytes_string(detail));
+        add_security_entry(agent, "gossip-key", br_bytes(NULL, 0), br_bytes_string(detail), 0);
 }
 
 /* ------------------------------------------------------------------ revocations */
@@ -137,7 +141,8 @@ static void note_revocation(struct br_agent *agent, const struct br_tls_note_vie
         br_blob_printf(&detail, "%s %.*s", order->lift != 0 ? "readmitted" : "revoked", BR_PRINT_BYTES(order->name));
     else
         br_blob_printf(&detail, "revoked %zu certificate(s) or key(s)", order->marks.size / BRUIT_TLS_MARK_SIZE);
-    add_security_entry(agent, "revoked", order->name, br_blob_bytes(&detail));
+    add_security_entry(agent, "revoked", order->name, br_blob_bytes(&detail),
+                       note->is_given ? 0 : br_gaps_open_since_ms(br_sources_of(agent)));
     br_blob_release(&detail);
 }
 

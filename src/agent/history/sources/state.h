@@ -4,6 +4,7 @@
  *
  *     feature.c    observes the store; keys
  *     gaps.c       starts, stalls and minorities; the first sync; when a change that comes late has happened
+ *     returns.c    when the services of a member that was cut off have changed
  *     services.c   instances, nodes and marks, by comparing two results of standing.c
  *     requests.c   clients' requests, and which changes they have made
  *     security.c   tokens, gossip keys and revocations
@@ -14,6 +15,9 @@
 #include "agent/history/entry.h"
 #include "agent/history/sources/feature.h"
 #include "codec/kv.h"
+
+/* A partition began at most so long before we notice it. Without link monitoring, noticing takes tens of seconds. */
+#define BR_NOTICE_MS 60000
 
 struct br_gaps {
     bool is_syncing; /* the store has not compared with its cluster since the start */
@@ -49,6 +53,7 @@ struct br_secrets_seen {
 struct br_sources {
     struct br_agent *agent; /* NULL until the feature is open */
     struct br_gaps gaps;
+    struct br_blob absences; /* of returns.c */
     struct br_served served;
     struct br_secrets_seen secrets;
 };
@@ -70,8 +75,15 @@ void br_gaps_stop(struct br_sources *sources);
 bool br_gaps_is_first_sync(const struct br_sources *sources);
 /* Counts a change for the line of the sync. Returns true if that line is all that the journal says of it. */
 bool br_gaps_absorb(struct br_sources *sources, const struct br_kv_observed *change);
+/* The start of a gap from which changes may still come, or 0. For changes that carry no time. */
+uint64_t br_gaps_open_since_ms(const struct br_sources *sources);
 /* The earliest time at which a change may have happened, or 0 if it has just happened. */
 uint64_t br_gaps_earliest_ms(const struct br_sources *sources, const struct br_kv_observed *change, uint64_t now_ms);
+
+/* returns.c */
+void br_returns_on_event(struct br_sources *sources, const struct bruit_event *event);
+/* The earliest time of a change whose record a member has written again at its return; else 0. */
+uint64_t br_returns_earliest_ms(struct br_sources *sources, const struct br_kv_observed *change, uint64_t now_ms);
 
 /* services.c: a record of a member, of an external node, or a mark. */
 void br_sources_on_record(struct br_sources *sources, const struct br_kv_observed *change);
