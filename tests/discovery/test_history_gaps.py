@@ -158,3 +158,30 @@ def test_tokens_and_revocations_of_a_gap_are_told_between_two_times(lab: Any) ->
     becomes(lambda: sorted(told(beta, "security", "Action")), [("revoked",), ("tokens",)])
     for entry in entries(beta, "security"):
         assert_between(entry, begin_ms, end_ms)
+
+
+@discovery()
+def test_a_delete_during_a_crash_names_its_member(lab: Any) -> None:
+    data = folder(lab)
+    alpha = Node(lab)
+    gamma = Node(lab, "gamma", join=alpha)
+    beta = Node(lab, "beta", ["-data-dir=" + data], join=alpha)
+    lab.meet()
+    beta.put("kv/doomed", "1")
+    becomes(lambda: alpha.get("kv/doomed").status, 200)
+    await_on_disk(Path(data, "history.db"), b"doomed")
+    beta.kill()
+    alpha.request("DELETE", "kv/doomed").expect(200)
+
+    def syncs(node: Node) -> int:
+        count: int = node.rpc().call("kv-stat", has_answer=True)["syncs"]
+        return count
+    # After two comparisons, a store takes it that all members know what a write has replaced.
+    before = syncs(alpha)
+    for number in range(1, 4):
+        gamma.leave("rpc")
+        if number < 3:
+            gamma.start(join=alpha)
+            until(lambda number=number: syncs(alpha) >= before + number, SECONDS, "alpha has compared")
+    beta.start(join=alpha)
+    last(beta, "key", "Action Key By", "deleted", "doomed", "alpha")

@@ -251,7 +251,8 @@ void br_kv_store_export(const struct br_kv_store *s, uint32_t sibling, bruit_tim
         write->ttl_ms = left > 0 ? left : 1;
     }
     const struct br_kv_pending *pending = br_kv_sibling_pending(at);
-    bool is_shared = pending == NULL || br_kv_sibling_is_shared(s, sibling);
+    /* An observer credits a delete's writer only with the values that the delete names, so it always names them. */
+    bool is_shared = pending == NULL || (br_kv_sibling_is_shared(s, sibling) && !(at->is_delete && at->has_writer));
     for (uint32_t i = 0; pending != NULL && i < pending->count; i++) {
         struct br_kv_past one = pending->past[i];
         if (!br_kv_past_is_settled(s, &one) || !is_shared || br_kv_is_attribute(&one))

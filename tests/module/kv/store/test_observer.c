@@ -161,6 +161,45 @@ static void test_a_comparison_names_the_deleter_only_while_the_tombstone_exists(
                  "[put ->a by a11 at 3, comparison][delete a>- by b0b at 4, comparison]");
 }
 
+static void compare_twice(struct br_kv_store *s)
+{
+    br_kv_context_compared(&s->context);
+    br_kv_context_compared(&s->context);
+}
+
+static void test_a_tombstone_names_its_writer_also_after_further_comparisons(void **state)
+{
+    struct sent sent;
+    (void)state;
+    write_key(&ann, "a", &sent);
+    take(&bob, &sent);
+    take(&watcher, &sent);
+    write_key(&bob, NULL, &sent);
+    compare_twice(&bob);
+    compare_with(&bob, true);
+    assert_heard("[put ->a by a11 at 1, write][delete a>- by b0b at 2, comparison]");
+}
+
+/* Ann deletes her value, and that tombstone ends. Bob's is later, but he has only deleted a value of his own. */
+static void test_the_writer_of_a_concurrent_delete_is_not_taken_for_the_deleter(void **state)
+{
+    struct sent value, delete, sent;
+    (void)state;
+    write_key(&ann, "a", &value);
+    take(&watcher, &value);
+    write_key(&ann, NULL, &delete);
+    write_key(&bob, "b", &sent);
+    write_key(&bob, NULL, &sent);
+    take(&bob, &value);
+    take(&bob, &delete);
+    compare_twice(&bob);
+    struct br_kv_state whole = {.key = key(), .writes = &sent.write, .write_count = 1, .context = &bob.context};
+    uint32_t tombstone = br_kv_store_find_dot(&bob, br_kv_store_find(&bob, key()), sent.write.dot);
+    br_kv_store_export(&bob, tombstone, 0, &sent.write, sent.past);
+    assert_int_equal(br_kv_store_merge_key(&watcher, &whole, 0, &merged), 0);
+    assert_heard("[put ->a by a11 at 1, write][delete a>- by 0 at 0, comparison]");
+}
+
 /* A member of 0.7 that turns Bob's replaced value into a tombstone leaves his attribute on it. */
 static void test_the_writer_of_a_replaced_value_is_not_taken_for_its_deleter(void **state)
 {
@@ -221,6 +260,8 @@ int main(void)
         TEST(test_each_write_is_told_once_with_the_old_value_the_new_one_and_its_writer),
         TEST(test_a_concurrent_write_that_loses_changes_no_winner),
         TEST(test_a_comparison_names_the_deleter_only_while_the_tombstone_exists),
+        TEST(test_a_tombstone_names_its_writer_also_after_further_comparisons),
+        TEST(test_the_writer_of_a_concurrent_delete_is_not_taken_for_the_deleter),
         TEST(test_the_writer_of_a_replaced_value_is_not_taken_for_its_deleter),
         TEST(test_an_expiry_is_told_and_the_later_removal_is_not),
         TEST(test_a_loaded_value_keeps_its_writer_without_memory_and_is_not_told),
