@@ -1,10 +1,11 @@
 """What the journal says of changes that its agent learns late: after its own downtime, or after a partition."""
+import os
 import signal
 from pathlib import Path
 from typing import Any
 
 from harness import SECONDS, Node, becomes, discovery, folder, same
-from support import Network, until
+from support import Network, Skip, until
 from test_history_sources import entries, last, now_ms, tells, told
 from test_journal import await_on_disk
 from test_signed_tokens import Host
@@ -185,3 +186,26 @@ def test_a_delete_during_a_crash_names_its_member(lab: Any) -> None:
             until(lambda number=number: syncs(alpha) >= before + number, SECONDS, "alpha has compared")
     beta.start(join=alpha)
     last(beta, "key", "Action Key By", "deleted", "doomed", "alpha")
+
+
+@discovery()
+def test_the_journal_does_not_claim_to_know_what_happened_under_the_last_release(lab: Any) -> None:
+    if "BRUIT_RELEASED" not in os.environ:
+        raise Skip("BRUIT_RELEASED names no program of the last release")
+    alpha = Node(lab)
+    beta = Node(lab, "beta", ["-data-dir=" + folder(lab)], join=alpha)
+    beta.put("kv/old", "1")
+    today = beta.argv(None)
+    beta.stop(signal.SIGTERM)
+    beta.agent.argv = lambda join: [os.environ["BRUIT_RELEASED"], *today[1:]]
+    beta.start()
+    begin_ms = now_ms()
+    beta.put("kv/unseen", "1")
+    end_ms = now_ms()
+    beta.stop(signal.SIGTERM)
+    beta.agent.argv = lambda join: today
+    beta.start()
+    last(beta, "agent", "Action Detail", "synced", "it brought 0 changes that the disk lacked")
+    start = entries(beta, "agent")[-2]
+    assert "may have missed changes" in start["Text"], start
+    assert_between(start, begin_ms, end_ms)

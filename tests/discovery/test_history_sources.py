@@ -281,7 +281,7 @@ def test_after_a_restart_the_journal_has_what_the_sync_changed(lab: Any) -> None
     written_ms = now_ms()
     until(lambda: now_ms() > written_ms + 1100, SECONDS, "the changes are old")
     beta.start(join=alpha)
-    last(beta, "agent", "Action Detail", "synced", "it had missed 4 changes")
+    last(beta, "agent", "Action Detail", "synced", "it brought 4 changes that the disk lacked")
     stop, start = entries(beta, "agent")[-3:-1]
     same((stop["Action"], stop.get("Detail")), ("stopped", None))
     same((start["Action"], start["Earliest"]), ("started", stop["Time"]))

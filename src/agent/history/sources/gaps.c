@@ -95,7 +95,7 @@ static void on_sync_timer(uv_timer_t *timer);
 static void review_sync(struct br_sources *sources)
 {
     struct br_gaps *gaps = &sources->gaps;
-    char detail[64];
+    char detail[80];
     if (!gaps->is_syncing)
         return;
     if (!has_compared(gaps, sources->agent->engine)) {
@@ -105,10 +105,12 @@ static void review_sync(struct br_sources *sources)
     }
     gaps->is_syncing = false;
     br_history_note_absent_members(sources->agent);
+    /* The count is not all that the journal has missed: an older release may have run on this disk meanwhile. */
     bool is_founder = gaps->was_empty && gaps->was_alone;
-    (void)snprintf(detail, sizeof detail, "%s %" PRIu64 " %s%s",
-                   gaps->was_empty ? "its first sync brought" : "it had missed", gaps->synced_count,
-                   gaps->was_empty ? "record" : "change", gaps->synced_count == 1 ? "" : "s");
+    (void)snprintf(detail, sizeof detail, "%s %" PRIu64 " %s%s%s",
+                   gaps->was_empty ? "its first sync brought" : "it brought", gaps->synced_count,
+                   gaps->was_empty ? "record" : "change", gaps->synced_count == 1 ? "" : "s",
+                   gaps->was_empty ? "" : " that the disk lacked");
     if (!is_founder || gaps->synced_count > 0)
         add_agent_entry(sources->agent, "synced", is_founder ? 0 : gaps->started_ms, detail);
 }
