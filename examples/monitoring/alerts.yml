@@ -86,6 +86,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The store is {{ $value }} % full. Delete keys, or raise -kv-memory on all agents.
+      - alert: BruitJournalCannotWrite
+        expr: bruit_journal_disk_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The journal cannot use its disk, so a restart loses recent history. Run `bruit doctor`.
       # A certificate is due in the last quarter of its lifetime, and at most 30 days before its end.
       - alert: BruitCertificateExpires
         expr: bruit_tls_certificate_due == 1

@@ -193,6 +193,8 @@ tests:
         values: 74 74 75x8
       - series: bruit_kv_used_percent{job="bruit", instance="a"}
         values: 79 79 80x8
+      - series: bruit_journal_disk_failed{job="bruit", instance="a"}
+        values: 0 0 1x8
     alert_rule_test:
       - {alertname: BruitCertificateExpires, eval_time: 1m}
       - alertname: BruitCertificateExpires
@@ -222,6 +224,13 @@ tests:
           - exp_labels: {job: bruit, severity: warning}
             exp_annotations:
               summary: The table of revocations is 75 % full. Move the cluster to a new authority.
+      - {alertname: BruitJournalCannotWrite, eval_time: 6m}
+      - alertname: BruitJournalCannotWrite
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: bruit, instance: a, severity: warning}
+            exp_annotations:
+              summary: The journal cannot use its disk, so a restart loses recent history. Run `bruit doctor`.
       - {alertname: BruitStoreFillsUp, eval_time: 6m}
       - alertname: BruitStoreFillsUp
         eval_time: 7m

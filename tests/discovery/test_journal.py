@@ -1,4 +1,5 @@
 """The journal of real agents: crashes, followers, tokens and full volumes (docs/reference/journal.md)."""
+import json
 import os
 import signal
 import subprocess
@@ -88,6 +89,14 @@ def test_the_journal_gives_way_on_a_volume_that_fills(lab: Any) -> None:
     file = volume / "history.db"
     becomes(lambda: file.exists() and file.stat().st_size > 2 << 20, True)
 
+    def warnings() -> tuple[Any, ...]:
+        code, text = lab.command("ours", "doctor", "-format=json", "-rpc-addr=" + node.rpc_text)[:2]
+        report = json.loads(text)
+        return (code, report["healthy"], [(check["check"], check["result"]) for check in report["checks"]],
+                [each["warning"] for each in report["findings"] if each["id"] == "journal-disk"],
+                "\nbruit_journal_disk_failed 1\n" in node.get("/metrics").text)
+    before = warnings()
+    same((before[:2], before[3:]), ((0, True), ([], False)))
     room = os.statvfs(volume)
     with open(volume / "logs", "wb") as logs:
         os.posix_fallocate(logs.fileno(), 0, room.f_bavail * room.f_frsize - (2 << 20))
@@ -100,6 +109,9 @@ def test_the_journal_gives_way_on_a_volume_that_fills(lab: Any) -> None:
     complete = node.read("bruit/history?kind=key")["Complete"]
     assert complete["write"] > complete["delete"]
     node.put("kv/later", "x")
+    same(warnings(), (*before[:3], [True], True))
+    (volume / "logs").unlink()
+    becomes(warnings, before)
 
 
 @discovery()

@@ -162,6 +162,9 @@ void br_diagnose_setup(struct br_diagnosis *diagnosis, struct br_reply stats)
     struct bruit_bytes placeholder = br_reply_text(br_reply_field(stats, "placeholder"), "token");
     struct bruit_bytes changed_file = br_reply_text(br_reply_field(stats, "unapplied"), "file");
     struct bruit_bytes unrun = br_reply_text(br_reply_field(stats, "unrun"), "checks");
+    struct bruit_bytes journal = br_reply_text(br_reply_field(stats, "journal"), "disk_error");
+    if (journal.size > 0)
+        br_diagnosis_add(diagnosis, BR_FAULT_JOURNAL, "%.*s", BR_PRINT_BYTES(journal));
     if (unrun.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_UNRUN_CHECK, "%.*s", BR_PRINT_BYTES(unrun));
     struct bruit_bytes old_marks = br_reply_text(br_reply_field(stats, "marks"), "old");

@@ -305,6 +305,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"unapplied", "this file, and perhaps others, changed after the agent read its configuration",
          "The agent runs with what it had before: it may take a removed token, or lack TLS and tokens altogether.",
          "Run `bruit reload`, which names the settings that need a restart. After `init` or `accept`, restart."},
+    [BR_FAULT_JOURNAL] =
+        {"journal-disk", "the journal of \"bruit history\" cannot use its disk",
+         "It keeps only its newest entries, in memory, and a restart loses them. The agent itself goes on.",
+         "Make room on the volume of the data directory, or repair it. The journal tries again every 10 s."},
     [BR_FAULT_SERVICE_DOWN] =
         {"service-down", "these services have no healthy instance",
          "DNS has no address for them, and clients that ask for healthy instances get none.",

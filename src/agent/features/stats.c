@@ -12,6 +12,7 @@
 #include "agent/external/feature.h"
 #include "agent/features/list.h"
 #include "agent/features/reload.h"
+#include "agent/history/journal.h"
 #include "agent/http/feature.h"
 #include "agent/http/renewal.h"
 #include "agent/maintenance/report.h"
@@ -180,6 +181,14 @@ static void write_placeholder(struct br_blob *out, const struct br_tokens *token
     }
 }
 
+static void write_journal_stats(struct br_blob *out, const char *error)
+{
+    if (error[0] == 0)
+        return;
+    br_pack_map(out, "journal", 1);
+    br_pack_string(out, "disk_error", error);
+}
+
 /* Writes the map "no_effect", with the reason for each setting that has none. */
 static void write_ineffective_settings(struct br_blob *out, const struct br_options *options)
 {
@@ -218,6 +227,7 @@ static const char *execute_stats(struct br_request *request)
     write_http_stats(out, agent);
     br_https_write_stats(agent, out);
     br_join_write_stats(agent, out);
+    write_journal_stats(out, br_history_disk_error(agent));
     br_local_write_stats(br_agent_local(request->agent), out);
     br_marks_write_stats(agent, out);
     write_network_stats(out, agent, &stats);

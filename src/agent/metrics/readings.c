@@ -2,6 +2,7 @@
 #include "agent/metrics/readings.h"
 
 #include "agent/dns/feature.h"
+#include "agent/history/journal.h"
 #include "agent/http/feature.h"
 #include "agent/http/renewal.h"
 #include "agent/trust/feature.h"
@@ -35,6 +36,7 @@ void br_readings_take(struct br_readings *out, struct br_agent *agent)
     out->has_kv = bruit_kv_stat(agent->engine, &out->kv) == 0;
     (void)bruit_topic_stats_get(agent->engine, &out->topics); /* zero without the module */
     read_certificates(out, agent);
+    out->has_journal_failed = br_history_disk_error(agent)[0] != 0;
     out->has_dns = dns != NULL;
     if (dns != NULL)
         out->dns = *dns;

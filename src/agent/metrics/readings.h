@@ -21,7 +21,7 @@ struct br_readings {
     uint64_t tls_seconds_left, https_seconds_left;
     uint32_t notes_percent;
     int standing; /* of bruit_tls_standing() */
-    bool is_tls_due, is_https_due;
+    bool is_tls_due, is_https_due, has_journal_failed;
     bool has_coord, has_kv, has_dns, has_https; /* a part that is absent is zero */
 };
 
