@@ -102,10 +102,10 @@ def test_binary_values_and_keys_that_are_no_text(lab: Any, browser: Any) -> None
         node.rpc().call("kv-put", {"Key": key, "Value": b"old"}, has_answer=True)
     with tab(browser, allowed="status of 404") as page:
         page.goto(node.url + "/#/keys")
-        page.get_by_role("link", name="␣").click()
+        page.get_by_role("table").get_by_role("link", name="␣").click()
         expect(page.locator("main pre")).to_have_text("old")
         page.go_back()
-        page.get_by_role("link", name=r"f\xff/").click()
+        page.get_by_role("table").get_by_role("link", name=r"f\xff/").click()
         page.locator("td a", has_text="é").click()
         expect(page.locator("main h1")).to_have_text(r"f\xff/é\xed\xb0\x80+%")
         press(page, "Edit")
