@@ -216,7 +216,7 @@ ROWS = [
         [command("members -tag role=worker", "host-0 ", kind="Serf")]),
     Row("cause and evidence", "why a member has its state", MEMBERS,
         {"command": command("why host-7", "host-7"), "HTTP": http("GET bruit/why/host-7", "Lines")}),
-    Row("conflicts of names", "the whole flight recorder", MEMBERS,
+    Row("conflicts of names", "why of all members", MEMBERS,
         {"command": command("why", "host-"), "HTTP": http("GET bruit/why", "host-")}),
     Row("history", "the history of one member", MEMBERS,
         {"command": command("history host-7", "host-7"), "HTTP": http("GET bruit/history?name=host-7", "Entries")}),
