@@ -14,7 +14,7 @@ struct br_runners {
     struct br_rng rng;
     struct br_list list;
     struct br_transfers *transfers; /* NULL until the first HTTP or gRPC run */
-    struct br_list groups; /* of slots.c */
+    struct br_list groups;          /* of slots.c */
     size_t slot_count;
 };
 

@@ -44,7 +44,7 @@ struct br_runner_config {
      * redirect, and quotes no text of the answer. Each run waits for a slot (slots.h), and its timeout is 30 s at most.
      */
     bool is_guarded;
-    uint64_t group; /* with `is_guarded`: checks with the same number share their part of the slots */
+    uint64_t group;               /* with `is_guarded`: checks with the same number share their part of the slots */
     struct bruit_addr advertised; /* with `is_guarded`: the agent's address, which NAT may give its host */
 };
 

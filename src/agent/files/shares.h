@@ -15,9 +15,9 @@
 enum br_files_share {
     BR_FILES_RPC = 2,
     BR_FILES_HTTP = 3,
-    BR_FILES_DNS = 4,          /* once for connections, and once for queries to recursors */
+    BR_FILES_DNS = 4,           /* once for connections, and once for queries to recursors */
     BR_FILES_GUARDED_RUNS = 32, /* runs of external checks, each with up to three files */
-    BR_FILES_HTTP_SURPLUS = 64 /* eight times as many may be open for a moment, which the reserve has room for */
+    BR_FILES_HTTP_SURPLUS = 64  /* eight times as many may be open for a moment, which the reserve has room for */
 };
 
 /* From 1 to `max`. */

@@ -2,7 +2,6 @@
 #include "cli/kv/entry.h"
 #include "codec/kv.h"
 
-
 struct options {
     bool values;
 };

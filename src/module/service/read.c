@@ -196,7 +196,9 @@ static bool read_current_instance(struct br_services *services)
     if (service->flags & BRUIT_SERVICE_TIED && br_service_presence(services, &member) == BRUIT_PRESENT)
         br_service_judge_tie(services, name);
     reader->instance =
-        (struct bruit_instance){member.name, member.addr, service,
+        (struct bruit_instance){member.name,
+                                member.addr,
+                                service,
                                 br_checks_health(service->checks, service->check_count, reader->member_health),
                                 br_checks_health(service->checks, service->check_count, reader->member_last_health),
                                 false};

@@ -38,7 +38,7 @@
     "|GET /v1/health/checks/*|GET /v1/health/node/*|GET /v1/health/state/*|GET /v1/health/connect/*"         \
     "|GET /v1/bruit/maintenance"                                                                             \
     "|GET /v1/agent/services|GET /v1/agent/checks|GET /v1/agent/service/*|GET /v1/agent/health/service/id/*" \
-    "|GET /v1/agent/health/service/name/*|GET /v1/bruit/external|GET /v1/query/*"                           \
+    "|GET /v1/agent/health/service/name/*|GET /v1/bruit/external|GET /v1/query/*"                            \
     "|GET /v1/bruit/instances|GET /v1/bruit/local|"
 #define ROUTES_OF_SERVICES                                                                                   \
     "|PUT /v1/agent/service/register|PUT /v1/agent/service/deregister/*|PUT /v1/agent/service/maintenance/*" \
