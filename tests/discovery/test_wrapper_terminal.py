@@ -210,6 +210,13 @@ def test_the_size_follows_the_window(lab: Any) -> None:
     shell.type("", "12 71")
 
 
+def has_ended(pid: int) -> bool:
+    try:
+        return ") Z " in Path(f"/proc/{pid}/stat").read_text()
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+
+
 @discovery({"command": {"victim": 1}, "wrapper": {"victim": 2}})
 def test_no_sighup_comes_and_no_process_stays_after_sigkill_of_the(lab: Any, victim: int) -> None:
     shell = Shell(lab)
@@ -218,8 +225,7 @@ def test_no_sighup_comes_and_no_process_stays_after_sigkill_of_the(lab: Any, vic
     pids = shell.type(f"{shell.run} sh {script}\n", r"pids=(\d+),(\d+)\.")
     await_passing(shell.node)
     same(Path(f"/proc/{pids[2]}/task/{pids[2]}/children").read_text().split(), [pids[1]])
-    leader = os.pidfd_open(os.getsid(int(pids[1])))
-    lab.cleanup.callback(os.close, leader)
+    leader = os.getsid(int(pids[1]))
     os.kill(int(pids[victim]), signal.SIGKILL)
     shell.type("", "finished" if victim == 1 else "Killed")
-    assert select.select([leader], [], [], SECONDS)[0], "the leader of the command's session stays"
+    becomes(lambda: has_ended(leader), True)
