@@ -290,15 +290,20 @@ def test_a_mark_needs_its_scope_and_spares_a_service_that_takes_the_id(lab: Any)
 
 
 @discovery()
-def test_marks_have_a_limit_of_which_scoped_tokens_get_half(lab: Any) -> None:
-    tokens = write_file(lab, "tokens", "write adm1n\nwrite sh0p service:web\n")
-    services = [{"name": "web", "id": str(number)} for number in range(501)]
+def test_marks_have_a_limit_that_no_team_can_use_up(lab: Any) -> None:
+    teams = "".join(f"write team{team} service:web{team}\n" for team in range(5))
+    tokens = write_file(lab, "tokens", "write adm1n\n" + teams)
+    services = [{"name": f"web{number // 101}", "id": str(number)} for number in range(505)]
     node = Node(lab, flags=["-http-token-file=" + tokens], config={"services": services})
-    for token, first, limit in ("sh0p", 0, 250), ("adm1n", 250, 500):
-        path = f"{ROUTE}?token={token}&force&node=alpha&id="
-        for number in (*range(first, limit), 0):
-            node.put(f"{path}{number}")
-        node.request("PUT", f"{path}{limit}").expect(400, f"the limit of {limit} marks")
+    path = f"{ROUTE}?force&node=alpha&id="
+    limits = {"team4": 400, "adm1n": 500}
+    for token, first in ("team0", 0), ("team1", 101), ("team2", 202), ("team3", 303), ("team4", 404), ("adm1n", 404):
+        room = 0 if token == "team4" else 100
+        for number in range(first, first + room):
+            node.put(f"{path}{number}&token={token}")
+        refusal = node.request("PUT", f"{path}{first + room}&token={token}")
+        refusal.expect(400, f"the limit of {limits.get(token, 100)} marks")
+    node.put(f"{path}0&token=team0")
 
 
 @discovery()

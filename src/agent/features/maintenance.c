@@ -22,8 +22,11 @@
 /* The web page gives a request up after 15 s, and should hear of a stuck disk before that. */
 #define MARK_TIMEOUT (5 * BRUIT_SECOND)
 
-/* Their list is built in one piece. Tokens with scopes get half, so that none can keep an admin from marking a node. */
+/* Their list is built in one piece. */
 #define MARKS_MAX 500
+/* Tokens with scopes get a part of that, and each a part of the part. Else one team could block the others' marks. */
+#define SCOPED_MARKS_MAX 400
+#define OWN_MARKS_MAX 100
 
 struct mark_args {
     struct bruit_bytes node, id, name, tag, reason;
@@ -160,14 +163,19 @@ static const char *require_room_for_mark(struct br_request *request)
 {
     struct br_mark mark;
     struct bruit_kv_entry entry = {0};
-    size_t count = 0, limit = br_request_token(request)->writes_all ? MARKS_MAX : MARKS_MAX / 2;
-    while (count < limit && br_marks_next(request->agent->engine, BR_MARK_PREFIX, &entry, &mark))
-        count++;
+    bool is_scoped = !br_request_token(request)->writes_all;
+    size_t count = 0, own_count = 0, limit = is_scoped ? SCOPED_MARKS_MAX : MARKS_MAX;
+    for (; count < limit && br_marks_next(request->agent->engine, BR_MARK_PREFIX, &entry, &mark); count++)
+        own_count += is_scoped && allows_mark(request, &mark);
+    if (own_count >= OWN_MARKS_MAX)
+        return br_request_error(request,
+                                "%sthe limit of %d marks within this token's scopes is reached: end some first",
+                                br_rpc_error_text(BR_RPC_INVALID_MARK), OWN_MARKS_MAX);
     if (count < limit)
         return NULL;
-    return br_request_error(
-        request, "%sthe limit of %zu marks%s is reached: end some first. One -tag covers many nodes",
-        br_rpc_error_text(BR_RPC_INVALID_MARK), limit, limit < MARKS_MAX ? " for a token with scopes" : "");
+    return br_request_error(request,
+                            "%sthe limit of %zu marks%s is reached: end some first. One -tag covers many nodes",
+                            br_rpc_error_text(BR_RPC_INVALID_MARK), limit, is_scoped ? " for tokens with scopes" : "");
 }
 
 static const char *execute_maintenance_set(struct br_request *request)
