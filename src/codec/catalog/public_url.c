@@ -42,6 +42,7 @@ struct br_public_url br_url_find_public(struct bruit_bytes url)
     size_t path = find_in_url(url, authority, "/?#"), query = find_in_url(url, path, "?#");
     size_t start = find_back_in_url(url, authority, query, "@"), port = find_back_in_url(url, authority, path, ":]");
     bool has_colon = port > authority && url.data[port - 1] == ':';
+    size_t host = find_back_in_url(url, authority, path, "@");
     const char *mark = "";
     if (has_colon && may_end_password(url, port, path, query)) {
         mark = "...";
@@ -49,8 +50,8 @@ struct br_public_url br_url_find_public(struct bruit_bytes url)
     } else if (start > path && has_colon) { /* in "me:12/34@host", the password reads as a port and a path */
         mark = "...@";
     } else {
-        start = find_back_in_url(url, authority, path, "@");
+        start = host;
     }
     return (struct br_public_url){br_bytes(url.data, authority), br_bytes_string(mark),
-                                  br_bytes(url.data + start, query - start)};
+                                  br_bytes(url.data + start, query - start), br_bytes(url.data + host, path - host)};
 }

@@ -7,6 +7,8 @@
 /* In the order in which they are shown. `mark` stands for what may be part of a password. */
 struct br_public_url {
     struct bruit_bytes scheme, mark, rest;
+    struct bruit_bytes
+        host; /* with its port, as a client reads it. Not for showing: `rest` has it where that is safe */
 };
 
 /* `url` need not be valid or have a scheme. The parts point into it, or are static. */

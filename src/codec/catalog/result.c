@@ -32,12 +32,13 @@ static struct bruit_bytes find_target(const char *definition, const char *key)
 uint64_t br_result_hash_target(const char *definition)
 {
     static const char *const keys[] = {"\"HTTP\":\"", "\"TCP\":\"", "\"GRPC\":\""};
-    uint8_t hashes[sizeof keys / sizeof keys[0] * 16];
+    uint8_t hashes[sizeof keys / sizeof keys[0] * 24];
     struct br_writer w;
     br_writer_init(&w, hashes, sizeof hashes);
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
         struct br_public_url parts = br_url_find_public(find_target(definition, keys[i]));
         br_write_u64(&w, br_result_hash(parts.scheme));
+        br_write_u64(&w, br_result_hash(parts.host));
         br_write_u64(&w, br_result_hash(parts.rest));
     }
     return br_result_hash(br_writer_bytes(&w));
