@@ -240,6 +240,15 @@ static void summarize(struct file *file, struct br_history_summary *summary)
     }
 }
 
+/* With a damaged row number or inner page, SQLite would end a scan early and without an error. */
+static void check_pages(struct file *file)
+{
+    sqlite3_stmt *rows = prepare(file, "PRAGMA quick_check(1)", NULL, 0);
+    if (next_row(file, rows) && file->column_bytes(rows, 0) != sizeof "ok" - 1)
+        note(file, SQLITE_CORRUPT);
+    finish(file, rows);
+}
+
 static void search_share(struct file *file, struct br_history_search *search, size_t share)
 {
     struct block block;
@@ -257,6 +266,8 @@ bool br_history_file_search(const char *folder, struct br_history_search *search
     open_file(&file, folder, NAME, false);
     if (!file.is_new)
         execute(&file, "BEGIN");
+    if (!file.is_new && search == NULL)
+        check_pages(&file);
     for (size_t i = 0; i < BR_HISTORY_SHARES && search != NULL && !file.is_new; i++)
         if (br_history_search_needs_disk(search, i))
             search_share(&file, search, i);

@@ -38,7 +38,7 @@ typedef void br_history_entry_fn(void *context, const struct br_history_entry *e
 bool br_history_file_write(const char *folder, const struct br_history_batch *batch, struct br_history_summary *summary,
                            char why[BR_WHY_MAX]);
 
-/* `search` may be NULL. After a failure it is useless. */
+/* Without a `search`, it checks the structure of the whole file. After a failure the search is useless. */
 bool br_history_file_search(const char *folder, struct br_history_search *search, struct br_history_summary *summary,
                             char why[BR_WHY_MAX]);
 

@@ -318,6 +318,17 @@ static void test_the_blocks_around_a_damaged_page_are_kept(void **state)
     assert_int_not_equal(access(damaged_path, F_OK), 0);
 }
 
+/* The third page is the root of the blocks. With fewer cells it still reads as a sound page. */
+static void test_blocks_that_an_inner_page_has_lost_count_as_a_loss(void **state)
+{
+    (void)state;
+    write_blocks();
+    stop();
+    overwrite(2 * 8192 + 3, "\0\5", 2);
+    start();
+    assert_non_null(strstr(history.disk_error, "damaged"));
+}
+
 static void test_the_file_of_a_later_release_stays_as_it_is(void **state)
 {
     (void)state;
@@ -400,6 +411,7 @@ int main(void)
         TEST(test_the_file_is_searched_by_each_kind_of_name),
         TEST(test_a_changed_byte_costs_one_block_and_the_answer_says_so),
         TEST(test_the_blocks_around_a_damaged_page_are_kept),
+        TEST(test_blocks_that_an_inner_page_has_lost_count_as_a_loss),
         TEST(test_the_file_of_a_later_release_stays_as_it_is),
         TEST(test_a_disk_that_works_again_gets_what_it_has_missed),
         TEST(test_a_disk_that_hangs_holds_no_question_for_ever),
