@@ -14,13 +14,15 @@
 #define PAUSE_MS 120000
 /* Then the next sum begins, so that a reader can tell in which hours the subject changed how often. */
 #define SUM_SPAN_MS 3600000
+/* An instance flaps if it takes the same health again within this time. */
+#define FLAP_SPAN_MS 3600000
 /* The sums of hundreds of checks must fit into memory together. A sentence quotes less than this. */
 #define SUM_DETAIL_MAX 256
 
 #define BUCKETS 2048
-/* Services have half of the traces, so that a flood of keys cannot take theirs. A subject may use one of 8 places. */
+/* Services have half of the traces, so that a flood of keys cannot take theirs. A subject may use one of 32 places. */
 #define TRACES 2048
-#define TRACE_WAYS 8
+#define TRACE_WAYS 32
 
 /* Multiples of a share's size: when the disk is asked to hurry, and when entries are dropped before it has them. */
 #define BACKLOG_URGENT 4
@@ -29,14 +31,15 @@
 /* With buckets and traces, these make 1 MiB of memory. They make 32 MiB on disk, and SQLite's undo log as much. */
 const struct br_history_share_rule br_history_share_rules[] = {
     [BR_HISTORY_MEMBER] = {"member", BR_HISTORY_MEMBER, 96, 3072},
-    [BR_HISTORY_SERVICE] = {"service", BR_HISTORY_SERVICE, 192, 6144},
+    [BR_HISTORY_SERVICE] = {"service", BR_HISTORY_SERVICE, 160, 4096},
     [BR_HISTORY_KEY] = {"write", BR_HISTORY_KEY, 128, 6144},
-    [BR_HISTORY_REQUEST] = {"other-request", BR_HISTORY_REQUEST, 80, 3072},
+    [BR_HISTORY_REQUEST] = {"other-request", BR_HISTORY_REQUEST, 64, 3072},
     [BR_HISTORY_SECURITY] = {"security", BR_HISTORY_SECURITY, 16, 512},
     [BR_HISTORY_AGENT] = {"agent", BR_HISTORY_AGENT, 16, 512},
     [BR_HISTORY_EVIDENCE] = {"evidence", BR_HISTORY_EVIDENCE, 256, 2048},
     [BR_HISTORY_DELETES] = {"delete", BR_HISTORY_KEY, 80, 3072},
-    [BR_HISTORY_WRITE_REQUESTS] = {"write-request", BR_HISTORY_REQUEST, 128, 7168},
+    [BR_HISTORY_WRITE_REQUESTS] = {"write-request", BR_HISTORY_REQUEST, 80, 7168},
+    [BR_HISTORY_FLAPS] = {"flapping", BR_HISTORY_SERVICE, 96, 2048},
 };
 
 void br_history_shares_init(struct br_history_shares *shares, uint64_t last_id, uint64_t now_ms)
@@ -67,6 +70,12 @@ static size_t share_of(const struct br_history_entry *entry)
     if (entry->kind == BR_HISTORY_KEY && br_history_is(entry, "deleted"))
         return BR_HISTORY_DELETES;
     return entry->kind == BR_HISTORY_REQUEST && entry->writes_keys ? BR_HISTORY_WRITE_REQUESTS : entry->kind;
+}
+
+/* The share of an entry whose subject has changed within FLAP_SPAN_MS before. */
+static size_t share_of_repeat(const struct br_history_entry *entry)
+{
+    return entry->kind == BR_HISTORY_SERVICE && br_history_is(entry, "health") ? BR_HISTORY_FLAPS : share_of(entry);
 }
 
 /* With the header and the rounding of the C library's allocator. */
@@ -119,31 +128,33 @@ static void note_change(struct br_history_share *share, uint64_t id)
     share->changed_id = id < share->changed_id ? id : share->changed_id;
 }
 
-static bool is_recent(const struct br_history_shares *shares, const struct br_history_trace *trace)
+static uint64_t trace_age_ms(const struct br_history_shares *shares, const struct br_history_trace *trace)
 {
-    return (uint32_t)(shares->last_ms / 1000) - trace->seconds <= PAUSE_MS / 1000;
+    return (uint32_t)(shares->last_ms / 1000 - trace->seconds) * UINT64_C(1000);
 }
 
 /*
- * Returns the subject's trace, or else one that has expired, or NULL. No subject takes the place of a recent one:
- * among many that change by turns, each would then lose its trace before its next change.
+ * Returns the subject's trace, or else the oldest one, or NULL. No subject takes the place of a recent one: among many
+ * that change by turns, each would then lose its trace before its next change.
  */
 static struct br_history_trace *find_trace(struct br_history_shares *shares, size_t index, uint64_t subject)
 {
-    struct br_history_trace *unused = NULL;
-    size_t first = (index == BR_HISTORY_SERVICE ? 0 : TRACES / 2) + (subject >> 32) * TRACE_WAYS % (TRACES / 2);
+    struct br_history_trace *oldest = NULL;
+    bool is_service = br_history_share_rules[index].kind == BR_HISTORY_SERVICE;
+    size_t first = (is_service ? 0 : TRACES / 2) + (subject >> 32) * TRACE_WAYS % (TRACES / 2);
     for (size_t i = first; i < first + TRACE_WAYS && shares->traces != NULL; i++) {
         if (shares->traces[i].subject == (uint32_t)subject)
             return &shares->traces[i];
-        unused = is_recent(shares, &shares->traces[i]) ? unused : &shares->traces[i];
+        if (trace_age_ms(shares, &shares->traces[i]) > (oldest != NULL ? trace_age_ms(shares, oldest) : PAUSE_MS))
+            oldest = &shares->traces[i];
     }
-    return unused;
+    return oldest;
 }
 
 static void leave_trace(struct br_history_shares *shares, size_t index, uint64_t subject, uint64_t time_ms)
 {
     struct br_history_trace trace = {(uint32_t)subject, (uint32_t)(time_ms / 1000)};
-    if (!is_recent(shares, &trace))
+    if (trace_age_ms(shares, &trace) > FLAP_SPAN_MS)
         return;
     if (shares->traces == NULL)
         shares->traces = calloc(TRACES, sizeof trace);
@@ -154,24 +165,29 @@ static void leave_trace(struct br_history_shares *shares, size_t index, uint64_t
 
 /*
  * Decides from the subject's previous entry whether `entry` is a single entry or a sum, and returns its `rank`. If the
- * previous entry is a sum that goes on, this adds its count to `entry` and removes it.
+ * previous entry is a sum that goes on, this adds its count to `entry` and removes it. It sets `*pause_ms` to the time
+ * since the previous entry, if it knows one.
  *
  * If memory has dropped the previous entry although it is recent, the share is flooded, and a sum begins at once.
  */
-static uint8_t rank_entry(struct br_history_shares *shares, struct br_history_entry *entry, uint64_t subject)
+static uint8_t rank_entry(struct br_history_shares *shares, struct br_history_entry *entry, uint64_t subject,
+                          uint64_t *pause_ms)
 {
-    struct br_history_share *share = &shares->each[share_of(entry)];
+    struct br_history_share *share = &shares->each[share_of_repeat(entry)];
     struct br_history_item *item = take_latest(shares, subject);
     struct br_history_entry latest;
     if (item == NULL) {
         const struct br_history_trace *trace = find_trace(shares, share_of(entry), subject);
-        return trace != NULL && is_recent(shares, trace) ? SUM_RANK : 1;
+        if (trace != NULL && trace->subject == (uint32_t)subject)
+            *pause_ms = trace_age_ms(shares, trace);
+        return *pause_ms <= PAUSE_MS ? SUM_RANK : 1;
     }
     uint8_t rank = item->rank;
     item->rank = 0;
     (void)br_history_decode(br_history_record_at(&item->link), &latest); /* we have encoded it */
     uint64_t earliest_ms = latest.earliest_ms != 0 ? latest.earliest_ms : latest.time_ms;
-    if (entry->time_ms - latest.time_ms > PAUSE_MS) /* or the clock was set back */
+    *pause_ms = entry->time_ms - latest.time_ms;
+    if (*pause_ms > PAUSE_MS) /* or the clock was set back */
         return 1;
     if (rank < SUM_RANK)
         return rank + 1;
@@ -223,16 +239,16 @@ bool br_history_shares_add(struct br_history_shares *shares, const struct br_his
 {
     uint8_t buffer[BR_HISTORY_BLOCK_MAX];
     struct br_history_entry entry = *given;
-    size_t index = share_of(&entry);
-    struct br_history_share *share = &shares->each[index];
-    BR_ASSERT(share->items.next != NULL);
+    BR_ASSERT(shares->each[0].items.next != NULL);
     bool may_sum = entry.kind != BR_HISTORY_SECURITY && entry.kind != BR_HISTORY_EVIDENCE;
     if (may_sum && shares->buckets == NULL)
         shares->buckets = calloc(BUCKETS, sizeof(struct br_history_item *));
     may_sum &= shares->buckets != NULL;
-    uint64_t subject = may_sum ? hash_subject(shares, &entry) : 0;
+    uint64_t subject = may_sum ? hash_subject(shares, &entry) : 0, pause_ms = UINT64_MAX;
     shares->last_ms = entry.time_ms;
-    uint8_t rank = may_sum ? rank_entry(shares, &entry, subject) : 0;
+    uint8_t rank = may_sum ? rank_entry(shares, &entry, subject, &pause_ms) : 0;
+    size_t index = pause_ms <= FLAP_SPAN_MS ? share_of_repeat(&entry) : share_of(&entry);
+    struct br_history_share *share = &shares->each[index];
     if (rank == SUM_RANK)
         entry.detail.size = br_cut_size(entry.detail, SUM_DETAIL_MAX);
     entry.id = ++shares->last_id;

@@ -1,9 +1,9 @@
 /*
  * The newest entries of the journal, in memory.
  *
- * Each share drops only its own oldest entries, so a flood of writes cannot push out a failure or a delete. Within a
- * share, the changes of one subject in quick succession become one entry, a sum. Each further change replaces the sum
- * by an entry with a new ID, so readers and the disk always have the latest state, and no timer must close a sum.
+ * Each share drops only its own oldest entries, so neither a flood of writes nor flapping checks can push out a failure
+ * or a delete. The changes of one subject in quick succession become one entry, a sum. Each further change replaces the
+ * sum by an entry with a new ID, so readers and the disk always have the latest state, and no timer must close a sum.
  */
 #ifndef BR_AGENT_HISTORY_SHARES_H
 #define BR_AGENT_HISTORY_SHARES_H
@@ -11,8 +11,8 @@
 #include "agent/history/record.h"
 #include "base/list.h"
 
-/* The numbers are on disk. The first shares are those of the kinds; these two take some entries of a kind. */
-enum { BR_HISTORY_DELETES = BR_HISTORY_KINDS, BR_HISTORY_WRITE_REQUESTS, BR_HISTORY_SHARES };
+/* The numbers are on disk. The first shares are those of the kinds; these take some entries of a kind. */
+enum { BR_HISTORY_DELETES = BR_HISTORY_KINDS, BR_HISTORY_WRITE_REQUESTS, BR_HISTORY_FLAPS, BR_HISTORY_SHARES };
 
 struct br_history_share_rule {
     const char *name;

@@ -112,22 +112,38 @@ static void test_a_flapping_check_keeps_the_output_of_its_failures_and_its_last_
     assert_true(br_bytes_equal(found(11).health, T("passing")));
 }
 
+static void flap(int checks, int rounds, uint64_t pause_ms, size_t output_size)
+{
+    static const uint8_t output[BR_HISTORY_TEXT_MAX];
+    char id[32];
+    for (int round = 0; round < rounds; round++, now_ms += pause_ms) {
+        for (int i = 0; i < checks; i++) {
+            (void)snprintf(id, sizeof id, "web-%d", i);
+            ADD(SERVICE, "health", .instance = T(id), .health = T(round % 2 ? "passing" : "critical"),
+                .detail = {output, output_size});
+        }
+    }
+}
+
 /* The first rounds do not fit into memory, so each subject's entry is gone before its next change. */
 static void test_checks_that_flap_by_turns_are_summed_up_without_a_disk(void **state)
 {
     (void)state;
-    static const uint8_t output[BR_HISTORY_TEXT_MAX];
-    char id[32];
-    for (int i = 0; i < 200 * 40; i++) {
-        if (i == 200 * 20)
-            ADD(SERVICE, "health", .instance = T("victim"));
-        (void)snprintf(id, sizeof id, "web-%d", i % 200);
-        ADD(SERVICE, "health", .instance = T(id), .health = T(i / 200 % 2 ? "passing" : "critical"),
-            .detail = {output, sizeof output});
-    }
-    assert_int_equal(ask_about("victim"), 1);
-    assert_int_equal(ask_about("web-7"), 2);
+    flap(100, 40, 0, BR_HISTORY_TEXT_MAX);
+    assert_int_equal(ASK("web-7", .shares = 1u << BR_HISTORY_FLAPS), 2);
     assert_true(found(1).count >= 10);
+}
+
+/* All night: so quickly that they are summed up, and then too slowly for that. */
+static void test_flapping_checks_do_not_push_out_an_earlier_failure(void **state)
+{
+    (void)state;
+    ADD(SERVICE, "health", .instance = T("victim"), .health = T("critical"));
+    flap(150, 400, 30000, 256);
+    flap(150, 60, 300000, 256);
+    assert_int_equal(ask_about("victim"), 1);
+    assert_int_equal(search->losses[BR_HISTORY_SERVICE].count, 0);
+    assert_true(search->losses[BR_HISTORY_FLAPS].count > 0);
 }
 
 static void test_requests_of_one_host_are_summed_up_across_connections(void **state)
@@ -273,6 +289,7 @@ int main(void)
         TEST(test_a_sum_ends_after_an_hour),
         TEST(test_a_flapping_check_keeps_the_output_of_its_failures_and_its_last_state),
         TEST(test_checks_that_flap_by_turns_are_summed_up_without_a_disk),
+        TEST(test_flapping_checks_do_not_push_out_an_earlier_failure),
         TEST(test_requests_of_one_host_are_summed_up_across_connections),
         TEST(test_a_flood_of_writes_pushes_out_only_writes),
         TEST(test_the_shares_keep_the_promised_sizes),
