@@ -48,7 +48,8 @@ static struct br_runners *runners;
 static int server; /* listens on 127.63.0.1, and never answers */
 static char why[BR_WHY_MAX];
 static atomic_uint hanging_count;
-static atomic_bool is_resolver_down;
+/* Lookups of this name hang. Each test has its own, because the threads of an earlier one may still begin. */
+static const char *_Atomic hanging_name = "";
 
 /* Each name but "unknown.test" has two addresses: one where nobody listens, and the server's. */
 __attribute__((visibility("default"))) int getaddrinfo(const char *name, const char *port, const struct addrinfo *hints,
@@ -57,10 +58,12 @@ __attribute__((visibility("default"))) int getaddrinfo(const char *name, const c
     (void)hints;
     if (strcmp(name, "unknown.test") == 0)
         return EAI_NONAME;
-    hanging_count++;
-    while (is_resolver_down && strcmp(name, "hang.test") == 0)
-        (void)usleep(5000);
-    hanging_count--;
+    if (strcmp(name, hanging_name) == 0) {
+        hanging_count++;
+        while (strcmp(name, hanging_name) == 0)
+            (void)usleep(5000);
+        hanging_count--;
+    }
     struct {
         struct addrinfo info;
         struct sockaddr_in addr;
@@ -346,7 +349,7 @@ static void test_hanging_lookups_take_one_thread_each_and_delay_nothing(void **s
 {
     struct check tcp = {0}, http = {0}, stopped = {0};
     (void)state;
-    is_resolver_down = true;
+    hanging_name = "hang.test";
     start_target(&tcp, BR_RUNNER_TCP, "hang.test", 50 * MS);
     start_target(&http, BR_RUNNER_HTTP, "http://hang.test", 50 * MS);
     start_target(&stopped, BR_RUNNER_GRPC, "hang.test", 50 * MS);
@@ -366,21 +369,21 @@ static void test_hanging_lookups_take_one_thread_each_and_delay_nothing(void **s
     for (size_t i = 0; i < 30; i++)
         br_runner_stop(many[i].runner);
 
-    is_resolver_down = false;
+    hanging_name = "";
     RUN_UNTIL(hanging_count == 0 && tcp.status == BR_RUNNER_PASSING && strstr(http.output, "lookup") == NULL);
-    is_resolver_down = true;
+    hanging_name = "hang.test";
     RUN_UNTIL(hanging_count >= 2);
 }
 
 static void test_guarded_lookups_keep_their_slots_also_after_a_stop(void **state)
 {
     static struct check many[8], other;
-    struct br_runner_config config = {.kind = BR_RUNNER_HTTP, .target = "http://hang.test", .is_guarded = true};
+    struct br_runner_config config = {.kind = BR_RUNNER_HTTP, .target = "http://slot.test", .is_guarded = true};
     struct rlimit files;
     (void)state;
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &files), 0);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){8 * 32, files.rlim_max}), 0);
-    is_resolver_down = true;
+    hanging_name = "slot.test";
     config.timeout = MS;
     for (size_t i = 0; i < 8; i++)
         start_check(&many[i], config);
@@ -397,9 +400,9 @@ static void test_guarded_lookups_keep_their_slots_also_after_a_stop(void **state
     RUN_UNTIL(other.count >= 5);
     assert_int_equal(hanging_count, 4);
     assert_null(strstr(other.output, "unknown.test"));
-    is_resolver_down = false;
+    hanging_name = "";
     for (size_t i = 0; i < 8; i++)
-        RUN_UNTIL(many[i].count > 0);
+        RUN_UNTIL(many[i].count > 0 && hanging_count == 0);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &files), 0);
 }
 
