@@ -28,8 +28,11 @@ def cpu_seconds(site: Site) -> float:
 
 
 def measure_rest(site: Site, target: Target, interval: int, title: str) -> None:
-    time.sleep(3 * interval)
-    writes, cpu, began = site.count_writes(), cpu_seconds(site), time.monotonic()
+    before, writes = site.count_writes(), -1
+    while writes != (writes := site.count_writes()):  # after a failure each candidate tries once, and says so
+        time.sleep(2 * interval)
+    print(f"{title}: {writes - before} writes until rest")
+    cpu, began = cpu_seconds(site), time.monotonic()
     time.sleep(INTERVALS * interval)
     ended, cpu = time.monotonic(), cpu_seconds(site) - cpu
     runs = sum(began <= at < ended for times in list(target.times.values()) for at in times)

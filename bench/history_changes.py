@@ -3,8 +3,8 @@
 
     bench/history_changes.py build/release/bruit OLD/bruit
 
-The second program is the last build without a journal. Prints a Markdown table of medians in µs, of all threads. Each
-change is about another key or instance, so that none is summed up. Needs a network namespace, which it makes itself.
+The second program is the last build without a journal. Prints a Markdown table of medians in µs, of all threads. No
+change is summed up. Needs a network namespace, which it makes itself.
 """
 import argparse
 import json
@@ -18,7 +18,9 @@ import common
 import writes
 from rig.agent import Agent
 
-KEYS, INSTANCES = 50_000, 2000
+# Each report makes the agent walk all its instances. With thousands, the noise of that hides the journal.
+KEYS, INSTANCES = 50_000, 200
+ROUNDS = 10  # the journal sums an instance up only after five changes to each health
 
 
 def measure(agents: list[Agent], count: int, work: Callable[[], object]) -> list[float]:
@@ -39,10 +41,12 @@ def measure_cluster(program: str, has_disks: bool) -> dict[str, list[float]]:
         writes.await_equal_stores(agents)
         time.sleep(1.5)
 
-        def fail_checks() -> None:
-            for i in range(INSTANCES):
-                rpc.call("check-update", {"ID": f"service:s{i}", "Status": "critical", "Output": "connection refused"})
-        return {"a change of health": measure(agents, INSTANCES, fail_checks),
+        def flip_checks() -> None:
+            for status in ["critical", "passing"] * (ROUNDS // 2):
+                for i in range(INSTANCES):
+                    rpc.call("check-update", {"ID": f"service:s{i}", "Status": status, "Output": "connection refused"})
+                writes.await_equal_stores(agents)
+        return {"a change of health": measure(agents, ROUNDS * INSTANCES, flip_checks),
                 "a write of a key": measure(agents, KEYS, lambda: writes.write_at_once(agents[0], "key/", KEYS))}
 
 
