@@ -157,7 +157,7 @@ class Commands(Suite):
         libraries = output_of("pkg-config", "--cflags", "--libs", "cmocka", "jansson", "libuv").split()
         wrapped = set(re.findall(r"__wrap_(\w+)", source.read_text()))
         archives = [self.build / f"libbr-{name}.a" for name in
-                    "cli agent text uv disk engine module detect spread link member codec cipher base".split()]
+                    "cli agent readers text uv disk engine module detect spread link member codec cipher base".split()]
         return ["cc", "-std=c17", "-D_GNU_SOURCE=", f'-DBRUIT_TEST_VECTORS="{self.tree}/tests/vectors"',
                 f'-DBRUIT_TEST_SOURCE="{self.tree}"', f"-I{self.tree}/tests", f"-I{ROOT}/src", f"-I{ROOT}/include",
                 "-Werror=implicit-function-declaration", source, "-o", program, "-Wl,-u,br_native_engine_new",
