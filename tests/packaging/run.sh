@@ -107,7 +107,7 @@ use_empty_root() {
     await static_bruit kv put -ack=2 color red
     kill -KILL $static $!
     wait
-    chroot root /bin/bruit agent -node=static -bind=127.0.0.1 -data-dir=/data >static.log &
+    chroot root /bin/bruit agent -node=static -bind=127.0.0.1 -encrypt="$key" -data-dir=/data >static.log &
     await static_bruit info
     [ "$(static_bruit kv get color)" = red ] || fail "the write did not survive the crash"
 }
