@@ -1,6 +1,7 @@
 """The manual's files for web servers, under the real gunicorn and uvicorn. Only their addresses are changed."""
 import contextlib
 import http.client
+import json
 import os
 import re
 import signal
@@ -93,12 +94,13 @@ def test_uvicorn_carries_a_chat_between_its_workers(loop, tmp_path):
         with blocking_member("seed", bind=SEED) as seed:
             seed.wait(3, PATIENCE)
             clients, stranger = [enter("b") for _ in range(6)], enter("bb")
-            room = seed.topic("room/b", timeout=PATIENCE)
+            chat = seed.topic("chat", timeout=PATIENCE)
             clients[0].send("hello")
             assert [client.recv(PATIENCE) for client in clients] == ["hello"] * 6
-            assert next(room).payload == b"hello"
-            seed.topic("room/bb").publish("from the seed")
+            assert json.loads(next(chat).payload) == ["b", "hello"]
+            chat.publish(json.dumps(["bb", "from the seed"]))
             assert stranger.recv(PATIENCE) == "from the seed"
+            assert [topic.name for topic in seed.topics] == ["chat"]  # streams must not grow with the rooms
             stack.close()
             expect_orderly_end(process, seed, tmp_path)
 
