@@ -37,6 +37,10 @@ class BackgroundLoop:
             raise RuntimeError("a handler of bruit's log cannot wait for a member: use logging.handlers.QueueHandler")
         return complete_on(loop, work)
 
+    def submit[T](self, work: Coroutine[Any, Any, T]) -> asyncio.Future[T]:
+        """As complete(), for a coroutine on another loop."""
+        return asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work, self._loop or self._start()))
+
     def call[T](self, function: Callable[[], T]) -> T:
         async def work() -> T:
             return function()

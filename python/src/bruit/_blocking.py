@@ -1,4 +1,5 @@
 """A member for programs with threads. Its calls run the coroutines of Member on a loop in the background."""
+import contextlib
 import inspect
 import os
 import time
@@ -132,6 +133,17 @@ class BlockingTopic(BlockingSubscription):
         """As Topic.publish(): publishes up to 8 MiB, and waits while the neighbours are behind."""
         if not self._topic._inbox.engine.try_publish(self._topic._raw_name, to_bytes(payload)):
             background.complete(self._topic.publish(payload))
+
+    async def _publish_from_loop(self, payload: Data) -> None:
+        """As publish(), for a coroutine that must not block its own loop."""
+        if not self._topic._inbox.engine.try_publish(self._topic._raw_name, to_bytes(payload)):
+            await background.submit(self._topic.publish(payload))
+
+    async def _next_from_loop(self) -> Message | Lost:
+        """As next(), for one such coroutine. A cancellation may lose a message."""
+        with contextlib.suppress(IndexError):
+            return self._topic._take()
+        return await background.submit(self._topic.__anext__())
 
 
 def on_own_thread(check: Check | None) -> Check | None:
