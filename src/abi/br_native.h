@@ -22,6 +22,7 @@
 #define bruit_config_local(...) br_native_config_local(__VA_ARGS__)
 #define bruit_config_wan(...) br_native_config_wan(__VA_ARGS__)
 #define bruit_coord_stats(...) br_native_coord_stats(__VA_ARGS__)
+#define bruit_counter_reset(...) br_native_counter_reset(__VA_ARGS__)
 #define bruit_direct_next(...) br_native_direct_next(__VA_ARGS__)
 #define bruit_engine_new(...) br_native_engine_new(__VA_ARGS__)
 #define bruit_event_configure(...) br_native_event_configure(__VA_ARGS__)

@@ -74,6 +74,7 @@ package engine
 // #include "abi/aggregate.c"
 // #include "abi/convert.c"
 // #include "abi/coord.c"
+// #include "abi/counter.c"
 // #include "abi/direct.c"
 // #include "abi/engine.c"
 // #include "abi/event.c"

@@ -13,6 +13,8 @@ package engine
 // #include "module/kv/api.c"
 // #include "module/kv/clock_skew.c"
 // #include "module/kv/commit.c"
+// #include "module/kv/counter/read.c"
+// #include "module/kv/counter/write.c"
 // #include "module/kv/disk/outage.c"
 // #include "module/kv/disk/records.c"
 // #include "module/kv/disk_members.c"

@@ -172,6 +172,16 @@ int br_thread_gate(const struct bruit_engine *engine, enum bruit_read read, stru
     return error;
 }
 
+int br_thread_read_counter(const struct bruit_engine *engine, struct bruit_bytes name, struct bruit_counter *out,
+                           bruit_time now, char *why)
+{
+    int error = bruit_counter_get(engine, name, out, now);
+    if (error == 0)
+        return br_thread_gate(engine, BRUIT_READ_KEYS, bruit_text(""), out->entries == 0 ? BRUIT_READ_EMPTY : 0, why);
+    br_thread_explain_counter(engine, error, why);
+    return error;
+}
+
 int br_thread_check_service(struct bruit_engine *engine, const char *id)
 {
     struct bruit_bytes self = bruit_member_name(engine, bruit_member_self(engine));
@@ -189,6 +199,15 @@ void br_thread_explain_write(const struct bruit_engine *engine, struct bruit_byt
         add_advice(why, ", or raise kv_memory on all members");
     else if (strstr(why, BR_PHRASE_VALUE_LIMIT) != NULL && value.size <= BRUIT_KV_LARGE_VALUE_MAX)
         add_advice(why, "; set takes_large_values for up to 512 KiB");
+}
+
+void br_thread_explain_counter(const struct bruit_engine *engine, int error, char *why)
+{
+    const char *sentence = bruit_counter_why(engine, error);
+    if (sentence != NULL)
+        (void)snprintf(why, BR_THREAD_WHY_MAX, "%s", sentence);
+    else
+        (void)bruit_kv_safe_text(engine, error, why, BR_THREAD_WHY_MAX); /* else bruit_strerror() says all */
 }
 
 void br_thread_explain_publish(int error, char *why)

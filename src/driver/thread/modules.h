@@ -24,12 +24,16 @@ void br_thread_configure_modules(struct bruit_engine *engine, const struct bruit
 /* bruit_gate(), with a sentence in `why` after an error. It asks nobody to wait for a sync that may never end. */
 int br_thread_gate(const struct bruit_engine *engine, enum bruit_read read, struct bruit_bytes name, uint32_t flags,
                    char *why);
+/* bruit_counter_get() behind the gate, with a sentence in `why` after an error. */
+int br_thread_read_counter(const struct bruit_engine *engine, struct bruit_bytes name, struct bruit_counter *out,
+                           bruit_time now, char *why);
 /* Returns BRUIT_EREVOKED for a new service of a revoked member, which nobody would find; otherwise 0. */
 int br_thread_check_service(struct bruit_engine *engine, const char *id);
 
 /* Each takes the result of a request. If it can say more than bruit_strerror(), it writes a sentence to `why`. */
 void br_thread_explain_write(const struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value,
                              int error, char *why);
+void br_thread_explain_counter(const struct bruit_engine *engine, int error, char *why);
 void br_thread_explain_publish(int error, char *why);
 void br_thread_explain_event(const struct bruit_engine *engine, struct bruit_bytes name, struct bruit_bytes payload,
                              int error, char *why);

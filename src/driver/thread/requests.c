@@ -143,6 +143,7 @@ struct write {
     struct bruit_thread *thread;
     struct bruit_bytes key;
     const struct bruit_bytes *value; /* NULL: a delete */
+    bool is_reset;                   /* `key` names a counter */
     struct bruit_kv_write how;
     bool may_wait;
     bruit_time began_at; /* 0: not yet */
@@ -156,10 +157,14 @@ static int start_write(void *context, struct bruit_engine *engine, bruit_time no
     uint32_t *request = write->may_wait ? &write->request : NULL;
     write->began_at = write->began_at != 0 ? write->began_at : now;
     write->how.waited = br_time_since(write->began_at, now);
-    int error = write->value == NULL ? bruit_kv_delete(engine, write->key, &write->how, request, now)
-                                     : bruit_kv_put(engine, write->key, *write->value, &write->how, request, now);
-    br_thread_explain_write(engine, write->key, write->value == NULL ? bruit_text("") : *write->value, error,
-                            write->why);
+    int error = write->is_reset        ? bruit_counter_reset(engine, write->key, &write->how, request, now)
+                : write->value == NULL ? bruit_kv_delete(engine, write->key, &write->how, request, now)
+                                       : bruit_kv_put(engine, write->key, *write->value, &write->how, request, now);
+    if (write->is_reset)
+        br_thread_explain_counter(engine, error, write->why);
+    else
+        br_thread_explain_write(engine, write->key, write->value == NULL ? bruit_text("") : *write->value, error,
+                                write->why);
     return error == BRUIT_KV_AGAIN || (error == 0 && write->request != 0) ? BR_THREAD_WAITS : error;
 }
 
@@ -177,13 +182,14 @@ static int follow_write(void *context, struct bruit_engine *engine, const struct
 }
 
 /* A callback cannot wait. Its write is the engine's own, unless it asks for other members, which is refused. */
-static int write_key(struct bruit_thread *thread, struct bruit_bytes key, const struct bruit_bytes *value, uint32_t ack,
-                     uint32_t ack_zones, bruit_time timeout)
+static int run_write(struct bruit_thread *thread, struct bruit_bytes key, const struct bruit_bytes *value,
+                     bool is_reset, uint32_t ack, uint32_t ack_zones, bruit_time timeout)
 {
     bool may_wait = ack > 1 || ack_zones > 0 || !br_thread_is_current(thread);
     struct write write = {.thread = thread,
                           .key = key,
                           .value = value,
+                          .is_reset = is_reset,
                           .how = {.struct_size = sizeof write.how,
                                   .ack = ack,
                                   .ack_zones = ack_zones,
@@ -202,24 +208,29 @@ static int write_key(struct bruit_thread *thread, struct bruit_bytes key, const 
 int bruit_thread_put(struct bruit_thread *thread, struct bruit_bytes key, struct bruit_bytes value, uint32_t ack,
                      bruit_time timeout)
 {
-    return write_key(thread, key, &value, ack, 0, timeout);
+    return run_write(thread, key, &value, false, ack, 0, timeout);
 }
 
 int bruit_thread_delete(struct bruit_thread *thread, struct bruit_bytes key, uint32_t ack, bruit_time timeout)
 {
-    return write_key(thread, key, NULL, ack, 0, timeout);
+    return run_write(thread, key, NULL, false, ack, 0, timeout);
 }
 
 int bruit_thread_put_zones(struct bruit_thread *thread, struct bruit_bytes key, struct bruit_bytes value, uint32_t ack,
                            uint32_t ack_zones, bruit_time timeout)
 {
-    return write_key(thread, key, &value, ack, ack_zones, timeout);
+    return run_write(thread, key, &value, false, ack, ack_zones, timeout);
 }
 
 int bruit_thread_delete_zones(struct bruit_thread *thread, struct bruit_bytes key, uint32_t ack, uint32_t ack_zones,
                               bruit_time timeout)
 {
-    return write_key(thread, key, NULL, ack, ack_zones, timeout);
+    return run_write(thread, key, NULL, false, ack, ack_zones, timeout);
+}
+
+int bruit_thread_counter_reset(struct bruit_thread *thread, struct bruit_bytes name, uint32_t ack, bruit_time timeout)
+{
+    return run_write(thread, name, NULL, true, ack, 0, timeout);
 }
 
 struct read {

@@ -17,7 +17,6 @@
 
 #define DOT_SIZE 16
 #define NOTIFY_AGAIN (100 * BRUIT_MILLISECOND)
-#define TTL_MAX (10 * UINT64_C(366) * 24 * 3600 * BRUIT_SECOND)
 
 /* ------------------------------------------------------------------ reading */
 
@@ -111,7 +110,9 @@ static bool fits_program(const struct br_kv *kv, uint32_t sibling)
 
 static uint32_t find_shown_key(const struct br_kv *kv, struct bruit_bytes key)
 {
-    return kv == NULL || br_kv_is_reserved(key) ? BR_KV_NONE : br_kv_store_find(&kv->store, key);
+    if (kv == NULL || br_kv_is_reserved(key) || br_kv_is_counter(key))
+        return BR_KV_NONE;
+    return br_kv_store_find(&kv->store, key);
 }
 
 uint32_t br_kv_slot_of(const struct bruit_engine *engine, struct bruit_bytes key)
@@ -183,6 +184,8 @@ static uint32_t next_key_below(const struct br_kv_store *s, walk_fn *step, struc
 {
     bool from_start = br_bytes_compare(after, prefix) < 0;
     uint32_t key = step(s, from_start ? prefix : after, from_start);
+    if (key != BR_KV_NONE && br_kv_is_counter(br_kv_store_name(s, key)))
+        key = step(s, br_bytes_text(BR_KV_COUNTERS_END), true);
     if (key != BR_KV_NONE && br_kv_is_reserved(br_kv_store_name(s, key)))
         key = step(s, br_bytes_text(BR_KV_RESERVED_END), true);
     return key != BR_KV_NONE && br_bytes_has_prefix(br_kv_store_name(s, key), prefix) ? key : BR_KV_NONE;
@@ -299,7 +302,7 @@ static int check_how(struct br_kv *kv, const struct bruit_kv_write *how)
     if ((unsigned)how->mode > BRUIT_KV_SEEN || (unsigned)how->lifetime > BRUIT_KV_OWNED ||
         how->policy > BRUIT_KV_SAFE_IN_SERIES)
         return BRUIT_EINVAL;
-    if (how->lifetime == BRUIT_KV_EXPIRES && (how->ttl < BRUIT_MILLISECOND || how->ttl > TTL_MAX))
+    if (how->lifetime == BRUIT_KV_EXPIRES && (how->ttl < BRUIT_MILLISECOND || how->ttl > BR_KV_TTL_MAX))
         return BRUIT_EINVAL;
     if (how->lifetime == BRUIT_KV_OWNED && how->owner.size > 0 && !knows_owner(kv, how->owner))
         return BRUIT_ENOENT;
@@ -459,19 +462,15 @@ static int open_waiter(struct br_kv *kv, const struct bruit_kv_write *how, struc
     return out->request == 0 ? BRUIT_EFULL : 0;
 }
 
-static int write_local(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value, bool is_delete,
-                       const struct bruit_kv_write *how, uint32_t *request, bruit_time now)
+int br_kv_write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value, bool is_delete,
+                    const struct bruit_kv_write *how, uint32_t *request)
 {
     static const struct bruit_kv_write plain = {.struct_size = sizeof plain};
-    struct br_kv *kv = br_kv_of(engine);
-    if (kv == NULL)
-        return br_module_missing(engine, &bruit_kv_module);
-    bruit_host_input(kv->host, now);
     if (how == NULL)
         how = &plain;
     if (kv->is_leaving)
         return BRUIT_ECLOSED;
-    if (bruit_tls_is_revoked(engine))
+    if (bruit_tls_is_revoked(bruit_host_engine(kv->host)))
         return BRUIT_EREVOKED;
     int status = br_kv_is_reserved(key) ? BRUIT_EINVAL : check_how(kv, how);
     if (status == 0)
@@ -505,6 +504,16 @@ static int write_local(struct bruit_engine *engine, struct bruit_bytes key, stru
     if (is_owed)
         br_kv_flush_on_write(kv, is_ephemeral);
     return 0;
+}
+
+static int write_local(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value, bool is_delete,
+                       const struct bruit_kv_write *how, uint32_t *request, bruit_time now)
+{
+    struct br_kv *kv = br_kv_of(engine);
+    if (kv == NULL)
+        return br_module_missing(engine, &bruit_kv_module);
+    bruit_host_input(kv->host, now);
+    return br_kv_is_counter(key) ? BRUIT_EINVAL : br_kv_write_key(kv, key, value, is_delete, how, request);
 }
 
 int bruit_kv_put(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value,
@@ -572,7 +581,8 @@ bool bruit_kv_next_change(struct bruit_engine *engine, uint64_t cursor, struct b
     while (status == 0 && (status = br_kv_store_change(s, &at, &change)) == 0) {
         out->cursor = kv->change_base + at;
         out->key = br_kv_store_name(s, change.key);
-        if (br_bytes_has_prefix(out->key, prefix) && !(br_kv_is_of_catalog(out->key) && hides_catalog_keys(kv, prefix)))
+        bool hides = br_kv_is_of_catalog(out->key) && (br_kv_is_counter(out->key) || hides_catalog_keys(kv, prefix));
+        if (br_bytes_has_prefix(out->key, prefix) && !hides)
             return true;
     }
     out->key = br_bytes(NULL, 0);
@@ -599,8 +609,8 @@ int bruit_kv_stat(const struct bruit_engine *engine, struct bruit_kv_stat *out)
     if (kv == NULL)
         return BRUIT_ENOENT;
     const struct br_kv_store *s = &kv->store;
-    *out = (struct bruit_kv_stat){.keys = s->live_keys - s->reserved.live_keys,
-                                  .values = s->live_siblings - s->reserved.live_siblings,
+    *out = (struct bruit_kv_stat){.keys = s->live_keys - s->reserved.live_keys - s->counters.usage.keys,
+                                  .values = s->live_siblings - s->reserved.live_siblings - s->counters.live_siblings,
                                   .tombstones = s->tombstone_count,
                                   .bytes = br_kv_store_live_bytes(s),
                                   .actors = s->context.actor_count,

@@ -181,7 +181,9 @@ static void see_stamp(struct br_kv *kv, uint64_t hlc)
 static int commit_remote(struct br_kv *kv, struct change *change, struct br_kv_merged *merged)
 {
     br_kv_catchup_mark_disk(kv); /* gossip may come before the first tick */
+    kv->store.counters.uses_ring = br_kv_catchup_is_active(kv);
     int status = commit_change(kv, change, merged);
+    kv->store.counters.uses_ring = false;
     if (status == 0) {
         kv->merged += merged->added > 0 || merged->removed > 0;
         if (merged->added > 0 && kv->health.limit != BRUIT_KV_LIMIT_NONE)

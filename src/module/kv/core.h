@@ -5,6 +5,7 @@
  *     disk/            keeps the store on the disk, and reports what is durable
  *     replication/     messages to and from other members (replication.h)
  *     initial_sync/    catches up after a start, and says when the store is synced (initial_sync.h)
+ *     counter/         the functions of <bruit/counter.h>, which keep their entries in keys
  *     commit.c         every change of a key, ours or a peer's
  *     disk_waits.c     writes and acknowledgements that wait for the disk
  *     request.c        our writes that the program waits for: durable here, held by k members
@@ -35,6 +36,7 @@
 #ifndef BR_MODULE_KV_CORE_H
 #define BR_MODULE_KV_CORE_H
 
+#include "base/list.h"
 #include "module/host.h"
 #include "module/kv/actor_forks.h"
 #include "module/kv/actors.h"
@@ -56,8 +58,20 @@
 #include "module/kv/reserved.h"
 #include "module/kv/sync.h"
 #include "module/kv/upgrade.h"
+#include "module/set/set.h"
 
 #include <bruit/kv.h>
+
+struct br_kv_counters {
+    struct br_set known; /* of struct br_counter */
+    uint32_t sweep_place;
+    struct br_list unsent;
+    struct br_kv_usage unstored; /* of our entries that the store has not had yet */
+    bruit_time batch_at;         /* no batch leaves earlier */
+    uint64_t refused;            /* entries of the last batch that the store has not taken */
+    int error;                   /* of the last call, */
+    const char *why;             /* and its sentence or NULL */
+};
 
 struct br_kv {
     struct bruit_host *host;
@@ -87,6 +101,7 @@ struct br_kv {
     struct br_kv_budget budget;
     struct br_kv_health health;
     struct br_kv_flush handover;
+    struct br_kv_counters counters;
 
     uint32_t writer; /* br_kv_hash_writer() of our name */
     uint32_t life;   /* random; lets a peer notice that this process has restarted */
@@ -131,6 +146,20 @@ static inline uint64_t br_kv_wall_ms(const struct br_kv *kv)
 {
     return br_kv_clock_wall(&kv->clock, br_kv_now(kv)) / BRUIT_MILLISECOND;
 }
+
+/* counter/ */
+void br_kv_counters_init(struct br_kv *kv);
+void br_kv_counters_fini(struct br_kv *kv);
+/* The store's listener. `context` is the module. */
+void br_kv_counters_on_change(void *context, struct bruit_bytes key);
+bruit_time br_kv_counters_deadline(const struct br_kv *kv);
+/* Writes all unsent entries. */
+void br_kv_counters_send(struct br_kv *kv);
+
+#define BR_KV_TTL_MAX (10 * UINT64_C(366) * 24 * 3600 * BRUIT_SECOND)
+/* api.c: bruit_kv_put() or bruit_kv_delete() within an input, and also for the keys of counters. */
+int br_kv_write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value, bool is_delete,
+                    const struct bruit_kv_write *how, uint32_t *request);
 
 /* limits.c: bruit_kv_check(), except for the queue of the disk. */
 int br_kv_check_limits(const struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value, char *text,

@@ -14,6 +14,7 @@
  *   silence      pings after a sign of a short cut; a digest to our successor after the last change
  *   watchers     repeats the event of a change that has found no memory
  *   backlog      ends old broadcasts
+ *   counters     the next batch of adds
  *   full         repeats the notice that we refuse writes
  */
 #include "module/kv/core.h"
@@ -122,6 +123,7 @@ static void kv_on_restart(void *self)
 {
     struct br_kv *kv = self;
     br_kv_start(kv);
+    br_kv_counters_send(kv);
     br_kv_ephemeral_on_restart(kv);
     bool may_lack_announcement = kv->disk.has_dropped_op || br_kv_disk_is_failed(&kv->disk);
     if (may_lack_announcement && bruit_is_stopping(bruit_host_engine(kv->host)))
@@ -131,9 +133,27 @@ static void kv_on_restart(void *self)
 static void kv_on_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_kv *kv = self;
+    br_kv_counters_send(kv);
     if (kind == BRUIT_STOP_LEAVE)
         br_kv_ephemeral_on_leave(kv);
     br_kv_on_stop(kv, kind);
+}
+
+static void kv_on_flush(void *self)
+{
+    br_kv_counters_send(self);
+    br_kv_on_flush(self);
+}
+
+static void kv_hand_over(void *self, struct bruit_handover *out)
+{
+    const struct br_kv *kv = self;
+    br_kv_hand_over(self, out);
+    if (out->count > 0 || kv->counters.refused == 0)
+        return;
+    out->count = kv->counters.refused;
+    out->what = "counters whose last adds the store has not taken, because it is full or its disk is behind";
+    out->fails_alone = true;
 }
 
 static void on_disk_news(struct br_kv *kv, struct br_kv_disk_news news)
@@ -173,7 +193,7 @@ static bruit_time kv_deadline(const void *self)
     next = br_time_min(next, br_time_min(br_kv_ephemeral_deadline(kv), br_kv_loss_deadline(kv)));
     next = br_time_min(next, br_time_min(kv->notify_at, kv->disk.restart_due_at));
     next = br_time_min(next, br_time_min(kv->copies.due_at, br_kv_safe_deadline(kv)));
-    next = br_time_min(next, br_kv_flood_deadline(kv));
+    next = br_time_min(next, br_time_min(br_kv_flood_deadline(kv), br_kv_counters_deadline(kv)));
     return next <= br_kv_now(kv) ? 0 : next;
 }
 
@@ -205,6 +225,8 @@ static void kv_on_time(void *self)
     }
     if (br_kv_actors_have_grown(kv))
         br_kv_actors_archive(kv);
+    if (br_kv_counters_deadline(kv) <= br_kv_now(kv))
+        br_kv_counters_send(kv);
     br_kv_copies_tick(kv);
     if (kv->requests.due_at <= br_kv_now(kv))
         br_kv_requests_tick(kv);
@@ -280,6 +302,7 @@ static void open_store(struct br_kv *kv)
     limits.changes_max = kv->options.changes_max;
     br_kv_store_init(&kv->store, kv->alloc, &limits, br_kv_actor_draw(kv), secret);
     kv->store.own_name = bruit_host_config(kv->host)->name;
+    kv->store.counters = (struct br_kv_counter_keys){.on_change = br_kv_counters_on_change, .context = kv};
     kv->writer = br_kv_hash_writer(kv->store.own_name);
     kv->life = (uint32_t)br_kv_actor_draw(kv);
     kv->change_base = ((bruit_host_random(kv->host) >> 41) + 1) << 40;
@@ -366,6 +389,7 @@ static int kv_init(void *self, struct bruit_host *host)
     br_kv_flood_init(kv);
     br_kv_log_init(kv);
     open_store(kv);
+    br_kv_counters_init(kv);
     kv->seen = bruit_host_resize(host, NULL, 0, 16 * BR_KV_SIBLINGS_MAX);
     struct bruit_hooks hooks = {.struct_size = sizeof hooks,
                                 .on_restart = kv_on_restart,
@@ -373,8 +397,8 @@ static int kv_init(void *self, struct bruit_host *host)
                                 .on_stall = kv_on_stall,
                                 .on_uplink = br_kv_sync_on_uplink,
                                 .on_stop = kv_on_stop,
-                                .on_flush = br_kv_on_flush,
-                                .hand_over = br_kv_hand_over};
+                                .on_flush = kv_on_flush,
+                                .hand_over = kv_hand_over};
     br_kv_link_hooks(&hooks);
     int status = kv->seen == NULL ? BRUIT_ENOMEM : br_kv_catchup_init(kv);
     if (status == 0)
@@ -404,6 +428,7 @@ static void kv_fini(void *self)
     br_kv_disk_fini(&kv->disk);
     br_kv_upgrade_fini(kv);
     br_kv_store_fini(&kv->store);
+    br_kv_counters_fini(kv);
     (void)bruit_host_resize(kv->host, kv->scratch, kv->scratch_size, 0);
     (void)bruit_host_resize(kv->host, kv->seen, kv->seen == NULL ? 0 : 16 * BR_KV_SIBLINGS_MAX, 0);
 }

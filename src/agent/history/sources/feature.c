@@ -39,7 +39,7 @@ static void note_key(struct br_sources *sources, const struct br_kv_observed *ch
 static void on_store_change(void *context, const struct br_kv_observed *change)
 {
     struct br_sources *sources = context;
-    bool is_record = br_kv_is_reserved(change->key) || br_kv_is_of_catalog(change->key);
+    bool is_record = br_kv_is_service(change->key);
     if (!is_record && (br_bytes_has_prefix(change->key, br_bytes_text(BR_RESERVED_KEY_PREFIX)) ||
                        (!is_lasting(&change->before) && !is_lasting(&change->after))))
         return;

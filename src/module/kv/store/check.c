@@ -4,7 +4,7 @@
 struct totals {
     uint64_t bytes, deleted_bytes, root;
     uint32_t keys, live_keys, empty_keys, live_siblings, tombstones, owned, changes;
-    struct br_kv_usage services;
+    struct br_kv_usage services, counters;
     struct br_kv_hidden hidden;
 };
 
@@ -59,9 +59,10 @@ static bool is_key_consistent(const struct br_kv_store *s, uint32_t slot, struct
         live += !sibling->is_delete;
     }
     totals->bytes += name.size;
-    if (live > 0 && br_kv_is_service(name)) {
-        totals->services.keys++;
-        totals->services.bytes += totals->bytes - bytes_before;
+    if (live > 0 && (br_kv_is_service(name) || br_kv_is_counter(name))) {
+        struct br_kv_usage *usage = br_kv_is_counter(name) ? &totals->counters : &totals->services;
+        usage->keys++;
+        usage->bytes += totals->bytes - bytes_before;
     }
     totals->deleted_bytes += live == 0 ? name.size : 0;
     totals->root ^= br_kv_store_version(s, slot);
@@ -93,5 +94,6 @@ bool br_kv_store_is_consistent(const struct br_kv_store *s)
            totals.hidden.count == s->hidden.count && totals.hidden.own_count == s->hidden.own_count &&
            totals.hidden.bytes == s->hidden.bytes && totals.services.keys == s->services.keys &&
            totals.services.bytes == s->services.bytes && totals.changes == br_ring_count(&s->changes) &&
+           totals.counters.keys == s->counters.usage.keys && totals.counters.bytes == s->counters.usage.bytes &&
            siblings == br_kv_slots_count(&s->siblings) && is_context_consistent(&s->context, siblings);
 }

@@ -143,11 +143,19 @@ static void count_live(struct br_kv_store *s, const struct br_kv_sibling *siblin
     br_kv_count_if_hidden(s, at, by, &s->hidden);
     if (s->has_index)
         br_kv_index_change(s, at, by > 0);
-    if (BR_LIKELY(!br_kv_is_service(br_kv_key_name(key))))
+    bool is_counter = br_kv_is_counter(br_kv_key_name(key));
+    if (BR_LIKELY(!is_counter && !br_kv_is_service(br_kv_key_name(key))))
         return;
     uint32_t size = (uint32_t)(sibling->value_size + sibling->owner_size);
-    s->services.keys += (uint64_t)keys_by;
-    s->services.bytes += (uint64_t)keys_by * key->name_size + (uint64_t)by * size;
+    struct br_kv_usage *usage = is_counter ? &s->counters.usage : &s->services;
+    usage->keys += (uint64_t)keys_by;
+    usage->bytes += (uint64_t)keys_by * key->name_size + (uint64_t)by * size;
+    if (is_counter) {
+        s->counters.live_siblings += (uint32_t)by;
+        if (s->counters.on_change != NULL)
+            s->counters.on_change(s->counters.context, br_kv_key_name(key));
+        return;
+    }
     if (br_kv_is_reserved(br_kv_key_name(key))) {
         s->reserved.live_keys += (uint32_t)keys_by;
         s->reserved.live_siblings += (uint32_t)by;
@@ -325,7 +333,8 @@ static void forget_oldest(struct br_kv_store *s)
 
 void br_kv_change_record(struct br_kv_store *s, uint32_t key, enum br_kv_change_kind kind, struct br_kv_dot dot)
 {
-    if (br_kv_is_reserved(br_kv_store_name(s, key)))
+    struct bruit_bytes name = br_kv_store_name(s, key);
+    if (br_kv_is_reserved(name) || (br_kv_is_counter(name) && !s->counters.uses_ring))
         return;
     if (br_ring_is_full(&s->changes))
         forget_oldest(s);

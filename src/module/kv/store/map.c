@@ -480,7 +480,7 @@ int br_kv_store_expire(struct br_kv_store *s, uint32_t sibling)
     br_kv_count_if_hidden(s, sibling, 1, &s->hidden);
     s->has_new_attributes |= at->life == BR_KV_OWNED;
     br_kv_change_record(s, at->key, BR_KV_CHANGE_REMOVE, (struct br_kv_dot){0});
-    if (s->reserved.on_change != NULL && br_kv_is_of_catalog(br_kv_store_name(s, at->key)))
+    if (s->reserved.on_change != NULL && br_kv_is_service(br_kv_store_name(s, at->key)))
         s->reserved.on_change(s->reserved.context, br_kv_store_name(s, at->key));
     return 0;
 }

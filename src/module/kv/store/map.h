@@ -88,6 +88,17 @@ struct br_kv_usage {
     uint64_t keys, bytes;
 };
 
+/* The keys of counters. Their changes go to `on_change`. In the ring of changes they would crowd out those of keys. */
+struct br_kv_counter_keys {
+    struct br_kv_usage usage; /* part of the store's counts, */
+    uint32_t live_siblings;   /* as is this */
+    /* They go into the ring too. The initial sync looks there for values that its source withholds as too new. */
+    bool uses_ring;
+    /* Optional. A value comes or goes, also from the disk. The store is in mid-change: do not use it. */
+    void (*on_change)(void *context, struct bruit_bytes key);
+    void *context;
+};
+
 /* The owned values that are hidden. */
 struct br_kv_hidden {
     uint32_t count;
@@ -129,6 +140,7 @@ struct br_kv_store {
     struct br_kv_reserved reserved;
     struct br_kv_observer observer;
     struct br_kv_usage services; /* of the keys with br_kv_is_service(); part of the counts above */
+    struct br_kv_counter_keys counters;
     struct br_kv_hidden hidden;
 };
 
