@@ -17,6 +17,10 @@
 #include <bruit/kv.h>
 
 struct br_kv;
+struct br_writer;
+
+/* With one more name, the answer to a ping still fits into a datagram. */
+#define BR_KV_VOUCHED_BYTES 768
 
 /* Returns 0 or BRUIT_ENOMEM. */
 int br_kv_catchup_init(struct br_kv *kv);
@@ -38,6 +42,8 @@ void br_kv_catchup_on_progress(struct br_kv *kv);
 void br_kv_catchup_on_stall(struct br_kv *kv, bruit_time gap);
 /* A peer has answered a ping. */
 void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members);
+/* In that answer, `from` vouches for the peer `node`, which has said these flags. */
+void br_kv_catchup_on_vouched(struct br_kv *kv, bruit_node from, bruit_node node, uint8_t doubt);
 /* The current comparison ends. `is_walked`: it has asked for all that differs. */
 void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walked);
 /* The peer of the current comparison withholds the key with this hash. */
@@ -61,6 +67,8 @@ bool br_kv_catchup_has_met_current(const struct br_kv *kv);
 uint8_t br_kv_catchup_flags(const struct br_kv *kv);
 /* The same, with the flags that only the answer to a ping has. */
 uint8_t br_kv_catchup_pong_flags(const struct br_kv *kv);
+/* Ends that answer with the peers for which we vouch. It adds no further one from BR_KV_VOUCHED_BYTES on. */
+void br_kv_catchup_write_vouched(struct br_kv *kv, struct br_writer *w);
 bool br_kv_catchup_is_store_empty(const struct br_kv *kv);
 /* May the initial sync still bring keys? If an empty store has given up waiting, that is so only while it has a
  * source, or soon after a peer has joined. */

@@ -41,7 +41,7 @@ enum {
 
     /* In answers, three of these bits have another meaning. */
     BR_KV_UNSYNCED = 4,     /* the sender is catching up */
-    BR_KV_HAS_SOURCE = 128, /* with BR_KV_UNSYNCED: the sender has found a synced peer */
+    BR_KV_HAS_SOURCE = 128, /* the sender has found a synced peer; without BR_KV_UNSYNCED: br_kv_sync_fetches_all() */
     BR_KV_HELD_BACK = 8,    /* with BR_KV_UNSYNCED: the sender is empty, and cannot ask its cluster */
     BR_KV_IN_DOUBT = 16,    /* in a pong: the sender knows of a store that it could not compare with */
     BR_KV_LOST_SOURCE = 32, /* with BR_KV_IN_DOUBT: that store belongs to a member that has failed */

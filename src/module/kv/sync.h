@@ -47,9 +47,10 @@ enum br_kv_sync_state {
 
 /* How the peer of a comparison was chosen. */
 enum br_kv_sync_cause {
-    BR_KV_SYNC_DRAWN, /* at random */
-    BR_KV_SYNC_NAMED, /* the peer has joined, or has what we lack */
-    BR_KV_SYNC_TURN,  /* the peer asked for the comparison, so we do not ask for one in return */
+    BR_KV_SYNC_DRAWN,  /* at random */
+    BR_KV_SYNC_NAMED,  /* the peer has joined, or has what we lack */
+    BR_KV_SYNC_TURN,   /* the peer asked for the comparison, so we do not ask for one in return */
+    BR_KV_SYNC_UPLINK, /* the peer is an uplink */
 };
 
 /*
@@ -75,7 +76,7 @@ enum br_kv_sync_cause {
 /* A peer that has joined or returned, and with which no comparison has been completed since. */
 struct br_kv_meeting {
     bruit_node node; /* 0: a free place */
-    uint32_t tries;  /* comparisons that have begun since */
+    uint32_t tries;  /* comparisons that have begun since, and those that an uplink has stood for */
     bool is_alike;   /* the peer has shown as many records as we have, and no writer that is new to us */
 };
 
@@ -182,6 +183,10 @@ bool br_kv_sync_is_unanswered(const struct br_kv *kv);
 void br_kv_sync_on_first_answer(struct br_kv *kv, bruit_node node);
 /* The hook on_uplink. */
 void br_kv_sync_on_uplink(void *self, bruit_node node);
+/* The present comparison has left us with all writes of its peer. If that is an uplink, it stands for other peers. */
+void br_kv_sync_count_uplink(struct br_kv *kv);
+/* Do we fetch from a peer with more keys, after we have met new peers with an empty store? */
+bool br_kv_sync_fetches_all(const struct br_kv *kv);
 /* Plans the comparison that `node` has asked for. */
 void br_kv_sync_turn(struct br_kv *kv, bruit_node node);
 /* A comparison has ended. Plans the next one: soon after a failure, otherwise after the usual interval. */

@@ -157,6 +157,85 @@ static void test_a_client_that_waits_for_an_empty_store_comes_before_a_busy_peer
     assert_int_equal(await(BR_KV_DIGEST, 2 * S), 3);
 }
 
+/* The engine names n1 as the uplink, which has what n0 has, and answers with these flags. */
+static void compare_with_uplink(uint8_t flags)
+{
+    struct br_kv_digest digest;
+    forget_heard();
+    bruit_host_input(br_kv_of(engine)->host, w->now);
+    br_kv_sync_on_uplink(br_kv_of(engine), member_of(1));
+    world_settle(w, 0);
+    assert_int_equal(await(BR_KV_DIGEST, 50 * MS), 1);
+    br_kv_read_digest(&heard[1][BR_KV_DIGEST].body, &digest);
+    say_digest(1, heard[1][BR_KV_DIGEST].session.id, ANSWER | flags, digest);
+}
+
+static void test_only_a_complete_uplink_that_fetches_nothing_stands_for_a_peer_out_of_reach(void **state)
+{
+    (void)state;
+    begin(2);
+    br_kv_of(engine)->options.sync_interval = 1000 * S;
+    br_kv_sync_member(br_kv_of(engine), member_of(2), BRUIT_CHANGE_JOINED);
+    for (int turn = 0; turn < 10; turn++)
+        compare_with_uplink(turn % 2 == 0 ? BR_KV_UNSYNCED : BR_KV_HAS_SOURCE);
+    for (int turn = 0; turn < 3; turn++) {
+        assert_true(br_kv_may_lack_all(engine) && br_kv_is_catching_up(engine));
+        compare_with_uplink(0);
+    }
+    assert_false(br_kv_may_lack_all(engine) || br_kv_is_catching_up(engine));
+}
+
+static void test_an_empty_store_tells_its_peers_while_it_fetches_from_one_that_came_later(void **state)
+{
+    (void)state;
+    begin(1);
+    br_kv_of(engine)->options.sync_interval = 1000 * S;
+    br_kv_sync_member(br_kv_of(engine), member_of(1), BRUIT_CHANGE_JOINED);
+    assert_int_equal(await(BR_KV_DIGEST, 2 * S), 1);
+    assert_int_equal(own_flags(), 0);
+    answer_context(their_dot(3));
+    assert_int_equal(own_flags(), BR_KV_HAS_SOURCE);
+}
+
+static void test_a_store_that_has_given_up_compares_with_its_uplink_until_that_completes_it(void **state)
+{
+    (void)state;
+    begin_waiting(2);
+    assert_true(world_wait(w, is_synced, 200 * S));
+    br_kv_sync_member(br_kv_of(engine), member_of(2), BRUIT_CHANGE_JOINED);
+    for (int turn = 0; turn < 3; turn++)
+        compare_with_uplink(BR_KV_UNSYNCED);
+    assert_true(stat_now().has_given_up && stat_now().sync == BRUIT_KV_EQUAL);
+    compare_with_uplink(0);
+    assert_true(bruit_kv_is_complete(engine));
+}
+
+/* n1 is a newcomer, and vouches for n2, which is silent. */
+static void vouch_for_n2(uint8_t doubt)
+{
+    begin_session(1, BR_KV_LEAVES, 0, ANSWER | BR_KV_UNSYNCED);
+    br_write_u32(&out, 3);
+    write_name(2);
+    br_write_u8(&out, doubt);
+    say(1);
+}
+
+static void test_a_peer_that_is_vouched_for_counts_after_a_further_comparison_and_without_a_doubt(void **state)
+{
+    (void)state;
+    begin_waiting(2);
+    compare_with_newcomer(1, 3);
+    world_run(w, 3 * S);
+    vouch_for_n2(BR_KV_IN_DOUBT);
+    compare_with_newcomer(1, 3);
+    world_run(w, 3 * S);
+    assert_false(is_synced(w));
+    vouch_for_n2(0);
+    vouch_for_n2(BR_KV_IN_DOUBT); /* from before its end */
+    world_run(w, 250 * MS);
+    assert_true(bruit_kv_is_complete(engine));
+}
+
 static void test_two_stores_with_a_source_do_not_prolong_each_others_wait(void **state)
 {
     (void)state;
@@ -522,6 +601,10 @@ int main(void)
         TEST(test_only_the_first_peer_that_answers_gets_ten_seconds),
         TEST(test_an_empty_store_may_lack_all_until_it_has_met_those_that_came_later),
         TEST(test_a_client_that_waits_for_an_empty_store_comes_before_a_busy_peer),
+        TEST(test_only_a_complete_uplink_that_fetches_nothing_stands_for_a_peer_out_of_reach),
+        TEST(test_an_empty_store_tells_its_peers_while_it_fetches_from_one_that_came_later),
+        TEST(test_a_store_that_has_given_up_compares_with_its_uplink_until_that_completes_it),
+        TEST(test_a_peer_that_is_vouched_for_counts_after_a_further_comparison_and_without_a_doubt),
         TEST(test_two_stores_with_a_source_do_not_prolong_each_others_wait),
         TEST(test_a_peer_that_has_given_up_prolongs_no_wait_by_its_source),
         TEST(test_a_store_that_serves_in_company_goes_on_when_a_stranger_pings_it),

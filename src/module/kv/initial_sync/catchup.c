@@ -5,8 +5,8 @@
  * A store catches up from the moment at which it joins somebody, or expects to, until it is *complete*. That takes a
  * finished comparison with a complete store. Or the store founds the cluster, because no other can be complete:
  *
- *     it has compared with every peer that answers, all of them are catching up, none lists more members than we do,
- *         and there is no doubt
+ *     it has compared with every peer, itself or through others (contacts.c), all of them are catching up, none lists
+ *         more members than we do, and there is no doubt
  *     it has joined members, and each has answered that it lacks the module, and there is no doubt; with one,
  *         it gives up at once, unless a member that runs bruit has failed meanwhile
  *     it is alone without a doubt, and neither the program nor the engine has anybody left to ask
@@ -280,13 +280,12 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
     }
     if (!is_complete && !(is_walked && c->walks >= WALKS_MAX))
         return;
-    struct br_kv_contact *contact = is_source ? NULL : br_kv_contact_of(kv, kv->sync.node);
-    if (contact != NULL) /* `has_answered` stays as it is: only a pong tells the peer's doubts */
-        contact->is_compared = true;
-    if (is_source)
+    if (is_source) {
         end_catchup(kv, BR_KV_PHASE_COMPLETE);
-    else
-        c->wants_next = true;
+        return;
+    }
+    br_kv_contacts_note_compared(kv);
+    c->wants_next = true;
 }
 
 bool br_kv_catchup_has_met_current(const struct br_kv *kv)
@@ -304,8 +303,10 @@ bool br_kv_catchup_may_learn_more(const struct br_kv *kv)
 
 uint8_t br_kv_catchup_flags(const struct br_kv *kv)
 {
-    if (!br_kv_catchup_is_active(kv)) /* a store that has refused keys must not become a newcomer's source */
-        return kv->health.limit == BRUIT_KV_LIMIT_NONE ? 0 : BR_KV_UNSYNCED;
+    if (!br_kv_catchup_is_active(kv) && kv->health.limit != BRUIT_KV_LIMIT_NONE)
+        return BR_KV_UNSYNCED; /* a store that has refused keys must not become a newcomer's source */
+    if (!br_kv_catchup_is_active(kv))
+        return br_kv_sync_fetches_all(kv) ? BR_KV_HAS_SOURCE : 0;
     if (br_kv_has_source(kv))
         return BR_KV_UNSYNCED | BR_KV_HAS_SOURCE;
     return br_kv_obstacle_holds_peers(kv) ? BR_KV_UNSYNCED | BR_KV_HELD_BACK : BR_KV_UNSYNCED;

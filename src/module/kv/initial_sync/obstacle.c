@@ -93,16 +93,18 @@ bool br_kv_obstacle_stands(const struct br_kv *kv)
 /*
  * A seed may answer at a public address, and advertise one to which we have no route. Its members then fail in our
  * view, and return with the next join, so at times we list none of them. The seed's answers show that they still run.
+ * A seed for which a peer vouches is merely in another part of the network.
  */
 static bool find_unreached_seed(const struct br_kv *kv, struct br_answering_seed *seed)
 {
     if (!heeds_obstacles(kv) || kv->catchup->source != 0)
         return false;
-    for (uint32_t position = 0; br_host_next_answering_seed(kv->host, &position, seed);)
-        if (seed->node == 0
-                ? kv->catchup->has_lost_store
-                : bruit_host_is_peer(kv->host, seed->node) && !br_kv_contact_peek(kv, seed->node).has_answered)
+    for (uint32_t position = 0; br_host_next_answering_seed(kv->host, &position, seed);) {
+        struct br_kv_contact contact = br_kv_contact_peek(kv, seed->node);
+        if (seed->node == 0 ? kv->catchup->has_lost_store
+                            : bruit_host_is_peer(kv->host, seed->node) && !contact.has_answered && contact.via == 0)
             return true;
+    }
     return false;
 }
 

@@ -137,7 +137,7 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
     contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;
     kv->catchup->has_met_newcomer |= !contact->is_synced;
     contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);
-    contact->doubt = flags & (BR_KV_IN_DOUBT | BR_KV_LOST_SOURCE);
+    contact->doubt = flags & BR_KV_DOUBTS;
     br_kv_obstacle_note_peer(kv, from, !contact->is_synced && (flags & BR_KV_HELD_BACK));
     if (br_kv_catchup_is_awaited(kv))
         br_kv_obstacle_note_acceptance(kv, from, contact->is_compared && (flags & BR_KV_ACCEPTS));

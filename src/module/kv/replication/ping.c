@@ -27,6 +27,7 @@ void br_kv_write_pong(struct br_kv *kv, struct br_writer *w)
     uint8_t flags = br_kv_catchup_pong_flags(kv);
     br_kv_begin_session(kv, w, BR_KV_LEAVES, 0, BR_KV_ANSWER | BR_KV_LAST | flags);
     br_write_u32(w, (uint32_t)bruit_member_alive_count(bruit_host_engine(kv->host)));
+    br_kv_catchup_write_vouched(kv, w);
 }
 
 void br_kv_search_peer(struct br_kv *kv)
@@ -48,5 +49,11 @@ void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, struct br_r
         br_kv_catchup_on_answer(kv, from, flags, members);
     else if (br_kv_sync_is_unanswered(kv) && from != kv->sync.node)
         br_kv_sync_with(kv, from);
+    while (br_kv_catchup_is_active(kv) && br_reader_left(r) > 0 && !r->failed) {
+        bruit_node node = br_kv_peer(kv, br_read_short(r));
+        uint8_t doubt = br_read_u8(r);
+        if (node != 0 && !r->failed)
+            br_kv_catchup_on_vouched(kv, from, node, doubt);
+    }
     br_kv_loss_on_pong(kv, from);
 }

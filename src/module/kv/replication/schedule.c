@@ -77,16 +77,38 @@ void br_kv_sync_gap(struct br_kv *kv, bruit_node node, struct br_kv_dot dot)
 
 /*
  * Gossip from a hub reaches few of its sites, so they fetch the writes. A comparison that still waits for its first
- * answer gives way, because we probably do not reach that peer. A full store keeps its backoff here too.
+ * answer gives way, because we probably do not reach that peer, unless we have a source. A full store keeps its backoff
+ * here too. A store for which the program waits chooses its own peers: if writes arrived each second, they would count
+ * as progress, and it would never give up.
  */
 void br_kv_sync_on_uplink(void *self, bruit_node node)
 {
     struct br_kv *kv = self;
-    const struct br_kv_sync *sync = &kv->sync;
-    bool is_free = sync->state == BR_KV_SYNC_IDLE || (sync->state == BR_KV_SYNC_DIGEST && sync->node != node);
-    if (is_free && kv->options.sync_interval != 0 && !br_kv_catchup_is_active(kv) && !kv->is_leaving &&
+    struct br_kv_sync *sync = &kv->sync;
+    bool gives_way = sync->node != node && !(br_kv_catchup_flags(kv) & BR_KV_HAS_SOURCE);
+    bool is_free = sync->state == BR_KV_SYNC_IDLE || (sync->state == BR_KV_SYNC_DIGEST && gives_way);
+    if (is_free && kv->options.sync_interval != 0 && !br_kv_catchup_is_awaited(kv) && !kv->is_leaving &&
         (kv->health.limit == BRUIT_KV_LIMIT_NONE || sync->failures == 0) && bruit_host_is_peer(kv->host, node))
         br_kv_sync_with(kv, node);
+    if (sync->node == node && sync->cause != BR_KV_SYNC_TURN)
+        sync->cause = BR_KV_SYNC_UPLINK;
+}
+
+/*
+ * We cannot meet most peers, and get their keys through the uplink. So a comparison with it counts as a try with each
+ * of them. One is not enough: their keys need time to reach the uplink, and we meet the peers in reach meanwhile.
+ * An uplink that knows that it lacks keys stands for nobody, except for a store that is as incomplete.
+ */
+void br_kv_sync_count_uplink(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    uint8_t lacks_keys = br_kv_catchup_has_given_up(kv) ? BR_KV_HAS_SOURCE : BR_KV_HAS_SOURCE | BR_KV_UNSYNCED;
+    if (sync->cause != BR_KV_SYNC_UPLINK || (sync->peer_flags & lacks_keys))
+        return;
+    for (size_t i = 0; i < BR_KV_MEETINGS_MAX; i++)
+        sync->meetings[i].tries += sync->meetings[i].tries < MEETING_TRIES;
+    for (bruit_node node = 1; node < sync->rest_count; node++)
+        sync->rest[node] = br_time_min(sync->rest[node], br_time_add(br_kv_now(kv), OFFERS_USUAL));
 }
 
 /* Gossip that goes to dead members is lost. When they are many, comparisons must carry the writes for a while. */
@@ -206,6 +228,13 @@ bool br_kv_may_lack_all(const struct bruit_engine *engine)
 static const struct br_kv_meeting *awaited_meeting(const struct br_kv *kv)
 {
     return kv->sync.is_rest_wanted && !br_kv_catchup_is_active(kv) && !kv->is_leaving ? doubtful_meeting(kv) : NULL;
+}
+
+bool br_kv_sync_fetches_all(const struct br_kv *kv)
+{
+    const struct br_kv_sync *sync = &kv->sync;
+    return sync->state == BR_KV_SYNC_WALK && sync->digest.key_count > sync->ours.key_count &&
+           doubtful_meeting(kv) != NULL;
 }
 
 /*

@@ -171,7 +171,7 @@ static void answer_branches(struct br_kv *kv, bruit_node from, uint32_t id, bool
 {
     uint32_t leaf_keys = is_bulk ? BR_KV_BULK_LEAF_KEYS : BR_KV_LEAF_KEYS;
     size_t paths = br_reader_left(r) > 8 ? BR_KV_PATHS_MAX : 0; /* a ping has only the salt */
-    size_t size = BR_KV_BEGIN_MAX + 4 + paths * (80 + 14 * (size_t)leaf_keys);
+    size_t size = BR_KV_BEGIN_MAX + BR_KV_VOUCHED_BYTES + paths * (80 + 14 * (size_t)leaf_keys);
     struct br_writer w = br_kv_scratch_writer(kv, size);
     if (id == 0 && paths == 0)
         br_kv_write_pong(kv, &w);

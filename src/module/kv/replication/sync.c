@@ -494,8 +494,10 @@ static void finish_sync(struct br_kv *kv, enum sync_ending ending, const char *o
         sync->walked_actors = sync->digest.actors;
     bool has_all = is_complete || (is_walked && has_all_writes_of_peer(kv));
     sync->lacks_nothing = has_all && sync->began_at >= sync->met_at;
-    if (has_all)
+    if (has_all) {
         br_kv_sync_end_meeting(kv);
+        br_kv_sync_count_uplink(kv);
+    }
     offer_news(kv);
     br_kv_actors_archive(kv);
     if (has_context(sync) && sync->cause != BR_KV_SYNC_TURN)
