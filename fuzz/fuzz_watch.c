@@ -1,5 +1,6 @@
 /*
- * Links and watching: hellos, records, asks, reports and verdict lists, at an engine that watches five members.
+ * Links and watching: hellos, records, asks, reports, verdict lists and beacons, at an engine that watches five
+ * members.
  *
  * The input is steps: a byte that says what to do, a size, and that many bytes.
  */
@@ -56,7 +57,8 @@ static void start(struct target *t)
                                  .node = br_bytes(&name, 1),
                                  .addr = br_bytes(peer_addr.ip, 4),
                                  .vsn = br_bytes(versions, sizeof versions),
-                                 .life = 256 | BR_TRAIT_LINKS | BR_TRAIT_WATCH};
+                                 .life = 256 | BR_TRAIT_LINKS | BR_TRAIT_WATCH,
+                                 .more = BR_MORE_BRUIT | BR_MORE_TREE};
         (void)br_claim_alive_of(t->engine, 0, &alive);
     }
 }

@@ -36,6 +36,7 @@ enum br_trait {
 #define BR_MORE_ZONES 8u     /* it spreads data zone by zone */
 #define BR_MORE_DIGESTS 16u  /* it repairs topics by anti-entropy */
 #define BR_MORE_COPIES 32u   /* it confirms the writes of others in batches, and applies marks of maintenance */
+#define BR_MORE_TREE 64u     /* it takes part in the uplink tree */
 #define BR_MORE_DISK 128u    /* its kv module has a disk */
 /* A member of 0.7 passes on only these. */
 #define BR_MORE_OF_0_7 0x9fu

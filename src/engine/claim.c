@@ -648,7 +648,11 @@ static int take_verdict_of_silence(struct bruit_engine *engine, uint32_t slot, c
         if (status != 0)
             return status;
     }
-    if (!br_suspicion_take_verdict(&engine->suspicion, slot, dead->cause, engine->watch.window / 4))
+    /* In an uplink tree, the suspicion has come down the same way, up to one comparison less before the verdict. */
+    bruit_time least = engine->watch.window / 4;
+    if (view->uplinks.is_tree)
+        least = br_time_max(least, br_tree_suspicion_time(&engine->watch) - br_uplink_interval(&engine->core));
+    if (!br_suspicion_take_verdict(&engine->suspicion, slot, dead->cause, least))
         return 0;
     return become_dead(engine, slot, dead, BRUIT_DEAD, BR_TELL_DEAD);
 }

@@ -328,6 +328,9 @@ bool br_config_skips_module(const struct bruit_config *config, size_t index);
 
 extern const struct br_detector br_swim_detector;
 
+/* Begins a partial sync with an uplink. */
+void br_engine_compare_members(struct bruit_engine *engine, uint32_t slot);
+
 /* ---- joins.c ---- */
 
 /* For the alive of a member that we did not know. */

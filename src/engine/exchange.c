@@ -106,7 +106,8 @@ static uint32_t find_uplink(const struct bruit_engine *engine, const struct brui
 {
     const struct br_view *view = &engine->core.view;
     uint32_t slot = br_uplink_of(view) != 0 ? br_engine_member_at(engine, peer) : 0;
-    return br_watch_is_on(&engine->watch) && br_is_picked(view->uplinks.slots, BR_UPLINKS, slot) ? slot : 0;
+    uint32_t count = view->uplinks.is_tree ? 1 : BR_UPLINKS; /* in a tree, declarations come only from above */
+    return br_watch_is_on(&engine->watch) && br_is_picked(view->uplinks.slots, count, slot) ? slot : 0;
 }
 
 /* One entry of theirs (section 6.7 step 3). Numbers that mean no state we know are ignored. */
@@ -258,6 +259,14 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
     bool is_new = is_newcomer(engine);
     uint32_t uplink = br_exchange_sums(body).size > 0 ? find_uplink(engine, peer) : 0;
     struct bruit_bytes sender = {0};
+    const struct bruit_addr *partner = purpose == BR_STREAM_SYNC ? peer : NULL;
+    /* A member behind us in an uplink tree finds no failure itself, so it must hear of those that it has missed. A
+     * sync does not name its sender, but a beacon with another sum has come just before. */
+    struct bruit_addr differing;
+    if (partner == NULL && br_view_is_listed(&engine->core.view, engine->watch.tree.differing)) {
+        differing = br_core_addr(&engine->core, engine->watch.tree.differing);
+        partner = &differing;
+    }
     br_pushpull_reader_init(&reader);
     br_reader_init(&r, body);
     for (;;) {
@@ -281,7 +290,7 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
         sender = is_sender && index == 0 ? entry.alive.node : sender;
         if ((is_added || entry.state == BR_ENTRY_ALIVE) &&
             (is_sender ? br_hearsay_is_late_move(engine, known, &entry.alive)
-                       : is_old_news(engine, known, &entry.alive, purpose == BR_STREAM_SYNC ? peer : NULL)))
+                       : is_old_news(engine, known, &entry.alive, partner)))
             continue;
         int status = is_added ? br_claim_alive_of(engine, 0, &entry.alive) : 0;
         if (status == 0)

@@ -172,6 +172,7 @@ static void learn_path_from_ack(struct bruit_engine *engine, uint32_t slot, brui
         br_uplink_note_bridged(&engine->core.view, slot);
     if (!is_own)
         return;
+    br_tree_probed(&engine->watch, slot, true);
     br_path_acked(&engine->path, slot);
     if (!engine->probe.stalled)
         br_watch_probe_answered(&engine->watch, br_time_since(engine->probe.sent, engine->core.now));
@@ -316,6 +317,15 @@ static void tell_silence(struct bruit_engine *engine, uint32_t slot)
             engine->hosts[i].on_silence(engine->hosts[i].state, slot);
 }
 
+/* The root of the tree hears the member in our place. So the member counts as reached while the root has a majority. */
+static void note_missing_path(struct bruit_engine *engine, uint32_t slot)
+{
+    br_uplink_note_bridged(&engine->core.view, slot);
+    br_tree_probed(&engine->watch, slot, false);
+    if (engine->core.view.state[slot] == BRUIT_ALIVE && !engine->watch.tree.route.lacks_majority)
+        br_life_reached(engine, slot);
+}
+
 static void tick_probe(struct bruit_engine *engine)
 {
     if (br_probe_is_late(&engine->probe, engine->core.now))
@@ -327,6 +337,7 @@ static void tick_probe(struct bruit_engine *engine)
             br_claim_reap(engine);
             br_probe_round_begin(&engine->probe);
             break;
+        case BR_PROBE_NO_PATH: note_missing_path(engine, engine->probe.slot); break;
         case BR_PROBE_FAILED: accuse(engine); break;
         }
     }
@@ -397,6 +408,12 @@ static void tick_suspicion(struct bruit_engine *engine)
     while ((slot = br_suspicion_first_due(&engine->suspicion, core->now)) != 0) {
         const struct br_suspicion_entry due = engine->suspicion.entries[core->view.suspicion[slot]];
         BR_ASSERT(due.slot == slot);
+        /* In an uplink tree we leave the suspect to the root. We act only if the root seems to have forgotten it. */
+        bruit_time limit = br_time_add(core->view.since[slot], 3 * br_tree_patience(&engine->watch));
+        if (core->view.uplinks.is_tree && !due.has_verdict && core->now < limit) {
+            br_suspicion_postpone(&engine->suspicion, slot, limit);
+            continue;
+        }
         if (ask_suspect_last_time(engine, slot))
             continue;
         br_suspicion_cancel(&engine->suspicion, slot);
@@ -436,16 +453,25 @@ static void tell_uplink_of_suspects(struct bruit_engine *engine, uint32_t uplink
 }
 
 /* A member that understands no partial sync would get our whole state each second, so periodic syncs must do. */
+void br_engine_compare_members(struct bruit_engine *engine, uint32_t slot)
+{
+    if (br_has_trait(&engine->core, slot, BRUIT_TRAIT_PARTIAL_SYNCS)) /* without memory: in the next interval */
+        (void)br_stream_partial(engine, slot, br_sums_count(&engine->core.view, true), br_bytes(NULL, 0));
+}
+
 static void tick_uplink(struct bruit_engine *engine)
 {
     struct br_core *core = &engine->core;
     uint32_t slot = br_uplink_tick(core);
     if (slot == 0 || core->leaving)
         return;
-    if (engine->suspicion.count > 0)
-        tell_uplink_of_suspects(engine, slot);
-    if (br_has_trait(core, slot, BRUIT_TRAIT_PARTIAL_SYNCS)) /* without memory: at the next tick */
-        (void)br_stream_partial(engine, slot, br_sums_count(&core->view, true), br_bytes(NULL, 0));
+    if (!core->view.uplinks.is_tree) { /* in a tree, beacons say when the members differ */
+        if (engine->suspicion.count > 0)
+            tell_uplink_of_suspects(engine, slot);
+        br_engine_compare_members(engine, slot);
+        br_tree_begin(&engine->watch);
+        br_engine_watch_settle(engine);
+    }
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].hooks.on_uplink != NULL)
             engine->hosts[i].hooks.on_uplink(engine->hosts[i].state, slot);

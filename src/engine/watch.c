@@ -77,6 +77,10 @@ static void carry_out(struct bruit_engine *engine, const struct br_watch_act *ac
         if (is_listed)
             (void)br_stream_sync_with(engine, act->slot);
         break;
+    case BR_WATCH_COMPARE:
+        if (is_listed)
+            br_engine_compare_members(engine, act->slot);
+        break;
     case BR_WATCH_ABSENCE: tell_absence(engine); break;
     case BR_WATCH_FAIL_ABSENT: fail_unreached(engine); break;
     }

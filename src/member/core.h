@@ -152,10 +152,10 @@ static inline void br_core_drop(struct br_core *core, enum bruit_drop reason)
     core->stats.drops[reason]++;
 }
 
-/* May link monitoring act on silence? Otherwise it only proves crashes. */
+/* May confirmations act on silence? Otherwise they only prove crashes. In an uplink tree, the root judges silence. */
 static inline bool br_core_watches_silence(const struct br_core *core)
 {
-    return core->config.watch != BRUIT_WATCH_CRASHES;
+    return core->config.watch != BRUIT_WATCH_CRASHES && !core->view.uplinks.is_tree;
 }
 
 #endif

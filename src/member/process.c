@@ -244,6 +244,7 @@ void br_process_begin(struct br_core *core, bool watches)
     core->more = BR_MORE_BRUIT | BR_MORE_ZONES | BR_MORE_DIGESTS | BR_MORE_COPIES;
     if (!watches)
         return;
+    core->more |= br_core_watches_silence(core) ? BR_MORE_TREE : 0;
     br_rng_init(&rng, core->config.seed ^ core->now, "life"); /* A program may use one seed for every start. */
     core->life = (1 + br_rng_below(&rng, BR_LIFE_NUMBER_MAX)) << 8 | BR_TRAIT_LINKS | BR_TRAIT_WATCH;
 }

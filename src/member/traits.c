@@ -19,6 +19,7 @@ static const struct br_life trait_bits[] = {
     [BRUIT_TRAIT_TOPIC_DIGESTS] = {.more = BR_MORE_DIGESTS},
     [BRUIT_TRAIT_COPIES] = {.more = BR_MORE_COPIES},
     [BRUIT_TRAIT_MARKS] = {.more = BR_MORE_COPIES},
+    [BRUIT_TRAIT_UPLINK_TREE] = {.more = BR_MORE_TREE},
 };
 
 #define TRAIT_COUNT (sizeof trait_bits / sizeof trait_bits[0])

@@ -17,7 +17,7 @@
 
 uint32_t br_uplink_of(const struct br_view *view)
 {
-    for (unsigned i = 0; i < BR_UPLINKS; i++)
+    for (unsigned i = 0; i < (view->uplinks.is_tree ? 1 : BR_UPLINKS); i++)
         if (view->uplinks.slots[i] != 0 && br_view_is_live(view, view->uplinks.slots[i]))
             return view->uplinks.slots[i];
     return 0;
@@ -38,15 +38,29 @@ void br_uplink_note_direct(struct br_core *core, bool is_by_stream)
 {
     struct br_uplinks *u = &core->view.uplinks;
     u->score = (uint8_t)(is_by_stream ? u->score / 2 : u->score - (u->score > 0));
-    if (u->score > 0 || u->compare_at == 0)
-        return;
+    if (u->score == 0 && u->compare_at != 0 && !u->is_tree)
+        br_uplink_end(core);
+}
+
+void br_uplink_note_sparse(struct br_view *view)
+{
+    view->uplinks.score = SCORE_MAX;
+}
+
+void br_uplink_end(struct br_core *core)
+{
     BR_TRACE(&core->tracer, uplink_ended, .name = br_core_name(core, core->self));
-    *u = (struct br_uplinks){0};
+    core->view.uplinks = (struct br_uplinks){0};
+}
+
+bool br_uplink_reaches_few(const struct br_view *view)
+{
+    return view->uplinks.score >= SCORE_NEEDED;
 }
 
 bool br_uplink_is_needed(const struct br_view *view)
 {
-    return view->uplinks.score >= SCORE_NEEDED || view->uplinks.compare_at != 0;
+    return !view->uplinks.is_tree && (br_uplink_reaches_few(view) || view->uplinks.compare_at != 0);
 }
 
 void br_uplink_note_relay(struct br_core *core, uint32_t relay)
@@ -75,6 +89,11 @@ void br_uplink_drop(struct br_view *view, uint32_t slot)
             view->uplinks.slots[i] = 0;
 }
 
+bruit_time br_uplink_interval(const struct br_core *core)
+{
+    return br_time_max(core->config.probe_interval, BRUIT_SECOND);
+}
+
 bruit_time br_uplink_deadline(const struct br_view *view)
 {
     return view->uplinks.compare_at == 0 ? BRUIT_NEVER : view->uplinks.compare_at;
@@ -86,7 +105,9 @@ uint32_t br_uplink_tick(struct br_core *core)
     struct br_uplinks *u = &core->view.uplinks;
     if (core->now < br_uplink_deadline(&core->view))
         return 0;
-    u->compare_at = br_time_add(core->now, br_time_max(core->config.probe_interval, BRUIT_SECOND));
+    u->compare_at = br_time_add(core->now, br_uplink_interval(core));
+    if (u->is_tree)
+        return u->slots[0];
     uint32_t slot = u->slots[u->turn++ % BR_UPLINKS];
     return slot != 0 && br_view_is_live(&core->view, slot) ? slot : br_uplink_of(&core->view);
 }

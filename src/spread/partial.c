@@ -119,6 +119,8 @@ void br_sums_write(const struct br_view *view, uint8_t *sums, uint32_t count)
             continue;
         /* The factor is odd, so each incarnation of a member adds another number. */
         uint32_t term = ((uint32_t)(identity_of(view, slot) >> 32) | 1) * view->incarnation[slot];
+        /* Gossip does not cross an uplink tree, so there these syncs also carry the suspicions. */
+        term += view->uplinks.is_tree && view->state[slot] == BRUIT_SUSPECT;
         uint8_t *sum = sums + offset_of(view, slot, count);
         br_store_u32(sum, br_load_u32(sum) + term);
     }

@@ -21,7 +21,7 @@
 #define RARELY (3600 * S) /* between probes; without any, patience and absence would have no length */
 #define MEMBERS 8
 #define ACTORS_MAX 150
-#define NOTE_KINDS (BR_NOTE_COUNT + 1)
+#define NOTE_KINDS (BR_NOTE_BEACON + 1)
 #define HANGS 1 /* as the result of a dial */
 
 static struct actor {

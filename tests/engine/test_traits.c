@@ -69,7 +69,7 @@ static void test_nobody_has_a_trait_that_the_library_does_not_know(void **state)
     (void)state;
     for (unsigned trait = 0; trait < 64; trait++)
         assert_int_equal(br_life_has_trait((struct br_life){UINT32_MAX, UINT32_MAX}, (enum bruit_trait)trait),
-                         trait <= BRUIT_TRAIT_MARKS);
+                         trait <= BRUIT_TRAIT_UPLINK_TREE);
 }
 
 int main(void)

@@ -59,7 +59,7 @@ static struct image look_at(const struct bruit_engine *engine, bruit_node node)
                           .capabilities = engine->core.view.capabilities[node],
                           .life = m.life,
                           .is_process_unknown = bruit_member_succession(engine, node, 1) == BRUIT_PROCESS_UNKNOWN};
-    for (unsigned trait = 0; trait <= BRUIT_TRAIT_MARKS; trait++)
+    for (unsigned trait = 0; trait <= BRUIT_TRAIT_UPLINK_TREE; trait++)
         image.traits |= (uint32_t)bruit_member_has_trait(engine, node, (enum bruit_trait)trait) << trait;
     return image;
 }

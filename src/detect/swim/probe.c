@@ -143,6 +143,10 @@ static void ask_others(struct br_probe *p, bruit_time now)
         end_probe(p, now);
         return;
     }
+    if (core->view.uplinks.is_tree) { /* the root judges silence, so we only wait for a late ack */
+        p->stage = BR_PROBE_ASKED;
+        return;
+    }
     if (!p->direct_failed)
         BR_TRACE(&core->tracer, ping_timeout, .node = br_core_name(core, p->slot));
     uint32_t wanted = core->config.indirect_checks < BR_PROBE_RELAYS_MAX ? core->config.indirect_checks
@@ -202,6 +206,10 @@ static bool is_own_fault(const struct br_probe *p)
 static enum br_probe_event conclude_probe(struct br_probe *p, bruit_time now)
 {
     BR_ASSERT(p->stage == BR_PROBE_ASKED);
+    if (is_target_there(p) && p->core->view.uplinks.is_tree) {
+        end_probe(p, p->deadline);
+        return BR_PROBE_NO_PATH;
+    }
     if (!is_target_there(p) || (is_own_fault(p) && !p->is_strict)) {
         end_probe(p, p->deadline);
         return BR_PROBE_NOTHING;
@@ -246,8 +254,9 @@ bruit_time br_probe_deadline(const struct br_probe *p)
 
 enum br_probe_event br_probe_tick(struct br_probe *p, bruit_time now)
 {
-    if (let_time_pass(p, now) == BR_PROBE_FAILED)
-        return BR_PROBE_FAILED;
+    enum br_probe_event event = let_time_pass(p, now);
+    if (event != BR_PROBE_NOTHING)
+        return event;
     if (p->stage != BR_PROBE_IDLE)
         return BR_PROBE_NOTHING;
     if (!p->searching) {

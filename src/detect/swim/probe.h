@@ -34,6 +34,7 @@ enum br_probe_stage {
 enum br_probe_event {
     BR_PROBE_NOTHING,     /* all is done: wait for the deadline */
     BR_PROBE_ROUND_ENDED, /* reap, call br_probe_round_begin(), tick again */
+    BR_PROBE_NO_PATH,     /* in an uplink tree, `slot` has not answered, which is no evidence; tick again */
     BR_PROBE_FAILED,      /* read `verdict` and suspect that member, then tick again */
 };
 

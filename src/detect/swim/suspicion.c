@@ -230,6 +230,12 @@ bool br_suspicion_adjourn(struct br_suspicion *s, uint32_t slot, bruit_time unti
     return true;
 }
 
+void br_suspicion_postpone(struct br_suspicion *s, uint32_t slot, bruit_time until)
+{
+    BR_ASSERT(s->core->view.suspicion[slot] != 0);
+    br_heap_set(&s->deadlines, s->core->view.suspicion[slot], until);
+}
+
 void br_suspicion_delay(struct br_suspicion *s, bruit_time gap)
 {
     br_heap_delay(&s->deadlines, gap);

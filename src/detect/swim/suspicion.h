@@ -80,6 +80,9 @@ uint32_t br_suspicion_first_due(const struct br_suspicion *s, bruit_time now);
 /* Lets the suspicion of `slot` run until `until`; false the second time. No confirmation shortens that time. */
 bool br_suspicion_adjourn(struct br_suspicion *s, uint32_t slot, bruit_time until);
 
+/* The same as often as needed. Confirmations may shorten that time again. */
+void br_suspicion_postpone(struct br_suspicion *s, uint32_t slot, bruit_time until);
+
 /* We were stalled for `gap`: every suspect has that much more time. */
 void br_suspicion_delay(struct br_suspicion *s, bruit_time gap);
 

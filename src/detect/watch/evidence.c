@@ -109,7 +109,7 @@ static bool has_crashed(const struct br_watch *w, const struct br_confirm *exam)
     if (!has_signs_of_crash(exam))
         return false;
     bool has_icmp = exam->evidence & BRUIT_EVIDENCE_NO_PORT;
-    if (!has_icmp && (!br_core_watches_silence(w->core) || w->core->now < crash_time_without_icmp(exam)))
+    if (!has_icmp && (w->core->config.watch == BRUIT_WATCH_CRASHES || w->core->now < crash_time_without_icmp(exam)))
         return false;
     bool is_confirmed = has_icmp ? br_confirm_count_probers(exam, BR_FOUND_REFUSED, 0) > 0
                                  : do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);

@@ -60,6 +60,8 @@ bool br_watch_dial(struct br_watch *w, uint32_t slot, uint32_t number);
 bool br_watch_has_just_crashed(const struct br_watch *w, uint32_t slot);
 /* Pings crashed and unreachable members for a while, to notice when they are back. */
 void br_watch_recall(struct br_watch *w);
+/* A member that we have missed is back. Begins a sync with it, unless another has begun in the last second. */
+void br_watch_sync_soon(struct br_watch *w, uint32_t slot);
 
 /* ---- confirm.c ---- */
 
@@ -151,6 +153,8 @@ bool br_quorum_has_direct_answer(const struct br_watch *w, uint32_t slot);
  * indirect probers. */
 bool br_quorum_has_stream_answer(const struct br_watch *w);
 void br_quorum_stop(struct br_watch *w);
+/* Also forgets the result of the last check: nobody is absent any more. */
+void br_quorum_abandon(struct br_watch *w);
 bruit_time br_quorum_tick(struct br_watch *w);
 
 /* ---- quorum_count.c ---- */

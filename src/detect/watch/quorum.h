@@ -8,7 +8,7 @@
 #include "detect/watch/parts.h"
 
 enum mark {
-    UNCALLED, /* not pinged; also a member that has joined or refuted since */
+    UNCALLED, /* not pinged; also a member that has joined or changed since */
     AWAITED,  /* another member pings everybody for our side, and has yet to tell us if this member answered */
     CALLED,
     PASSED_OVER, /* absent, and another member pings it or confirms its failure */

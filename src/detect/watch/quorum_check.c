@@ -109,10 +109,21 @@ void br_quorum_stop(struct br_watch *w)
     roll->step_at = BRUIT_NEVER;
 }
 
+void br_quorum_abandon(struct br_watch *w)
+{
+    br_quorum_stop(w);
+    if (br_quorum_is_cut_off(w) && br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
+        w->roll.fail_at = BRUIT_NEVER;
+}
+
+/* Others have brought us the refutation of a silent member. It counts as bridged until it answers us itself. */
 void br_quorum_forget(struct br_watch *w, uint32_t slot)
 {
+    bool is_bridged = w->roll.stage == BR_QUORUM_ALL && is_silent(w, slot) && br_watch_takes_part(w, slot);
     if (slot < w->roll.mark_capacity)
-        w->roll.marks[slot] = UNCALLED;
+        w->roll.marks[slot] = is_bridged ? BRIDGED : UNCALLED;
+    if (is_bridged)
+        br_watch_ping(w, slot);
 }
 
 /* A suspect that has just answered our check may be an indirect prober. On a slow network most members are
@@ -501,9 +512,29 @@ static void end_sample_pass(struct br_watch *w)
     }
 }
 
+/*
+ * Two members that no relay connects share no neighbour, so one of them reaches at most half of the members. A
+ * partition looks the same to that member, except that there nobody answers through a relay alone.
+ */
+static bool shows_sparse_network(const struct br_watch *w)
+{
+    uint32_t direct = 1, bridged = 0;
+    for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++) {
+        direct += w->roll.marks[slot] == PRESENT || w->roll.marks[slot] == ANSWERS_BY_STREAM;
+        bridged += w->roll.marks[slot] == BRIDGED;
+    }
+    return bridged > 0 && 2 * direct <= br_view_live_count(&w->core->view);
+}
+
 static void end_pass(struct br_watch *w)
 {
     const struct br_quorum_check *roll = &w->roll;
+    if (roll->stage == BR_QUORUM_ALL && shows_sparse_network(w)) {
+        br_uplink_note_sparse(&w->core->view);
+        br_tree_begin(w);
+    }
+    if (!is_calling(w))
+        return;
     if (roll->stage == BR_QUORUM_SAMPLE) {
         end_sample_pass(w);
     } else if (roll->stage == BR_QUORUM_CHECK) {

@@ -70,6 +70,7 @@ void br_watch_init(struct br_watch *w, struct br_core *core, struct br_links *li
                            .second_at = BRUIT_NEVER,
                            .beat_at = BRUIT_NEVER,
                            .recall_at = BRUIT_NEVER,
+                           .tree = {.tick_at = BRUIT_NEVER},
                            .roll = {.step_at = BRUIT_NEVER, .fail_at = BRUIT_NEVER}};
     w->window = w->window_min;
     w->step = br_time_min(STEP_MAX, w->window / 6);
@@ -86,6 +87,7 @@ void br_watch_init(struct br_watch *w, struct br_core *core, struct br_links *li
 void br_watch_fini(struct br_watch *w)
 {
     br_failures_fini(w);
+    br_tree_fini(w);
     br_quorum_stop(w);
     br_alloc_free(&w->core->alloc, w->exams, w->exam_capacity * sizeof *w->exams);
     br_ring_fini(&w->restarts);
@@ -226,6 +228,7 @@ void br_watch_member_changed(struct br_watch *w, uint32_t slot)
     br_confirm_member_changed(w, slot);
     br_quorum_forget(w, slot);
     br_restarts_member_changed(w, slot);
+    br_tree_member_changed(w, slot);
     if (is_listed_as_crashed(w, slot))
         w->core->view.has_answered[slot] = false;
     if (br_view_is_live(&w->core->view, slot) || is_listed_as_crashed(w, slot))
@@ -275,6 +278,12 @@ void br_watch_recall(struct br_watch *w)
     w->recall_until = br_time_add(w->core->now, w->core->config.gossip_to_the_dead);
     if (w->recall_at == BRUIT_NEVER)
         br_watch_set_timer(w, &w->recall_at, br_rng_time_below(&w->rng, RECALL_INTERVAL));
+}
+
+void br_watch_sync_soon(struct br_watch *w, uint32_t slot)
+{
+    if (w->core->now >= w->sync_after && br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = slot}))
+        w->sync_after = br_time_add(w->core->now, RECALL_INTERVAL);
 }
 
 static void ping_the_missed(struct br_watch *w)
@@ -382,9 +391,8 @@ uint32_t br_watch_ack(struct br_watch *w, uint32_t seq)
     if (is_fresh && is_listed_as_crashed(w, slot))
         w->core->view.has_answered[slot] = true;
     br_quorum_ack(w, slot, is_relayed);
-    if (is_missed(w, slot) && w->core->now >= w->sync_after &&
-        br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = slot}))
-        w->sync_after = br_time_add(w->core->now, RECALL_INTERVAL);
+    if (is_missed(w, slot))
+        br_watch_sync_soon(w, slot);
     return slot;
 }
 
@@ -407,6 +415,10 @@ bool br_watch_note(struct br_watch *w, const struct br_note *note)
     uint32_t subject = note->subject.size == 0 ? 0 : br_view_find_text(view, note->subject);
     if (!br_watch_is_on(w))
         return false;
+    if (note->kind == BR_NOTE_BEACON && from != 0 && from != w->core->self) {
+        br_beacon_take(w, from, note);
+        return false;
+    }
     if (!br_watch_takes_part(w, from)) {
         br_core_drop(w->core, BRUIT_DROP_WATCH_STRANGER);
         return false;
@@ -449,6 +461,7 @@ void br_watch_tick(struct br_watch *w)
     if (w->recall_at <= now)
         ping_the_missed(w);
     bruit_time next = br_quorum_tick(w);
+    next = br_time_min(next, br_tree_tick(w));
     next = br_time_min(next, br_confirm_tick(w));
     next = br_time_min(next, br_restarts_tick(w));
     next = br_time_min(next, br_time_min(br_failures_tick(w), w->second_at));
@@ -554,6 +567,8 @@ void br_watch_write(struct br_watch *w, const struct br_send *send, struct br_wr
         br_failures_write(w, send->seq, writer, room);
     else if (note.kind == BR_NOTE_COUNT)
         br_quorum_count_write(w, &note, writer, room);
+    else if (note.kind == BR_NOTE_BEACON)
+        br_beacon_write(w, send, &note, writer, room);
     else
         br_note_encode(writer, &note);
 }

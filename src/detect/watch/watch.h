@@ -16,6 +16,7 @@
  *     quorum_check.c     the quorum check
  *     minority.c         what a member does without a majority
  *     restarts.c         waits for announced restarts
+ *     tree.h             what takes the place of confirmations where the network is no full mesh
  *     message.c          the bytes
  *     verify.c           the whole-structure check
  *
@@ -28,6 +29,7 @@
 #include "base/ring.h"
 #include "base/token_bucket.h"
 #include "detect/watch/message.h"
+#include "detect/watch/tree.h"
 #include "link/link.h"
 #include "member/send.h"
 
@@ -133,6 +135,7 @@ enum br_watch_act_kind {
     BR_WATCH_DECLARE,     /* `slot` is dead, for `cause` */
     BR_WATCH_MOVED,       /* `slot` is dead at the address that we know, and others reach its name elsewhere */
     BR_WATCH_SYNC,        /* `slot` can be reached again */
+    BR_WATCH_COMPARE,     /* `slot`, our uplink, may list other members than we do */
     BR_WATCH_ABSENCE,     /* BRUIT_EVIDENCE_ABSENT has changed for some members: see br_watch_next_absence() */
     BR_WATCH_FAIL_ABSENT, /* we list the absent as failed, and do not gossip that */
 };
@@ -181,6 +184,7 @@ struct br_watch {
     struct br_token_bucket asks; /* limits the indirect probes that others may ask of us */
     struct br_quorum_check roll;
     struct br_failure_log log;
+    struct br_tree tree;
     struct br_ring restarts; /* restarts.c */
 
     struct br_ring acts;  /* struct br_watch_act */

@@ -79,6 +79,8 @@ void br_reading_note(const struct br_reading *reading, struct bruit_bytes body)
     } else if (note.kind == BR_NOTE_VERDICTS) {
         for (br_reader_init(&r, note.verdicts); br_verdict_read(&r, &dead);)
             read_dead(reading, &dead);
+    } else if (note.kind == BR_NOTE_BEACON) {
+        br_reading_part(reading, "beacon", "%u hops from the root", (unsigned)note.beacon.route.hops);
     } else {
         br_reading_part(reading, note.kind == BR_NOTE_RECEIPT ? "receipt" : "quorum check", "number %u",
                         (unsigned)note.number);
