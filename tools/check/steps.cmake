@@ -108,15 +108,16 @@ step("ci all" swarm "${fixed_addresses} build/asan-clang/bruit-sim swarm --from 
 units("ci all" "tests with deadlines" asan-clang ${small} "${quick} -R ${with_deadlines}" ${built})
 units("ci all" "real time" asan-clang "" "-L realtime -LE 'long|slow' -j 6" ${built})
 
-# The seeds from 1000M are about topics, from 2000M agents, from 3000M TLS, from 5000M zones, and from 6000M hubs.
+# The seeds from 1000M are about topics, from 2000M agents, from 3000M TLS, from 5000M zones, from 6000M hubs,
+# and from 7000M graphs.
 set(part campaigns)
 each("ci all +wrong_seconds" "python3 tests/sim/wrong_seconds.py ${sim}" "stories ${into}, agents ${into}" ASIDE)
 each("plain +campaigns" "${sim} swarm ${into}" "--seeds 50, --from 1000M --seeds 50, --from 3000M --seeds 12, \
-    --from 5000M --seeds 5, --from 6000M --seeds 2")
+    --from 5000M --seeds 5, --from 6000M --seeds 2, --from 7000M --seeds 4")
 each(ci "${sim} swarm ${into}" "--seeds 200, --from 1000M --seeds 200, --from 3000M --seeds 50, \
-    --from 5000M --seeds 20, --from 6000M --seeds 10" ASIDE)
+    --from 5000M --seeds 20, --from 6000M --seeds 10, --from 7000M --seeds 40" ASIDE)
 each(all "${sim} swarm ${into}" "--seeds 20000, --from 1000M --seeds 20000, --from 2000M --seeds 5000, \
-    --from 3000M --seeds 5000, --from 5000M --seeds 2000, --from 6000M --seeds 1000")
+    --from 3000M --seeds 5000, --from 5000M --seeds 2000, --from 6000M --seeds 1000, --from 7000M --seeds 2000")
 each("plain ci +campaigns" "${sim} stories ${into}" "--tls --every 25")
 each(ci "${sim} stories ${into}" "--nodes 5 --steps 3 --every 170" ASIDE)
 each(all "${sim} stories ${into}" "--tls --every 1, --nodes 3 --steps 3 --every 1, --nodes 5 --steps 3 --every 1")

@@ -60,7 +60,7 @@ static const struct br_tool_usage usage = {
              "  run. Half of the seeds run like agents, and all from 2000M on do. Every tenth is about topics, and\n"
              "  so are all from 1000M up to there. From 3000M on, the agents have TLS, and some are revoked.\n"
              "  From 5000M on, they stand in distant zones instead, and write with ack-zones. From 6000M on, they\n"
-             "  reach each other only through a hub, to the end.\n",
+             "  reach each other only through a hub, to the end, and from 7000M on along a random connected graph.\n",
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],
     .tables = "checks|failures",

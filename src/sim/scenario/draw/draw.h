@@ -1,5 +1,5 @@
 /*
- * Turns a seed into a scenario: a cluster, its network, and its faults. seed.c chooses one of seven kinds, each of
+ * Turns a seed into a scenario: a cluster, its network, and its faults. seed.c chooses one of eight kinds, each of
  * which has a file.
  *
  * The scenario meets the conditions of the checks (run.c): links lose at most a tenth outside of faults, Serf's
@@ -35,6 +35,7 @@ struct br_draw {
 /* The kinds of seeds. Each writes a whole scenario but for its line `seed`. */
 void br_draw_agents(struct br_draw *d);
 void br_draw_engines(struct br_draw *d);
+void br_draw_graphs(struct br_draw *d);
 void br_draw_hubs(struct br_draw *d);
 void br_draw_tls(struct br_draw *d);
 void br_draw_topics(struct br_draw *d);

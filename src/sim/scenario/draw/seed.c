@@ -19,7 +19,9 @@ size_t br_swarm_text(uint64_t seed, char text[BR_SWARM_TEXT_MAX])
     br_rng_init(&d.distance, seed, "distance");
     br_rng_init(&d.timeouts, seed, "timeouts");
     say(&d, "seed %" PRIu64 "\n", seed);
-    if (seed >= BR_SWARM_HUB_SEEDS)
+    if (seed >= BR_SWARM_GRAPH_SEEDS)
+        br_draw_graphs(&d);
+    else if (seed >= BR_SWARM_HUB_SEEDS)
         br_draw_hubs(&d);
     else if (seed >= BR_SWARM_ZONE_SEEDS)
         br_draw_zones(&d);

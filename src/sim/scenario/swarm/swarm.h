@@ -14,12 +14,14 @@
 #define BR_SWARM_FAILURES_MAX 32
 #define BR_FIGURES_MAX 32
 
-/* Seeds below the first of these are mixed. From each on, all are about topics, agents, TLS, zones, or hubs. */
+/* Seeds below the first of these are mixed. From each on, all are about topics, agents, TLS, zones, hubs, or
+ * graphs. */
 #define BR_SWARM_TOPIC_SEEDS 1000000000
 #define BR_SWARM_AGENT_SEEDS 2000000000
 #define BR_SWARM_TLS_SEEDS UINT64_C(3000000000)
 #define BR_SWARM_ZONE_SEEDS UINT64_C(5000000000)
 #define BR_SWARM_HUB_SEEDS UINT64_C(6000000000)
+#define BR_SWARM_GRAPH_SEEDS UINT64_C(7000000000)
 
 /* The scenario of a seed, as text with a final zero. Returns its size. */
 size_t br_swarm_text(uint64_t seed, char text[BR_SWARM_TEXT_MAX]);
