@@ -65,7 +65,7 @@ void br_kv_contacts_require_list(struct br_kv *kv, bool is_source)
     br_host_require_list(kv->host, is_required);
 }
 
-static bool is_silent(struct br_kv_contact contact)
+static bool is_silent_contact(struct br_kv_contact contact)
 {
     return !contact.has_answered && contact.pings > PINGS_MAX;
 }
@@ -87,7 +87,7 @@ void br_kv_catchup_write_vouched(struct br_kv *kv, struct br_writer *w)
     const struct br_kv_catchup *c = kv->catchup;
     bool is_stuck = c->held_until > br_kv_now(kv); /* the peer that holds us back may miss the answer of a seed */
     for (bruit_node node = 1; node < c->contact_count && !is_stuck; node++)
-        is_stuck = is_silent(c->contacts[node]);
+        is_stuck = is_silent_contact(c->contacts[node]);
     if (!is_stuck || c->contact_count == 0)
         return;
     uint64_t first = bruit_host_random_below(kv->host, c->contact_count);
@@ -163,7 +163,7 @@ bool br_kv_contacts_compare_next(struct br_kv *kv)
             next = node;
     }
     /* The schedule may have drawn a peer out of reach, which would hold us up for half a minute. */
-    bool is_in_vain = kv->sync.state == BR_KV_SYNC_DIGEST && is_silent(br_kv_contact_peek(kv, kv->sync.node));
+    bool is_in_vain = kv->sync.state == BR_KV_SYNC_DIGEST && is_silent_contact(br_kv_contact_peek(kv, kv->sync.node));
     if (next != 0 && (kv->sync.state == BR_KV_SYNC_IDLE || is_in_vain))
         br_kv_sync_with(kv, next);
     return !shares_doubt && br_kv_contacts_are_compared(kv);
