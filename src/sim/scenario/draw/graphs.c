@@ -133,6 +133,8 @@ static void draw_graph(struct br_draw *d, struct graph *g)
     }
     g->all = range(0, d->nodes);
     say(d, "nodes %u\nlike agent\nlatency %ums\n", d->nodes, between(d, 1, 25));
+    if (one_in(d, 4))
+        say(d, "tls require\n");
     for (uint32_t i = 0; i < count; i++) {
         draw_office(d, g, offices[i], i == 0 ? 0 : offices[is_chain ? i - 1 : below(d, i)]);
         if (sites[i] != 0)
@@ -158,10 +160,12 @@ static void say_cuts(struct br_draw *d, const struct graph *g, uint32_t at)
 
 /* ---- what must hold ---- */
 
-/* One of these members writes, and all of them must show that. */
+/* One of these members writes. It must find a second holder, and all of them must show the write. */
 static void draw_write(struct br_draw *d, const struct graph *g, uint32_t at, uint64_t among)
 {
-    say(d, "at %ums put n%u k%u v\n", at, one_of(d, among), at);
+    uint32_t writer = one_of(d, among);
+    say(d, "at %ums put n%u k%u v ack 2\n", at, writer, at);
+    say(d, "at %ums expect acknowledged at n%u within %ums\n", at, writer, HOP_TIME);
     say(d, "at %ums expect values k%u 1", at, at);
     say_set(d, " at ", among);
     say(d, " within %ums\n", HOP_TIME * longest_path(g, among));
@@ -229,9 +233,11 @@ void br_draw_graphs(struct br_draw *d)
     uint32_t publisher = node(d);
     say(d, "at %ums publish n%u t0 %u\n", SETTLED, publisher, between(d, 1, 2000));
     say(d, "at %ums expect messages 1 within %ums\n", SETTLED, HOP_TIME * longest_path(&g, g.all));
+    say(d, "at %ums expect service all passing stays %ums\n", SETTLED, at - SETTLED);
     uint32_t back = draw_incident(d, g, at);
     say(d, "at %ums expect one view within 60s\n", back);
     say(d, "never failed all from %ums\n", back + 70000);
+    say(d, "at %ums expect service all passing stays 15s\n", back + 70000);
     draw_write(d, &g, back + 70000, g.all);
     say(d, "for %ums\n", back + 90000);
 }
