@@ -17,7 +17,7 @@
 
 uint32_t br_uplink_of(const struct br_view *view)
 {
-    for (unsigned i = 0; i < (view->uplinks.is_tree ? 1 : BR_UPLINKS); i++)
+    for (unsigned i = 0; i < BR_UPLINKS; i++)
         if (view->uplinks.slots[i] != 0 && br_view_is_live(view, view->uplinks.slots[i]))
             return view->uplinks.slots[i];
     return 0;

@@ -231,11 +231,12 @@ void br_tree_member_changed(struct br_watch *w, uint32_t slot)
 {
     if (w->tree.peers == NULL)
         return;
-    if (!reserve_peers(w) || !may_have_tree(w))
+    bool is_live = br_view_is_live(&w->core->view, slot);
+    if (!reserve_peers(w) || (is_live && !br_has_trait(w->core, slot, BRUIT_TRAIT_UPLINK_TREE)))
         close_tree(w);
     else if (br_watch_takes_part(w, slot))
         br_tree_owe(w, slot);
-    else if (slot == br_tree_uplink(w) && !br_view_is_live(&w->core->view, slot))
+    else if (slot == br_tree_uplink(w) && !is_live)
         become_root(w);
 }
 
@@ -282,9 +283,8 @@ bool br_tree_take_route(struct br_watch *w, uint32_t from, const struct br_beaco
     if (from == slots[0]) {
         tree->answered_at = is_answer ? w->core->now : tree->answered_at;
         follow(w, beacon);
-    } else if (is_answer && slots[0] != 0 && beacon->route.hops <= tree->route.hops) {
-        bool has_spare = slots[1] != 0 && br_view_is_live(&w->core->view, slots[1]);
-        slots[1] = !has_spare || beacon->flags & BR_BEACON_ACCEPTS ? from : slots[1];
+    } else if (is_answer && (slots[1] == 0 || !br_view_is_live(&w->core->view, slots[1]))) {
+        slots[1] = from; /* The root needs a spare too, or it would offer its writes to members out of its reach. */
     }
     return true;
 }
