@@ -75,6 +75,18 @@ uint64_t br_py_take_news(struct br_py_member *member, struct br_blob *out);
 int br_py_publish(struct br_py_member *member, const char *topic, size_t topic_size, const char *payload,
                   size_t payload_size);
 
+/* ---- counters ---- */
+
+struct br_py_sum {
+    int64_t count;
+    int error;
+    const char *why; /* after an error; valid until the calling thread's next call */
+};
+
+/* As bruit_thread_counter_add(). It returns a struct, because cffi's allocation of an output would double the cost. */
+struct br_py_sum br_py_add(struct br_py_member *member, const char *name, size_t name_size, int64_t amount,
+                           uint64_t ttl);
+
 /* ---- readers that wait (driver/readers/parking.h) ---- */
 
 /* Python owns it, and begins with zeros. The news ["ready", ticket] say that a parked reader should look again. */

@@ -276,6 +276,20 @@ int br_py_publish(struct br_py_member *member, const char *topic, size_t topic_s
     return error;
 }
 
+/* ---- counters ---- */
+
+struct br_py_sum br_py_add(struct br_py_member *member, const char *name, size_t name_size, int64_t amount,
+                           uint64_t ttl)
+{
+    struct bruit_counter counter = {0};
+    uv_mutex_lock(&member->call_lock);
+    int error = member->thread == NULL
+                    ? BRUIT_ECLOSED
+                    : bruit_thread_counter_add(member->thread, br_bytes(name, name_size), amount, ttl, &counter);
+    uv_mutex_unlock(&member->call_lock);
+    return (struct br_py_sum){counter.count, error, error == 0 ? "" : bruit_thread_strerror(error)};
+}
+
 /* ---- readers that wait ---- */
 
 static void unpark_reader(struct br_py_reader *reader)

@@ -141,7 +141,9 @@ static int list_keys(struct br_py_context *c)
     return 0;
 }
 
-static int write_key(struct br_py_context *c, bool is_delete)
+enum write_kind { WRITE_PUT, WRITE_DELETE, WRITE_RESET };
+
+static int write_key(struct br_py_context *c, enum write_kind kind)
 {
     const struct br_py_call *call = c->call;
     struct bruit_kv_write how = {.struct_size = sizeof how};
@@ -153,9 +155,13 @@ static int write_key(struct br_py_context *c, bool is_delete)
         request = &number;
     }
     int error = call->number != 0 && bruit_kv_is_synced(c->engine) ? BRUIT_KV_AGAIN
-                : is_delete ? bruit_kv_delete(c->engine, call->name, &how, request, c->now)
-                            : bruit_kv_put(c->engine, call->name, call->value, &how, request, c->now);
-    br_thread_explain_write(c->engine, call->name, call->value, error, c->why);
+                : kind == WRITE_RESET  ? bruit_counter_reset(c->engine, call->name, &how, request, c->now)
+                : kind == WRITE_DELETE ? bruit_kv_delete(c->engine, call->name, &how, request, c->now)
+                                       : bruit_kv_put(c->engine, call->name, call->value, &how, request, c->now);
+    if (kind == WRITE_RESET)
+        br_thread_explain_counter(c->engine, error, c->why);
+    else
+        br_thread_explain_write(c->engine, call->name, call->value, error, c->why);
     if (error == BRUIT_KV_AGAIN)
         br_pack_nil(c->out, NULL);
     else
@@ -166,12 +172,17 @@ static int write_key(struct br_py_context *c, bool is_delete)
 
 static int put_key(struct br_py_context *c)
 {
-    return write_key(c, false);
+    return write_key(c, WRITE_PUT);
 }
 
 static int delete_key(struct br_py_context *c)
 {
-    return write_key(c, true);
+    return write_key(c, WRITE_DELETE);
+}
+
+static int reset_counter(struct br_py_context *c)
+{
+    return write_key(c, WRITE_RESET);
 }
 
 static int forget_write(struct br_py_context *c)
@@ -265,6 +276,7 @@ static const struct br_py_operation operations[] = {
      * Without options it is the engine's own write, for simulated members.
      */
     {"put", put_key, &bruit_kv_module, BR_PY_QUICK},
+    {"reset counter", reset_counter, &bruit_kv_module, BR_PY_QUICK}, /* the same without a value */
     {"delete", delete_key, &bruit_kv_module, BR_PY_QUICK},         /* the same without a value */
     {"forget write", forget_write, &bruit_kv_module, BR_PY_INPUT}, /* number: request */
     {"list", list_keys, &bruit_kv_module, BR_PY_READ},             /* name: prefix, value: the last key -> entries */
@@ -288,8 +300,9 @@ static const struct br_py_operation operations[] = {
 
 const struct br_py_operation *br_py_find_operation(const char *name)
 {
-    static const struct br_py_operation *const tables[] = {operations, br_py_cluster_operations,
-                                                           br_py_message_operations, br_py_service_operations};
+    static const struct br_py_operation *const tables[] = {operations, br_py_counter_operations,
+                                                           br_py_cluster_operations, br_py_message_operations,
+                                                           br_py_service_operations};
     for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++)
         for (const struct br_py_operation *operation = tables[i]; operation->name != NULL; operation++)
             if (operation->name[0] == name[0] && strcmp(operation->name, name) == 0)

@@ -55,6 +55,7 @@ bool br_py_pack_messages(struct br_blob *out, struct bruit_engine *engine, struc
                          bruit_time now);
 
 extern const struct br_py_operation br_py_cluster_operations[];
+extern const struct br_py_operation br_py_counter_operations[];
 extern const struct br_py_operation br_py_message_operations[];
 extern const struct br_py_operation br_py_service_operations[];
 

@@ -21,6 +21,7 @@ def start_script(text):
 
 @pytest.mark.parametrize("model, twin", [
     (bruit.Member, bruit.BlockingMember), (bruit.Store, bruit.BlockingStore),
+    (bruit.Counters, bruit.BlockingCounters),
     (bruit.Services, bruit.BlockingServices), (bruit.Keyring, bruit.BlockingKeyring),
     (bruit.Direct, bruit.BlockingDirect), (bruit.Topic, bruit.BlockingTopic), (bruit.Listener, bruit.BlockingListener),
 ])

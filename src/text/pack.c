@@ -74,6 +74,13 @@ void br_pack_uint(struct br_blob *out, const char *key, uint64_t value)
     br_blob_written(out, &w);
 }
 
+void br_pack_int(struct br_blob *out, const char *key, int64_t value)
+{
+    struct br_writer w = begin_value(out, key, 0);
+    br_mp_write_int(&w, value);
+    br_blob_written(out, &w);
+}
+
 void br_pack_float(struct br_blob *out, const char *key, double value)
 {
     struct br_writer w = begin_value(out, key, 0);

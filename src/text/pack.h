@@ -15,6 +15,7 @@ void br_pack_array(struct br_blob *out, const char *key, size_t count);
 void br_pack_nil(struct br_blob *out, const char *key);
 void br_pack_bool(struct br_blob *out, const char *key, bool value);
 void br_pack_uint(struct br_blob *out, const char *key, uint64_t value);
+void br_pack_int(struct br_blob *out, const char *key, int64_t value);
 void br_pack_float(struct br_blob *out, const char *key, double value);
 void br_pack_text(struct br_blob *out, const char *key, struct bruit_bytes text);
 void br_pack_string(struct br_blob *out, const char *key, const char *text);

@@ -9,6 +9,7 @@ from typing import Literal, Self, overload
 from ._background import BlockingIterator, background
 from ._config import Profile, Settings, Watching
 from ._convert import Data, to_bytes
+from ._counters import Counters, LocalCounters
 from ._direct import Direct, DirectMessage, Listener
 from ._events import Event, Lost
 from ._keyring import Keyring
@@ -56,6 +57,18 @@ class BlockingStore(LocalStore):
               mark_synced: bool = False) -> Iterator[Change | Mark]:
         """As Store.watch(). A step raises Timeout after `timeout` seconds, and the iterator remains usable."""
         return BlockingIterator(self._store.watch(prefix, mark_synced=mark_synced), timeout)
+
+
+class BlockingCounters(LocalCounters):
+    """`BlockingMember.counters`, with the methods of Counters."""
+
+    def __init__(self, counters: Counters) -> None:
+        super().__init__(counters._engine)
+        self._counters = counters
+
+    def reset(self, name: Data, *, ack: int = 0, ack_zones: int = 0, timeout: float = 5) -> None:
+        """As Counters.reset(): takes back the adds that we have seen, and waits as a write does."""
+        background.complete(self._counters.reset(name, ack=ack, ack_zones=ack_zones, timeout=timeout))
 
 
 class BlockingServices(LocalServices):
@@ -223,6 +236,7 @@ class BlockingMember(LocalMember):
         self._engine = self._member._engine
         self.name = self._member.name
         self.kv = BlockingStore(self._member.kv)
+        self.counters = BlockingCounters(self._member.counters)
         self.services = BlockingServices(self._member.services)
         self.keyring = BlockingKeyring(self._member.keyring)
         self.tls = self._member.tls

@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 
 from ._config import Profile, Settings, Watching, check_meta, configure, decode_key, encode_tags
 from ._convert import Arena, Data, call_explained, shown_seed, to_address, to_bytes, to_count, to_list, to_nanoseconds
+from ._counters import Counters
 from ._direct import Direct
 from ._errors import Closed, Invalid, Timeout, Unsent, check
 from ._events import Event
@@ -40,7 +41,7 @@ SEND_PAUSE = 0.005
 class Member(LocalMember):
     """One member of a cluster of bruit or Serf. `async with` starts it, joins, and leaves at the end.
 
-    Its attributes `kv`, `services`, `direct`, `keyring` and `tls` have further calls.
+    Its attributes `kv`, `counters`, `services`, `direct`, `keyring` and `tls` have further calls.
 
     name        unique in the cluster; by default the host's name
     bind        "host" or "host:port" for UDP and TCP; the default port is 7946, and 0 takes a free one. Of a range,
@@ -128,6 +129,7 @@ class Member(LocalMember):
         self._sending = asyncio.Lock()
         self._was_started = False
         self.kv = Store(self._inbox)
+        self.counters = Counters(self.kv)
         self.services = Services(self._inbox)
         self.keyring = Keyring(self._inbox)
         self.tls = Trust(self._engine)

@@ -172,6 +172,15 @@ class EngineThread(Engine):
             return True
         return bool(self.call("publish", topic, payload)[0])  # the slower way explains an error
 
+    def add(self, name: bytes, amount: int, nanoseconds: int) -> int:
+        result = lib.br_py_add(self.require_running(), name, len(name), amount, nanoseconds)
+        if result.error:
+            if result.error == lib.BRUIT_ENOENT:
+                self.call("get counter", name)  # explains that the member has no store
+            check(result.error, ffi.string(result.why).decode(errors="replace"))
+        count: int = result.count
+        return count
+
     def read(self, reader: Any, may_park: bool) -> tuple[Any, ...]:
         """As br_py_read(). Returns the fields of each message."""
         page = ffi.new(BLOB)
