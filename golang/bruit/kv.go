@@ -202,7 +202,7 @@ func (m *Member) newEntry(raw *C.struct_bruit_kv_entry) Entry {
 //
 // An ephemeral key, or a write with Ack 1, needs no other member. The former waits up to 3 seconds for the first sync.
 func (m *Member) Put(ctx context.Context, key string, value []byte, options *WriteOptions) error {
-	return inOp("put", m.write(ctx, key, value, false, options))
+	return inOp("put", m.write(ctx, key, value, putKey, options))
 }
 
 // Delete removes the values of a key that this member has seen, or returns ErrNotFound. Before the first sync it
@@ -210,15 +210,23 @@ func (m *Member) Put(ctx context.Context, key string, value []byte, options *Wri
 func (m *Member) Delete(ctx context.Context, key string, options *WriteOptions) error {
 	_, err := m.get(ctx, key, C.BRUIT_READ_STALE)
 	if err == nil {
-		err = m.write(ctx, key, nil, true, options)
+		err = m.write(ctx, key, nil, deleteKey, options)
 	}
 	return inOp("delete", err)
 }
 
+type writeKind int
+
+const (
+	putKey writeKind = iota
+	deleteKey
+	resetCounter
+)
+
 // writesMax keeps the writes under way below the engine's limit. Each event would wake all those that wait there.
 const writesMax = 1000
 
-func (m *Member) write(ctx context.Context, key string, value []byte, isDelete bool, options *WriteOptions) error {
+func (m *Member) write(ctx context.Context, key string, value []byte, kind writeKind, options *WriteOptions) error {
 	select {
 	case m.writeTurns <- struct{}{}:
 		defer func() { <-m.writeTurns }()
@@ -243,14 +251,14 @@ func (m *Member) write(ctx context.Context, key string, value []byte, isDelete b
 			return err
 		}
 	}
-	return m.makeWrite(ctx, key, value, isDelete, how, began)
+	return m.makeWrite(ctx, key, value, kind, how, began)
 }
 
 // errWritten from request.start ends a write that has nothing to wait for.
 var errWritten = errors.New("written")
 
 // makeWrite repeats the write for as long as the engine says, and waits for its confirmation.
-func (m *Member) makeWrite(ctx context.Context, key string, value []byte, isDelete bool, how *C.struct_bruit_kv_write,
+func (m *Member) makeWrite(ctx context.Context, key string, value []byte, kind writeKind, how *C.struct_bruit_kv_write,
 	began time.Time) error {
 	r := &request{
 		kind:    C.BRUIT_EVENT_KV_DONE,
@@ -265,10 +273,13 @@ func (m *Member) makeWrite(ctx context.Context, key string, value []byte, isDele
 		}
 		how.waited = nanoseconds(time.Since(began))
 		var result C.int
-		if isDelete {
-			result = C.bruit_kv_delete(m.engine, borrow(key), how, number, now)
-		} else {
+		switch kind {
+		case putKey:
 			result = C.bruit_kv_put(m.engine, borrow(key), borrow(value), how, number, now)
+		case deleteKey:
+			result = C.bruit_kv_delete(m.engine, borrow(key), how, number, now)
+		case resetCounter:
+			result = C.bruit_counter_reset(m.engine, borrow(key), how, number, now)
 		}
 		isMade, isUnsynced = result == 0, result == C.BRUIT_KV_AGAIN && !bool(C.bruit_kv_is_synced(m.engine))
 		switch {
@@ -276,6 +287,8 @@ func (m *Member) makeWrite(ctx context.Context, key string, value []byte, isDele
 			return errNoRoom
 		case isMade && *number == 0:
 			return errWritten
+		case kind == resetCounter:
+			return m.explainCounter(result)
 		}
 		return m.explainWrite(result, key, value)
 	}

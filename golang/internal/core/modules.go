@@ -87,6 +87,13 @@ func ExplainWrite(engine unsafe.Pointer, key string, value []byte, code int) str
 	return why.String()
 }
 
+// ExplainCounter returns the sentence for an error of a call on a counter, or "".
+func ExplainCounter(engine unsafe.Pointer, code int) string {
+	var why explanation
+	C.br_thread_explain_counter((*C.struct_bruit_engine)(engine), C.int(code), &why[0])
+	return why.String()
+}
+
 // ExplainPublish returns the sentence for an error of publishing.
 func ExplainPublish(code int) string {
 	var why explanation
