@@ -13,7 +13,6 @@ import logging
 import os
 import socket
 import sqlite3
-import uuid
 from collections.abc import AsyncIterator
 
 import bruit
@@ -88,11 +87,12 @@ async def write_page(name: str, request: Request) -> None:
 
 @app.post("/login/{user}")
 async def log_in(user: str, request: Request) -> None:
-    """Each attempt is a key that expires, so the count outlasts the worker that has taken the attempt."""
-    store, prefix = request.state.member.kv, f"logins/{user}/"
+    """The count outlasts the worker that has taken an attempt. An add also works while the seeds are down."""
     try:
-        if sum(1 for _ in store.items(prefix)) >= LOGINS_MAX:
-            raise HTTPException(429)
-        await store.put(prefix + uuid.uuid4().hex, "", ttl=LOGIN_SECONDS)
+        attempts = request.state.member.counters.add(f"logins/{user}", ttl=LOGIN_SECONDS)
+    except bruit.Invalid as error:  # the name is too long
+        raise HTTPException(400, str(error)) from error
     except bruit.Error as error:
         raise HTTPException(503, str(error)) from error
+    if attempts > LOGINS_MAX:
+        raise HTTPException(429)
