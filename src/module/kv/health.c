@@ -7,7 +7,8 @@
  * A store that has refused keys is incomplete until it has them. A peer that has taken its own keys from this store
  * proves nothing about that, so it takes one of these:
  *
- *     a finished comparison with a complete peer that we knew before, or that brings the writes which we refused
+ *     a finished comparison with a complete peer that brings the writes which we refused, or with one that we knew
+ *         before, once those writes have had time to reach it
  *     finished comparisons with all peers, unless a member has failed meanwhile that may hold what we still lack
  *
  * The second way is for clusters in which every store has been full.
@@ -25,6 +26,8 @@
 /* How long we believe a peer that it is full, or ahead of us. Longer than two intervals of notices, and than two
  * of comparisons. */
 #define CLAIM_LIFETIME (25 * BRUIT_SECOND)
+/* How long we wait for a complete peer to answer our pings, before we take all stores for full. */
+#define SEARCH_TIME (2 * BRUIT_SECOND)
 #define LOG_INTERVAL (60 * BRUIT_SECOND)
 #define NEXT_PEER_DELAY (100 * BRUIT_MILLISECOND)
 /* The log warns when the store is so many tenths full, and at each further tenth. It warns anew only after the
@@ -107,10 +110,14 @@ static enum bruit_kv_limit limit_of_store(const struct br_kv *kv)
 }
 
 /* The limits of the disk and of a key's siblings do not count: they only delay a peer's write. */
+static bool is_limit_of_room(enum bruit_kv_limit limit)
+{
+    return limit == BRUIT_KV_LIMIT_MEMORY || limit == BRUIT_KV_LIMIT_KEYS || limit == BRUIT_KV_LIMIT_WRITERS;
+}
+
 bool br_kv_lacks_room(const struct br_kv *kv)
 {
-    enum bruit_kv_limit limit = limit_of_store(kv);
-    return limit == BRUIT_KV_LIMIT_MEMORY || limit == BRUIT_KV_LIMIT_KEYS || limit == BRUIT_KV_LIMIT_WRITERS;
+    return is_limit_of_room(limit_of_store(kv));
 }
 
 bool br_kv_is_too_small(const struct bruit_engine *engine)
@@ -162,26 +169,74 @@ void br_kv_health_review_room(struct br_kv *kv)
         wake_readers_of_services(kv);
 }
 
+/* A notice tells of only one peer, so we ask the others. br_kv_search_peer() leaves out the last compared one. */
+static void ask_who_is_complete(struct br_kv *kv)
+{
+    if (kv->health.service_refused_at == 0)
+        return;
+    bruit_node first = kv->health.complete_peer != 0 ? kv->health.complete_peer : kv->sync.node;
+    if (bruit_host_is_peer(kv->host, first))
+        br_kv_ping(kv, first);
+    if (kv->health.complete_peer == 0)
+        br_kv_search_peer(kv);
+}
+
+static void begin_search(struct br_kv *kv)
+{
+    kv->health.search_until = br_time_add(br_kv_now(kv), SEARCH_TIME);
+    ask_who_is_complete(kv);
+}
+
+/* We keep the peer that we have. A newer one may be as small as we are, and complete only for a moment more. */
+void br_kv_health_on_peer(struct br_kv *kv, bruit_node node, bool is_complete)
+{
+    if (is_complete && kv->health.complete_peer == 0)
+        kv->health.complete_peer = node;
+    if (!is_complete && kv->health.complete_peer == node) {
+        kv->health.complete_peer = 0;
+        begin_search(kv);
+    }
+}
+
 void br_kv_health_on_refused_key(struct br_kv *kv, struct bruit_bytes key)
 {
     br_kv_store_set_outdated(&kv->store, br_kv_store_find(&kv->store, key), true);
     if (!br_kv_is_service(key))
         return;
-    if (kv->health.service_refused_at == 0)
-        wake_readers_of_services(kv);
+    bool is_first = kv->health.service_refused_at == 0;
     kv->health.service_refused_at = br_time_max(br_kv_now(kv), 1);
+    if (is_first) {
+        wake_readers_of_services(kv);
+        begin_search(kv);
+    }
 }
 
-/* A comparison with a complete peer offers us each record that we lack. If we have refused none, we have them all. */
+/* Did the comparison begin so late that its peer has been offered each write that we had refused by `refused_at`? */
+static bool has_had_time(const struct br_kv *kv, bruit_time refused_at)
+{
+    return br_time_since(refused_at, kv->sync.began_at) >= CLAIM_LIFETIME;
+}
+
+static bool has_peer_seen_refused(const struct br_kv *kv)
+{
+    bool has_seen = kv->sync.state == BR_KV_SYNC_WALK && !kv->health.has_refused_more;
+    for (const struct br_kv_dot *dot = kv->health.refused; dot < kv->health.refused + BR_KV_REFUSED_MAX; dot++)
+        has_seen = has_seen && (dot->actor == 0 || br_kv_context_covers(&kv->sync.theirs, *dot));
+    return has_seen;
+}
+
+/*
+ * A comparison with a complete peer offers us each record that we lack. If we have refused none, we have them all.
+ * That does not follow if we have skipped keys, or if the refused record is still on its way to the peer.
+ */
 void br_kv_health_on_walked(struct br_kv *kv)
 {
     struct br_kv_health *health = &kv->health;
-    if (kv->sync.peer_flags & BR_KV_UNSYNCED) {
-        health->complete_peer = health->complete_peer == kv->sync.node ? 0 : health->complete_peer;
+    br_kv_health_on_peer(kv, kv->sync.node, !(kv->sync.peer_flags & BR_KV_UNSYNCED));
+    if (kv->sync.peer_flags & BR_KV_UNSYNCED || kv->sync.refused >= BR_KV_REFUSALS_MAX)
         return;
-    }
-    health->complete_peer = kv->sync.node;
-    if (health->service_refused_at != 0 && health->service_refused_at < kv->sync.began_at) {
+    if (health->service_refused_at != 0 && health->service_refused_at < kv->sync.began_at &&
+        (has_peer_seen_refused(kv) || has_had_time(kv, health->service_refused_at))) {
         health->service_refused_at = 0;
         wake_readers_of_services(kv);
     }
@@ -205,8 +260,8 @@ bool br_kv_lacks_services(const struct bruit_engine *engine)
     const struct br_kv *kv = br_kv_of(engine);
     if (!br_kv_is_too_small(engine) || kv->health.service_refused_at == 0)
         return false;
-    return bruit_host_is_peer(kv->host, kv->health.complete_peer) ||
-           (br_kv_next_peer(kv, 0) != 0 && br_kv_health_full_peer(kv) == 0);
+    bool may_find_one = br_kv_now(kv) < kv->health.search_until || br_kv_health_full_peer(kv) == 0;
+    return bruit_host_is_peer(kv->host, kv->health.complete_peer) || (br_kv_next_peer(kv, 0) != 0 && may_find_one);
 }
 
 static void set_reached_limit(struct br_kv *kv, enum bruit_kv_limit limit)
@@ -223,6 +278,9 @@ void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit, const str
         note_refused_write(kv, writes[i].dot);
     if (kv->health.limit == BRUIT_KV_LIMIT_NONE)
         kv->health.refused_since = br_kv_now(kv);
+    kv->health.refused_at = br_kv_now(kv);
+    if (br_kv_lacks_room(kv) && !is_limit_of_room(limit)) /* a slow disk must not hide that keys are missing */
+        limit = limit_of_store(kv);
     set_reached_limit(kv, limit);
     kv->health.compared_up_to = 0;
     if (br_kv_lacks_room(kv) && kv->disk.marked_limit == 0) {
@@ -277,7 +335,8 @@ void br_kv_health_synced(struct br_kv *kv, bruit_node node, bool is_peer_complet
         health->keys_until = 0;
     if (health->limit == BRUIT_KV_LIMIT_NONE)
         return;
-    bool is_proven = is_peer_complete && (!lacks_refused_write(kv) || was_peer_before_refusal(kv, node));
+    bool would_have_them = was_peer_before_refusal(kv, node) && has_had_time(kv, health->refused_at);
+    bool is_proven = is_peer_complete && (!lacks_refused_write(kv) || would_have_them);
     if (!is_proven && (!count_compared_peer(kv, node) || br_kv_health_has_lost_keys(kv)))
         return;
     set_reached_limit(kv, BRUIT_KV_LIMIT_NONE);
@@ -290,6 +349,8 @@ void br_kv_health_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
     if (changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED) && node <= kv->health.compared_up_to)
         kv->health.compared_up_to = node - 1;
+    if (!bruit_host_is_peer(kv->host, node))
+        br_kv_health_on_peer(kv, node, false);
 }
 
 /* A member whose disk has failed keeps the writes of others in memory, but confirms none of them. */
@@ -305,6 +366,7 @@ static void report_own_limit(struct br_kv *kv)
     bruit_time now = br_kv_now(kv);
     health->notice_at = br_time_add(now, NOTICE_INTERVAL);
     broadcast_notice(kv, br_kv_own_name(kv), limit_to_report(kv), NOTICE_HOPS);
+    ask_who_is_complete(kv);
     if (health->limit != BRUIT_KV_LIMIT_NONE) /* the refusal may have found no memory for the mark */
         br_kv_disk_mark_incomplete(&kv->disk);
     if (health->log_at > now || health->limit == BRUIT_KV_LIMIT_NONE)
@@ -337,8 +399,8 @@ void br_kv_health_on_full(struct br_kv *kv, bruit_node from, struct br_reader *r
     uint8_t limit = br_read_u8(r), hops = br_read_u8(r);
     if (limit == BRUIT_KV_LIMIT_NONE || limit > BRUIT_KV_LIMIT_DISK || hops > NOTICE_HOPS)
         br_reader_fail(r);
-    if (!r->failed && limit != BRUIT_KV_LIMIT_DISK && from == health->complete_peer)
-        health->complete_peer = 0;
+    if (!r->failed && limit != BRUIT_KV_LIMIT_DISK)
+        br_kv_health_on_peer(kv, from, false);
     bool is_known = br_kv_health_full_peer(kv) != 0;
     if (r->failed || (is_known && br_time_since(health->full_at, br_kv_now(kv)) < NOTICE_INTERVAL / 2))
         return;

@@ -16,10 +16,12 @@ struct br_kv_health {
     enum bruit_kv_limit limit;                   /* why we have refused a write that we may still lack */
     bool lacks_room;                             /* br_kv_lacks_room() when we last told module/service */
     bruit_time refused_since;                    /* with a limit: the first refusal */
+    bruit_time refused_at;                       /* and the last */
     struct br_kv_dot refused[BR_KV_REFUSED_MAX]; /* the newest refused write of some actors; {0, 0}: free */
     bool has_refused_more;                       /* we have also refused data that `refused` does not list */
     bruit_time service_refused_at;               /* a record of a service had no room, and may still have none; or 0 */
-    bruit_node complete_peer;  /* it had all keys at our last comparison with it, and has reported no limit since */
+    bruit_node complete_peer;  /* a peer that had all keys at its last answer, and has reported no limit since; or 0 */
+    bruit_time search_until;   /* without one: until then one may still answer our pings */
     bruit_node compared_up_to; /* since the last refusal, we have compared with all peers up to this node */
     bruit_time notice_at;      /* with a limit: when we tell the others again */
     bruit_time log_at;         /* no log line about our limit before this */
@@ -47,6 +49,8 @@ void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit, const str
                           uint32_t count);
 /* The store has had no room for a write of this key. */
 void br_kv_health_on_refused_key(struct br_kv *kv, struct bruit_bytes key);
+/* A peer has said whether its store is complete, or is gone. */
+void br_kv_health_on_peer(struct br_kv *kv, bruit_node node, bool is_complete);
 /* The current comparison has asked for all that differs. */
 void br_kv_health_on_walked(struct br_kv *kv);
 /* Logs that the store is filling up, if that is news. */

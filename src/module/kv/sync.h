@@ -33,6 +33,9 @@
  * remember all keys in the lists of one answer. */
 #define BR_KV_BULK_LEAF_KEYS 120
 
+/* After so many refusals the store is full. The comparison then skips new keys, but still finds deletes. */
+#define BR_KV_REFUSALS_MAX 64
+
 #define BR_KV_MIRRORS_MAX 3
 
 /* The tag of an item of BR_KV_LEAVES. Keys that a half leaf omits do not count as deleted. */

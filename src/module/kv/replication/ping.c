@@ -45,6 +45,7 @@ void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, struct br_r
         bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
         return;
     }
+    br_kv_health_on_peer(kv, from, !(flags & BR_KV_UNSYNCED));
     if (br_kv_catchup_is_active(kv))
         br_kv_catchup_on_answer(kv, from, flags, members);
     else if (br_kv_sync_is_unanswered(kv) && from != kv->sync.node)

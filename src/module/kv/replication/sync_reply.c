@@ -22,9 +22,6 @@
  */
 #define PUSHED_MAX (BR_KV_CHUNK / 2)
 
-/* After so many refusals the store is full. The comparison then skips new keys, but still finds deletes. */
-#define REFUSED_MAX 64
-
 /* ------------------------------------------------------------------ what they lack */
 
 void br_kv_push_flush(struct br_kv *kv)
@@ -237,7 +234,7 @@ static void on_leaves(struct br_kv *kv, struct br_kv_path path, const struct br_
         bool is_alone = (i == 0 || leaves[i - 1].hash != leaves[i].hash) &&
                         (i + 1 == count || leaves[i + 1].hash != leaves[i].hash);
         bool is_known = at < ours && br_kv_store_key(s, keys[at])->hash == leaves[i].hash;
-        if (!is_known && kv->sync.refused >= REFUSED_MAX)
+        if (!is_known && kv->sync.refused >= BR_KV_REFUSALS_MAX)
             kv->sync.is_incomplete = true;
         else if (!is_known || !is_alone ||
                  br_kv_short(br_kv_store_version(s, keys[at]), kv->sync.salt) != leaves[i].state)
