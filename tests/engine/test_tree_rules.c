@@ -1,0 +1,162 @@
+/* The rules of the uplink tree (M105 to M108), one by one. The test plays all members but n0, and writes their beacons. */
+#include "engine/actors.h"
+
+#define LONG_LEFT 255
+#define BEST_RANK UINT16_MAX
+
+static void send_beacon(const struct actor *from, uint8_t flags, struct br_route route, uint32_t sum)
+{
+    say(from, (struct br_note){.kind = BR_NOTE_BEACON, .number = sum, .beacon = {route, flags, LONG_LEFT}});
+    play(0);
+}
+
+static const struct br_beacon *last_beacon(const struct actor *to)
+{
+    return &to->notes[BR_NOTE_BEACON].beacon;
+}
+
+static uint32_t sum_at_n0(void)
+{
+    return actors[0].notes[BR_NOTE_BEACON].number;
+}
+
+static void begin_able(unsigned count)
+{
+    begin(count);
+    for (const struct actor *a = actors; a < actors + count; a++) {
+        struct br_alive alive = peer_other(peer, a->name, a->addr.ip[3], 2);
+        alive.life = LIFE;
+        alive.more = BR_MORE_BRUIT | BR_MORE_TREE;
+        peer_add_alive(peer, &alive);
+    }
+    play(STEP);
+}
+
+static void be_behind_n0(const struct actor *a)
+{
+    send_beacon(a, BR_BEACON_UPWARD, (struct br_route){.hops = 1}, 0);
+}
+
+static void become_uplink(const struct actor *a, uint32_t stamp)
+{
+    send_beacon(a, BR_BEACON_ANSWER, (struct br_route){.root = 1, .rank = BEST_RANK, .stamp = stamp}, sum_at_n0());
+}
+
+static bool is_uplink(const struct actor *a)
+{
+    return br_tree_uplink(&engine->watch) == bruit_member_find(engine, bruit_text(a->name));
+}
+
+static void test_a_beacon_begins_no_tree_beside_a_member_without_the_trait(void **state)
+{
+    (void)state;
+    begin_able(4);
+    announce(&actors[3], 3, LIFE + 256);
+    be_behind_n0(&actors[0]);
+    play(S);
+    assert_int_equal(notes_of(BR_NOTE_BEACON, NULL), 0);
+}
+
+static void test_a_beacon_of_a_tree_that_is_about_to_end_begins_none(void **state)
+{
+    (void)state;
+    unsigned receivers;
+    begin_able(4);
+    say(&actors[0], (struct br_note){.kind = BR_NOTE_BEACON, .beacon = {.left = 39}});
+    play(STEP);
+    assert_int_equal(notes_of(BR_NOTE_BEACON, NULL), 0);
+    say(&actors[0], (struct br_note){.kind = BR_NOTE_BEACON, .beacon = {.left = 40}});
+    play(STEP);
+    (void)notes_of(BR_NOTE_BEACON, &receivers);
+    assert_int_equal(receivers, 4);
+    play(5 * S);
+    assert_false(engine->core.view.uplinks.is_tree);
+}
+
+static void test_the_root_suspects_after_3_2_seconds_and_fails_after_4_2(void **state)
+{
+    (void)state;
+    begin_able(3);
+    be_behind_n0(&actors[2]);
+    for (unsigned tenths = 0; tenths <= 42; tenths++) {
+        enum bruit_state expected = tenths < 32 ? BRUIT_ALIVE : tenths < 42 ? BRUIT_SUSPECT : BRUIT_DEAD;
+        assert_int_equal(member(&actors[2]).state, expected);
+        be_behind_n0(&actors[0]);
+        be_behind_n0(&actors[1]);
+        play(STEP);
+    }
+}
+
+static void test_only_an_answer_makes_an_uplink_and_a_lost_route_is_not_taken_again(void **state)
+{
+    (void)state;
+    begin_able(3);
+    send_beacon(&actors[0], 0, (struct br_route){.root = 1, .rank = BEST_RANK, .stamp = 7}, 0);
+    assert_false(is_uplink(&actors[0]));
+    become_uplink(&actors[0], 7);
+    play(WINDOW - STEP);
+    assert_true(is_uplink(&actors[0]));
+    assert_true(last_beacon(&actors[0])->flags & BR_BEACON_UPWARD);
+    play(4 * STEP);
+    assert_false(is_uplink(&actors[0]));
+    become_uplink(&actors[1], 7);
+    assert_false(is_uplink(&actors[1]));
+    become_uplink(&actors[1], 8);
+    assert_true(is_uplink(&actors[1]));
+}
+
+static void test_only_another_sum_opens_a_connection_to_the_uplink(void **state)
+{
+    (void)state;
+    begin_able(3);
+    be_behind_n0(&actors[0]);
+    unsigned dials = 0;
+    for (uint32_t second = 1; second <= 5; second++) {
+        become_uplink(&actors[0], second);
+        play(S);
+        dials = second == 2 ? actors[0].dials : dials; /* a new uplink is dialled once */
+    }
+    assert_int_equal(actors[0].dials, dials);
+    send_beacon(&actors[0], BR_BEACON_ANSWER, (struct br_route){.root = 1, .rank = BEST_RANK}, sum_at_n0() + 1);
+    assert_int_equal(actors[0].dials, dials + 1);
+}
+
+/* With room for three names in a beacon, the seven members behind n0 take three. */
+static void test_a_long_list_of_members_takes_several_beacons(void **state)
+{
+    (void)state;
+    begin_able(MEMBERS);
+    for (unsigned i = 1; i < MEMBERS; i++)
+        be_behind_n0(&actors[i]);
+    become_uplink(&actors[0], 1);
+    struct br_send send = {.kind = BR_SEND_WATCH_NOTE, .slot = br_tree_uplink(&engine->watch), .token = BR_NOTE_BEACON};
+    unsigned beacons = 0, named = 0;
+    do {
+        uint8_t bytes[64];
+        struct br_writer out;
+        struct br_note note;
+        struct br_vouch vouch;
+        struct br_reader r;
+        br_writer_init(&out, bytes, sizeof bytes);
+        br_watch_write(&engine->watch, &send, &out, 27 + 3 * (BR_VOUCH_OVERHEAD + 1));
+        assert_int_equal(br_note_decode(&note, br_bytes(bytes + 1, br_writer_size(&out) - 1)), 0);
+        for (br_reader_init(&r, note.vouches); br_vouch_read(&r, &vouch);)
+            named += 1u << (vouch.name.data[0] - 'a');
+        beacons++;
+    } while (br_watch_next_send(&engine->watch, &send));
+    assert_int_equal(beacons, 3);
+    assert_int_equal(named, 0xfe);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_beacon_begins_no_tree_beside_a_member_without_the_trait),
+        TEST(test_a_beacon_of_a_tree_that_is_about_to_end_begins_none),
+        TEST(test_the_root_suspects_after_3_2_seconds_and_fails_after_4_2),
+        TEST(test_only_an_answer_makes_an_uplink_and_a_lost_route_is_not_taken_again),
+        TEST(test_only_another_sum_opens_a_connection_to_the_uplink),
+        TEST(test_a_long_list_of_members_takes_several_beacons),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
