@@ -7,7 +7,7 @@
  * A newcomer waits for each live member, because it may have the keys. If no member reaches all others, none could
  * found the cluster then. So a store that misses an answer *vouches*, in its own answers, for the peers that have
  * nothing more for it. Whoever then compares with that store has their keys too, and vouches for them in turn. Nobody
- * vouches for a complete store or a dead one, so no cluster is founded beside them (decision 0186).
+ * vouches for a complete store or a dead one, so no cluster is founded beside them (decision 0188).
  *
  * Newcomers also know only a part of the members, and records of unknown members are hidden. So a store that may have
  * its list of members from a newcomer takes that of its source too, before it counts as synced.
