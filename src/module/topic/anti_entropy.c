@@ -75,6 +75,18 @@ static void send_digest(struct br_topic *t, bruit_node node, enum br_topic_step 
     (void)bruit_host_send(t->host, &member.addr, br_writer_bytes(&w)); /* the next comparison repairs a loss */
 }
 
+/* The spare of our uplink. If the uplink has none, this is a random member, which we probably do not reach. */
+static bruit_node spare_uplink(struct br_topic *t)
+{
+    bruit_node picked[2];
+    return bruit_host_uplink(t->host) != 0 && bruit_host_pick(t->host, picked, 2, NULL) == 2 ? picked[1] : 0;
+}
+
+void br_topic_ask_spare(struct br_topic *t)
+{
+    send_digest(t, spare_uplink(t), BR_TOPIC_ASK, false);
+}
+
 void br_topic_take_digest(struct br_topic *t, bruit_node sender, const struct br_topic_frame *digest)
 {
     if (t->stop.is_on)
@@ -85,7 +97,7 @@ void br_topic_take_digest(struct br_topic *t, bruit_node sender, const struct br
         send_digest(t, sender, BR_TOPIC_ANSWER, differs);
     else if (digest->step == BR_TOPIC_ANSWER && differs)
         send_digest(t, sender, BR_TOPIC_REPLY, true);
-    if (differs && sender == bruit_host_uplink(t->host))
+    if (differs && (sender == bruit_host_uplink(t->host) || sender == spare_uplink(t)))
         br_topic_visit(t, sender);
     else if (differs && digest->step == BR_TOPIC_ANSWER)
         br_topic_visit_if_stranded(t, sender);

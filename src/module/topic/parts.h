@@ -165,6 +165,8 @@ void br_topic_compare(struct br_topic *t);
  * each member kept a session with both, the relays would carry twice the load.
  */
 void br_topic_ask_uplink(void *self, bruit_node node);
+/* Our uplink has no room for us, because all sites of a hub have the same one. Sends its spare a digest. */
+void br_topic_ask_spare(struct br_topic *t);
 void br_topic_take_digest(struct br_topic *t, bruit_node sender, const struct br_topic_frame *digest);
 /* `sender` has the feed up to this message. We visit it unless a neighbour brings the message soon. */
 void br_topic_note_lead(struct br_topic *t, const struct br_topic_feed *feed, bruit_node sender, uint64_t number);

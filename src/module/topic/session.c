@@ -249,6 +249,8 @@ static struct br_topic_peer *admit_guest(struct br_topic *t, bruit_node node)
 
 static void take_session_refusal(struct br_topic *t, struct br_topic_peer *peer)
 {
+    if (peer->node == bruit_host_uplink(t->host))
+        br_topic_ask_spare(t);
     br_topic_peer_reset(t, peer);
     peer->owes_hello = false;
     peer->has_failed = true;
