@@ -2,7 +2,7 @@
 #ifndef BR_MODULE_KV_HIDDEN_H
 #define BR_MODULE_KV_HIDDEN_H
 
-#include <bruit/kv.h>
+#include <bruit/counter.h>
 
 /* Has the key a value that shows, or that may show again? */
 bool br_kv_is_deletable(const struct bruit_engine *engine, struct bruit_bytes key);
@@ -27,6 +27,8 @@ struct br_kv_abandoned br_kv_count_abandoned(const struct bruit_engine *engine);
 void br_kv_list_catalog_keys(struct bruit_engine *engine);
 /* The keys of services, which bruit_kv_stat() leaves out. */
 uint64_t br_kv_count_reserved(const struct bruit_engine *engine);
+/* The entries and reset records of counters, which bruit_kv_stat() counts only among its bytes. */
+void br_kv_count_counters(const struct bruit_engine *engine, uint64_t *keys, uint64_t *bytes);
 /* What services use of their sixteenth on top of the limits. The engine must have the kv module. */
 void br_kv_count_extra(const struct bruit_engine *engine, uint64_t *keys, uint64_t *bytes);
 /* Has the store had no room for a write of others, which it still lacks? */
@@ -60,6 +62,11 @@ void br_kv_note_server(struct bruit_engine *engine, bruit_time now);
 bool br_kv_has_caught_up(const struct bruit_engine *engine);
 /* Of many members that came at once, the store has compared with a sample. It is catching up until this has run. */
 void br_kv_compare_with_rest(struct bruit_engine *engine, bruit_time now);
+
+/* As bruit_counter_add(), but an input that writes the entry at once. `how` and `request` are those of a reset. */
+int br_counter_add_awaited(struct bruit_engine *engine, struct bruit_bytes name, int64_t amount, bruit_time ttl,
+                           const struct bruit_kv_write *how, uint32_t *request, struct bruit_counter *out,
+                           bruit_time now);
 
 /* options.ack. The engine must have the kv module. */
 uint64_t br_kv_default_ack(const struct bruit_engine *engine);

@@ -39,6 +39,12 @@ static inline bool br_counter_is_name(struct bruit_bytes name)
     return name.size > 0 && name.size <= BRUIT_COUNTER_NAME_MAX && memchr(name.data, 0, name.size) == NULL;
 }
 
+/* What an entry takes of the store: its key and its value. */
+static inline size_t br_counter_entry_bytes(struct bruit_bytes name)
+{
+    return BR_COUNTER_PREFIX_SIZE + name.size + 1 + BR_COUNTER_ID_SIZE + BR_COUNTER_ENTRY_SIZE;
+}
+
 /* Members of 0.7 list the keys, so an ID is printable: six bits in each byte. */
 static inline void br_counter_make_id(uint8_t id[BR_COUNTER_ID_SIZE], uint64_t random)
 {

@@ -1,6 +1,7 @@
 /* The rules of docs/spec/counters.md, among whole engines. */
-#include "module/counter_write.h"
-#include "module/kv/counter/parts.h"
+#include "codec/counter/record.h"
+#include "module/kv/core.h"
+#include "module/kv_hidden.h"
 #include "support/kv.h"
 
 #include <setjmp.h>
