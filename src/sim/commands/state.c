@@ -25,6 +25,7 @@ struct options {
     uint64_t nodes;
     uint64_t keys;
     uint64_t writes;
+    uint64_t counters;
     double loss;
     uint64_t jobs;
     bruit_time time_max;
@@ -45,6 +46,8 @@ static const struct br_flag flags[] = {
     {"keys", BR_FLAG_COUNT, offsetof(struct options, keys), "K", NULL, "How many keys. Default: 500."},
     {"writes", BR_FLAG_COUNT, offsetof(struct options, writes), "W", NULL,
      "Writes besides the first of each key. Default: as many as keys."},
+    {"counters", BR_FLAG_COUNT, offsetof(struct options, counters), "C", NULL,
+     "How many counters, with 60 adds each. Default: 8."},
     {"loss", BR_FLAG_PART, offsetof(struct options, loss), "PART", NULL,
      "The part of the datagrams that is lost. Default: 1%."},
     {"seeds", BR_FLAG_POSITIVE, offsetof(struct options, seeds), "N", NULL, "How many runs. Default: 10."},
@@ -74,7 +77,8 @@ static const struct br_tool_usage usage = {
     .about =
         "  Each seed is a cluster whose nodes write and delete keys of the replicated store while they crash,\n"
         "  lose their disks, pause or are partitioned. After the faults, all stores must be equal, no\n"
-        "  acknowledged write may be lost, and nothing deleted may have come back. If a seed fails, the\n"
+        "  acknowledged write may be lost, and nothing deleted may have come back. Then the nodes add to\n"
+        "  counters and reset them, and no confirmed add may be lost or doubled. If a seed fails, the\n"
         "  output explains it, and --show prints all its events. The exit codes are those of bruit-sim run.\n",
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],
@@ -104,6 +108,7 @@ static struct br_state_config config_of(const struct options *options, uint64_t 
                                     .nodes = (uint32_t)options->nodes,
                                     .keys = (uint32_t)options->keys,
                                     .writes = (uint32_t)options->writes,
+                                    .counters = (uint32_t)options->counters,
                                     .loss = (uint32_t)(options->loss * BRUIT_SIM_MILLION + 0.5),
                                     .is_stopped = br_tool_stopped};
 }
@@ -162,8 +167,8 @@ static void list_failures(struct br_report *report, const struct br_swarm_result
         br_sheet_text(sheet, "%s", verdict->text);
         br_sheet_text(sheet,
                       "bruit-sim state --nodes %" PRIu64 " --keys %" PRIu64 " --writes %" PRIu64
-                      " --loss %g --show %" PRIu64,
-                      options->nodes, options->keys, options->writes, options->loss, failure->seed);
+                      " --counters %" PRIu64 " --loss %g --show %" PRIu64,
+                      options->nodes, options->keys, options->writes, options->counters, options->loss, failure->seed);
     }
 }
 
@@ -197,6 +202,10 @@ static void list_figures(struct br_report *report, const uint64_t figures[BR_FIG
         {BR_STATE_TWINS, "twins", "pairs of writes with one identity that had to survive"},
         {BR_STATE_KEPT, "kept", "writes that shared their identity, and survived"},
         {BR_STATE_UNNOTICED, "unnoticed", "the same, lost before a holder knew of the rollback"},
+        {BR_STATE_ADDS, "adds", "adds to counters"},
+        {BR_STATE_OWED_ADDS, "owed_adds", "of these had to count at the end"},
+        {BR_STATE_LOST_ADDS, "lost_adds", "of these unconfirmed, and lost in a crash"},
+        {BR_STATE_RESETS, "resets", "resets of counters"},
     };
     struct br_sheet *sheet = br_report_sheet(report, "happened", "What happened, all runs together");
     br_sheet_column(sheet, "what", "what", 0);
@@ -368,6 +377,8 @@ static const char *check(const struct options *options)
         return "it takes 1 to a million keys: give --keys that.";
     if (options->writes > 100 * (uint64_t)KEYS_MAX)
         return "--writes is at most 100 million.";
+    if (options->counters > 1000)
+        return "--counters is at most 1000.";
     if (!(options->loss >= 0 && options->loss < 1))
         return "--loss is the part of the datagrams that is lost: give it 0 or more, and less than 1 (100%).";
     if (options->seeds == 0 || options->jobs == 0)
@@ -399,6 +410,7 @@ static int run_command(int argc, char **argv)
                               .nodes = 50,
                               .keys = 500,
                               .writes = NONE,
+                              .counters = 8,
                               .loss = 0.01,
                               .jobs = NONE,
                               .show = NONE,

@@ -6,6 +6,7 @@
  *     run.c      the cluster and its writes
  *     check.c    the checks
  *     lifetime.c when owned and expiring values may end
+ *     counter.c  counters, in an epoch of their own
  *     world.c    keys, clocks and writers of a seed
  *     fork.c     machines that are rolled back while they run
  *     measure.c  speed and cost
@@ -151,6 +152,10 @@ enum br_state_figure {
     BR_STATE_HALF, /* values beside one that need not have survived and had replaced them, when all is quiet */
     BR_STATE_MORTAL, /* writes with a lifetime */
     BR_STATE_BURSTS,
+    BR_STATE_ADDS,
+    BR_STATE_OWED_ADDS, /* that had to count at the end */
+    BR_STATE_LOST_ADDS,
+    BR_STATE_RESETS,
     BR_STATE_FIGURES,
 };
 
@@ -159,6 +164,7 @@ struct br_state_config {
     uint32_t nodes;
     uint32_t keys;
     uint32_t writes;          /* besides the first of each key */
+    uint32_t counters;        /* 0: no epoch for them */
     uint32_t loss;            /* parts in a million */
     FILE *log;                /* or NULL: every write and fault as a line */
     bool (*is_stopped)(void); /* or NULL */
@@ -230,6 +236,8 @@ struct br_state {
     uint32_t undo_capacity;
     uint32_t rules;       /* active */
     bool is_calm;         /* no new faults */
+    bool spares_nodes;    /* no fault ends a process */
+    struct br_state_counter *counters; /* NULL before their epoch */
     bruit_time wipe_at;   /* no holders lose their disks before this */
     int64_t years_passed; /* on all wall clocks, between the epochs */
     bool has_wrong_walls; /* some wall clock has been wrong, or has jumped */
@@ -337,6 +345,16 @@ uint32_t br_state_find_owner(const struct br_state *state);
 /* A node no longer shows this write. */
 void br_state_check_end(struct br_state *state, uint32_t node, uint32_t number);
 
+/* ------------------------------------------------------------------ counters (counter.c) */
+
+void br_state_begin_counters(struct br_state *state);
+/* A node adds to a counter, and some may reset it. False: all counters have had their adds. */
+bool br_state_use_counter(struct br_state *state);
+/* A request of a node has finished, which may be that of an add or a reset. */
+void br_state_hear_of_counter(struct br_state *state, uint32_t node, const struct bruit_kv_done *done);
+/* All nodes run, and all is quiet. */
+void br_state_check_counters(struct br_state *state);
+
 /* ------------------------------------------------------------------ what must hold (check.c) */
 
 /* A node shows other values of a key than before. */
@@ -347,6 +365,8 @@ void br_state_check_return(struct br_state *state, uint32_t node);
 void br_state_check_done(struct br_state *state, uint32_t write);
 /* Was the write acknowledged, and does a running node still have one of the disks that held it? */
 bool br_state_is_held(const struct br_state *state, const struct br_write *write);
+/* How many nodes have lost their disks at that time or later. */
+uint32_t br_state_count_lost_since(const struct br_state *state, bruit_time time);
 /* Has any write replaced it? */
 bool br_state_is_replaced(const struct br_state *state, uint32_t write);
 /* Whether all who run have equal stores, as they say themselves. */

@@ -171,7 +171,7 @@ static bool has_durably(struct br_state *state, uint32_t node, uint32_t number)
     return has;
 }
 
-static uint32_t count_lost_since(const struct br_state *state, bruit_time time)
+uint32_t br_state_count_lost_since(const struct br_state *state, bruit_time time)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < state->config->nodes; i++)
@@ -203,7 +203,7 @@ static void find_holders(struct br_state *state, uint32_t number)
         if (write->holder_count < BR_HOLDERS_MAX)
             write->holders[write->holder_count++] = i;
     }
-    if (is_countable(state, number) && found + count_lost_since(state, write->time) < write->held)
+    if (is_countable(state, number) && found + br_state_count_lost_since(state, write->time) < write->held)
         br_state_fail(state, "acknowledged", "key-%u: %s is said to be held by %u, and is on %u disks",
                       (unsigned)write->key, tell_write(state, number).at, (unsigned)write->held,
                       (unsigned)found);
@@ -241,7 +241,7 @@ static bool must_exist(const struct br_state *state, uint32_t number)
     bool is_anybody_away = false;
     for (uint32_t i = 0; i < state->config->nodes; i++)
         is_anybody_away = is_anybody_away || bruit_sim_engine(state->sim, i) == NULL;
-    return !is_anybody_away && write->held > 1 && count_lost_since(state, write->time) < write->held;
+    return !is_anybody_away && write->held > 1 && br_state_count_lost_since(state, write->time) < write->held;
 }
 
 /* ------------------------------------------------------------------ coming back */

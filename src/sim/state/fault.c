@@ -481,6 +481,8 @@ void br_state_fault(struct br_state *state)
         fault = ABSENCE;
     if (state->world.has_rollbacks && br_state_chance(state, 15))
         fault = BACKUP;
+    if (state->spares_nodes && fault != LOSS && fault != PAUSE && fault != CLOCK && fault != HANG_DISK)
+        fault = PARTITION;
     uint32_t node = draw_victim(state);
     if (fault == PARTITION || fault == LOSS) {
         disturb(state, fault == PARTITION);

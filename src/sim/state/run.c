@@ -38,6 +38,9 @@
 #define OWNER_BACK (100 * BRUIT_SECOND)
 #define OWNER_AWAY_PERCENT 30
 #define OWNER_AWAY_NODES_MAX 100 /* larger clusters cost too much at rest */
+/* Adds come up to so far apart, and in every third seed no node crashes meanwhile. */
+#define ADD_GAP (200 * BRUIT_MILLISECOND)
+#define NO_CRASH_PERCENT 33
 /* 2026, as a wall clock shows it at true time 0. */
 #define WALL_START (UINT64_C(1767225600) * BRUIT_SECOND)
 
@@ -122,6 +125,7 @@ static void read_changes(struct br_state *state, uint32_t node)
 static void hear_done(struct br_state *state, uint32_t node, const struct bruit_kv_done *done)
 {
     struct br_state_node *of = &state->nodes[node];
+    br_state_hear_of_counter(state, node, done);
     for (uint32_t i = 0; i < of->request_count; i++) {
         if (of->requests[i].request != done->request)
             continue;
@@ -343,6 +347,32 @@ static void lose_an_owner(struct br_state *state)
         br_state_check_all(state);
 }
 
+/* The last epoch, so that the others are the same with and without it. A rollback is outside the contract. */
+static void count_under_faults(struct br_state *state)
+{
+    bruit_time next_fault = bruit_sim_now(state->sim);
+    state->is_calm = state->world.has_rollbacks = false;
+    state->spares_nodes = br_state_chance(state, NO_CRASH_PERCENT);
+    br_state_log(state, "the epoch of counters begins%s", state->spares_nodes ? ", without crashes" : "");
+    br_state_begin_counters(state);
+    while (!br_state_is_over(state) && br_state_use_counter(state)) {
+        pass_time(state, bruit_sim_now(state->sim) + br_state_between(state, 0, ADD_GAP));
+        if (bruit_sim_now(state->sim) < next_fault || br_state_is_over(state))
+            continue;
+        br_state_fault(state);
+        next_fault += br_state_between(state, FAULT_EVERY / 4, FAULT_EVERY);
+    }
+    br_state_calm(state, true);
+    br_state_log(state, "all faults end");
+    if (wait_until_equal(state)) {
+        br_state_check_all(state);
+        br_state_check_counters(state);
+        br_state_count(state, BR_STATE_EPOCHS, 1);
+    } else if (!br_state_is_over(state)) {
+        br_state_explain_unequal(state);
+    }
+}
+
 /* ------------------------------------------------------------------ the whole */
 
 static void configure(const struct br_state_config *config, struct br_state *state, struct bruit_sim_config *world)
@@ -388,6 +418,7 @@ static void end(struct br_state *state)
     free(state->nodes);
     free(state->undos);
     free(state->forked);
+    free(state->counters);
     br_history_fini(&state->history);
 }
 
@@ -409,6 +440,8 @@ static void run(struct br_state *state)
     if (!br_state_is_over(state) && state->config->nodes <= OWNER_AWAY_NODES_MAX &&
         br_state_chance(state, OWNER_AWAY_PERCENT))
         lose_an_owner(state);
+    if (!br_state_is_over(state) && state->config->counters > 0)
+        count_under_faults(state);
     bruit_sim_stats_get(state->sim, &stats);
     state->verdict->events = stats.events;
     state->verdict->hash = bruit_sim_hash(state->sim);

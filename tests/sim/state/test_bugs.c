@@ -9,6 +9,7 @@
  * The mistakes are put in by the linker (-Wl,--wrap, see cmake/tests.cmake): calls between the module's files come
  * here first. The module's sources know nothing of it, and no other program is linked so.
  */
+#include "module/kv/core.h"
 #include "module/kv/store/context.h"
 #include "module/kv/store/map.h"
 #include "sim/state/campaign.h"
@@ -36,6 +37,10 @@ enum bug {
     DISOWNS,     /* an owned value ends after a second, although its owner lives */
     NEVER_ENDS,  /* a value with a ttl is stored as a permanent one */
     STAYS_HIDDEN, /* a hidden value does not show when its owner is back */
+
+    DOUBLES_ADDS,       /* one in twenty entries of counters is written under a second ID too */
+    KEEPS_BATCHES,      /* one in twenty entries of a batch stays unwritten */
+    RESETS_DO_NOT_LAST, /* the record of a reset expires after a second */
 };
 
 static enum bug bug;
@@ -119,11 +124,34 @@ int __wrap_br_native_kv_done_read(const struct bruit_event *event, struct bruit_
     return status;
 }
 
+int __real_br_kv_write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value, bool is_delete,
+                           const struct bruit_kv_write *how, uint32_t *request);
+int __wrap_br_kv_write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value, bool is_delete,
+                           const struct bruit_kv_write *how, uint32_t *request);
+int __wrap_br_kv_write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value, bool is_delete,
+                           const struct bruit_kv_write *how, uint32_t *request)
+{
+    uint8_t other[BR_KV_KEY_MAX];
+    struct bruit_kv_write brief = *how;
+    bool is_reset = key.data[key.size - 1] == 0;
+    if (!is_reset && request == NULL && happens(KEEPS_BATCHES, 20))
+        return 0;
+    if (!is_reset && happens(DOUBLES_ADDS, 20)) {
+        memcpy(other, key.data, key.size);
+        other[key.size - 1] ^= 1;
+        (void)__real_br_kv_write_key(kv, br_bytes(other, key.size), value, is_delete, how, NULL);
+    }
+    brief.ttl = BRUIT_SECOND;
+    how = is_reset && bug == RESETS_DO_NOT_LAST ? &brief : how;
+    return __real_br_kv_write_key(kv, key, value, is_delete, how, request);
+}
+
 /* ------------------------------------------------------------------ finding */
 
 static struct br_judgement judge(enum bug which, uint64_t seed)
 {
     struct br_state_config config = {.seed = seed, .nodes = 10, .keys = 20, .writes = 60, .loss = 10000};
+    config.counters = which >= DOUBLES_ADDS ? 4 : 0;
     struct br_judgement verdict;
     bug = which;
     calls = 0;
@@ -137,7 +165,7 @@ static void expect_found_among(enum bug which, const char *check, int first, int
     for (int seed = first; seed <= last; seed++) {
         struct br_judgement verdict = judge(which, (uint64_t)seed);
         if (verdict.outcome == BR_OUTCOME_WRONG && strcmp(verdict.check, check) == 0) {
-            assert_non_null(strstr(verdict.text, "key-")); /* which key, and where */
+            assert_non_null(strstr(verdict.text, which >= DOUBLES_ADDS ? "counter-" : "key-")); /* which one */
             print_message("%s: %s\n", check, verdict.text);
             return;
         }
@@ -211,6 +239,14 @@ static void test_an_untrue_acknowledgement_is_found(void **state)
     expect_found(MISCOUNTS, "acknowledged");
 }
 
+static void test_wrong_counts_are_found(void **state)
+{
+    (void)state;
+    expect_found(DOUBLES_ADDS, "miscounted");
+    expect_found(KEEPS_BATCHES, "miscounted");
+    expect_found(RESETS_DO_NOT_LAST, "miscounted");
+}
+
 /* Same seed, same run: what is told about a failure can be told again. */
 static void test_a_run_can_be_repeated(void **state)
 {
@@ -232,6 +268,7 @@ int main(void)
         cmocka_unit_test(test_unequal_stores_are_found),
         cmocka_unit_test(test_a_wrong_sibling_is_found),
         cmocka_unit_test(test_an_untrue_acknowledgement_is_found),
+        cmocka_unit_test(test_wrong_counts_are_found),
         cmocka_unit_test(test_a_run_can_be_repeated),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
