@@ -227,6 +227,11 @@ void br_json_uint(struct br_json *json, const char *key, uint64_t number)
     (void)write_plain(json, BR_DECIMAL(number));
 }
 
+void br_json_int(struct br_json *json, const char *key, int64_t number)
+{
+    br_json_printf(json, key, "%lld", (long long)number);
+}
+
 void br_json_bool(struct br_json *json, const char *key, bool value)
 {
     begin_value(json, key);

@@ -45,6 +45,7 @@ void br_json_bytes(struct br_json *json, const char *key, struct bruit_bytes byt
 
 void br_json_base64(struct br_json *json, const char *key, struct bruit_bytes bytes);
 void br_json_uint(struct br_json *json, const char *key, uint64_t number);
+void br_json_int(struct br_json *json, const char *key, int64_t number);
 void br_json_bool(struct br_json *json, const char *key, bool value);
 
 /* Writes a number with as many digits as a reader needs to get the same double. */

@@ -65,6 +65,14 @@ uint64_t br_reply_uint(struct br_reply reply, const char *key)
     return number;
 }
 
+int64_t br_reply_int(struct br_reply reply, const char *key)
+{
+    struct br_reader r = field_reader(reply, key);
+    int64_t number = br_mp_read_int(&r, INT64_MIN, INT64_MAX);
+    reply.decoder->is_invalid |= r.failed;
+    return number;
+}
+
 double br_reply_double(struct br_reply reply, const char *key)
 {
     struct br_reader r = field_reader(reply, key);

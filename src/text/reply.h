@@ -40,6 +40,7 @@ enum br_mp_type br_reply_type(struct br_reply reply, const char *key);
 
 struct bruit_bytes br_reply_text(struct br_reply reply, const char *key);
 uint64_t br_reply_uint(struct br_reply reply, const char *key);
+int64_t br_reply_int(struct br_reply reply, const char *key);
 double br_reply_double(struct br_reply reply, const char *key);
 bool br_reply_bool(struct br_reply reply, const char *key);
 

@@ -6,6 +6,7 @@
 #include <arpa/inet.h>
 #include <bruit/trace.h>
 
+#include <errno.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -91,6 +92,15 @@ int br_base64_decode(const char *text, uint8_t *out, size_t *size, char why[BR_W
 }
 
 /* ------------------------------------------------------------------ pairs and levels */
+
+bool br_integer_parse(const char *text, int64_t *out)
+{
+    char *end;
+    const char *digits = text + (text[0] == '-' || text[0] == '+');
+    errno = 0;
+    *out = strtoll(text, &end, 10);
+    return digits[0] >= '0' && digits[0] <= '9' && *end == 0 && errno == 0;
+}
 
 bool br_pair_split(const char *text, struct bruit_bytes *key, struct bruit_bytes *value)
 {

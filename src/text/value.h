@@ -31,6 +31,9 @@ int br_duration_parse_signed(bruit_time *out, const char *text, char why[BR_WHY_
 /* As Go prints it: "30s", "1m30s", "1.5s", "300ms". Returns `out`, which has room for 32 bytes. */
 const char *br_duration_format(bruit_time duration, char out[32]);
 
+/* Returns false unless all of `text` is a decimal number that fits. It may have a sign. */
+bool br_integer_parse(const char *text, int64_t *out);
+
 /* br_base64_read(), with a sentence in `why` for an error. */
 int br_base64_decode(const char *text, uint8_t *out, size_t *size, char why[BR_WHY_MAX]);
 

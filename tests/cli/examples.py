@@ -90,6 +90,7 @@ def try_data() -> None:
     start(example_of("kv watch"), "red")
     writer.kill()
     Path("message.json").write_text("[42]")
+    run("counter add", "counter get", "counter list", "counter reset")
     run("topic publish", "topic list")
     start(example_of("topic subscribe"), "[42]")
 

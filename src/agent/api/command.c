@@ -31,6 +31,7 @@ static const char *pack_scalar(struct br_blob *body, const struct br_api_field *
 {
     char *end, why[BR_WHY_MAX];
     bruit_time duration;
+    int64_t integer;
     switch (field->type) {
     case BR_API_FLAG:
         br_pack_bool(body, field->key, !br_word_is_one_of(text, "false|0"));
@@ -38,6 +39,11 @@ static const char *pack_scalar(struct br_blob *body, const struct br_api_field *
     case BR_API_COUNT:
         br_pack_uint(body, field->key, strtoull(text, &end, 10));
         return text[0] >= '0' && *end == 0 ? NULL : "a whole number, 0 or more";
+    case BR_API_INTEGER:
+        if (!br_integer_parse(text, &integer))
+            return "a whole number of 64 bits";
+        br_pack_int(body, field->key, integer);
+        return NULL;
     case BR_API_NUMBER:
         br_pack_float(body, field->key, strtod(text, &end));
         return end != text && *end == 0 ? NULL : "a number";
@@ -180,6 +186,15 @@ bool br_api_convert_next(struct br_api_conversion *conversion, struct br_json *j
     return false;
 }
 
+static void write_json_integer(struct br_json *json, const char *key, struct br_reader *r)
+{
+    uint8_t first = br_peek_u8(r); /* our answers have the signed forms only for negative numbers */
+    if (first >= 0xd0)
+        br_json_int(json, key, br_mp_read_int(r, INT64_MIN, INT64_MAX));
+    else
+        br_json_uint(json, key, br_mp_read_uint(r, UINT64_MAX));
+}
+
 /* NOLINTNEXTLINE(misc-no-recursion): the agent's own answers have at most four levels. */
 void br_api_write_json(struct br_json *json, const char *key, struct br_reader *r)
 {
@@ -205,7 +220,7 @@ void br_api_write_json(struct br_json *json, const char *key, struct br_reader *
             br_json_printf(json, key, "null");
         break;
     case BR_MP_BOOL: br_json_bool(json, key, br_mp_read_bool(r)); break;
-    case BR_MP_INTEGER: br_json_uint(json, key, br_mp_read_uint(r, UINT64_MAX)); break;
+    case BR_MP_INTEGER: write_json_integer(json, key, r); break;
     case BR_MP_BINARY: br_json_bytes(json, key, br_mp_read_bytes(r)); break;
     default: br_json_text(json, key, br_mp_read_bytes(r)); break; /* nil is an empty payload */
     }

@@ -15,6 +15,7 @@ enum br_api_type {
     BR_API_BODY, /* the body of the request; it has no parameter */
     BR_API_FLAG,
     BR_API_COUNT,
+    BR_API_INTEGER, /* it may be negative */
     BR_API_NUMBER,
     BR_API_DURATION,
     BR_API_LIST,  /* a repeated parameter */

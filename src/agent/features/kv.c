@@ -353,6 +353,12 @@ static void write_usage(struct br_blob *out, struct bruit_engine *engine, const 
     uint64_t reserved = br_kv_count_reserved(engine);
     if (reserved > 0)
         br_pack_uint(out, "service_keys", reserved);
+    uint64_t counter_keys, counter_bytes;
+    br_kv_count_counters(engine, &counter_keys, &counter_bytes);
+    if (counter_keys > 0) {
+        br_pack_uint(out, "counter_keys", counter_keys);
+        br_pack_uint(out, "counter_bytes", counter_bytes);
+    }
     if (br_external_exists(engine))
         br_pack_string(out, "external", "yes");
     uint64_t hidden = br_kv_count_hidden(engine);

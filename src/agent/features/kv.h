@@ -18,6 +18,15 @@ const char *br_agent_explain_missing_key(const struct br_agent *agent);
 const char *br_request_write_live(struct br_request *request, struct bruit_bytes key, struct bruit_bytes value,
                                   bruit_time ttl, bruit_time timeout);
 
+/*
+ * The same for adding *amount to a counter, or with NULL for its reset. `how` has the TTL and what to wait for. The
+ * answer has "Count" and "TTL" in the place of "Version".
+ */
+const char *br_request_write_counter(struct br_request *request, struct bruit_bytes name, const int64_t *amount,
+                                     const struct bruit_kv_write *how);
+/* Why the last call of <bruit/counter.h> has failed, or NULL if a key would have failed too. */
+const char *br_request_explain_counter(struct br_request *request, int error);
+
 /* Frees the module's place for a write whose client has gone. The write itself stays. */
 void br_agent_cancel_write(struct br_agent *agent, struct br_call *call);
 

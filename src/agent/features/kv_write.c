@@ -1,6 +1,7 @@
 /*
  * The RPC commands `kv-put` and `kv-delete`, which answer when disk and members have confirmed the write, and
  * `kv-confirm`, which does so for a series of writes. The module says when a write must wait. We then postpone it.
+ * Marks of maintenance and counters take the same way.
  */
 #include "agent/features/kv.h"
 
@@ -44,6 +45,15 @@ struct write_args {
     struct bruit_kv_write how;
     uint64_t flags;
     bool is_in_series;
+    bool is_of_counter;           /* `key` is its name */
+    const int64_t *amount;        /* NULL: a reset */
+    struct bruit_counter counter; /* after the write */
+};
+
+/* What a write has left, for its answer. A call keeps it in its two values. */
+struct written {
+    uint64_t version_or_count;
+    bruit_time ttl; /* of a counter; BRUIT_NEVER: it is a key */
 };
 
 static const struct br_mp_field write_fields[] = {
@@ -67,12 +77,23 @@ static const struct br_mp_field confirm_fields[] = {BR_RPC_FIELD(write_args, how
 /* In the order of enum bruit_kv_mode. */
 static const char *const modes[] = {"", "compare", "seen", NULL};
 
+const char *br_request_explain_counter(struct br_request *request, int error)
+{
+    const char *why = bruit_counter_why(request->agent->engine, error);
+    if (why == NULL || error == BRUIT_EFULL)
+        return why;
+    return br_request_error(request, "%s%s", br_rpc_error_text(BR_RPC_INVALID_COUNTER), why);
+}
+
 /* The user's message for a refused write: the cause, and what to do. */
 static const char *explain_refused_write(struct br_request *request, bool is_delete, int error)
 {
     const struct write_args *args = request->args;
     uint64_t version = br_kv_shown_version(request->agent->engine, args->key);
+    const char *of_counter = args->is_of_counter ? br_request_explain_counter(request, error) : NULL;
     BR_ASSERT(error != 0);
+    if (of_counter != NULL)
+        return of_counter;
     if (error == BRUIT_ECHANGED && version == 0)
         return "the key has no value: compare with version 0, or read it again";
     if (error == BRUIT_ECHANGED)
@@ -126,7 +147,7 @@ static const char *explain_missing_zones(const struct bruit_engine *engine, uint
 
 /* The answer to a finished write. It reports a shortfall in the body, because the write has happened nevertheless. */
 static void write_result(struct br_blob *out, const struct bruit_engine *engine, const struct bruit_kv_done *done,
-                         uint64_t version)
+                         struct written written)
 {
     char why[BR_WHY_MAX];
     why[0] = 0;
@@ -150,10 +171,13 @@ static void write_result(struct br_blob *out, const struct bruit_engine *engine,
                        "it is not on this agent's disk (%s): it spreads from memory, as does all that is "
                        "written here until the disk works again",
                        done->error == BRUIT_EFULL ? "which is full" : "which failed");
-    br_pack_map(out, NULL, 4u + (done->full_member != 0) + (done->zones_wanted > 0));
+    bool is_counter = written.ttl != BRUIT_NEVER;
+    br_pack_map(out, NULL, 4u + is_counter + (done->full_member != 0) + (done->zones_wanted > 0));
+    if (is_counter)
+        br_pack_int(out, "Count", (int64_t)written.version_or_count);
     br_pack_string(out, "Error", why);
     br_pack_uint(out, "Held", done->held);
-    br_pack_uint(out, "Version", version);
+    br_pack_uint(out, is_counter ? "TTL" : "Version", is_counter ? written.ttl : written.version_or_count);
     br_pack_uint(out, "Wanted", done->wanted);
     if (done->zones_wanted > 0)
         br_pack_uint(out, "Zones", done->zones_held);
@@ -212,14 +236,19 @@ static void answer_or_await_write(struct br_request *request, uint32_t awaited)
     const struct write_args *args = request->args;
     struct bruit_engine *engine = request->agent->engine;
     struct kv_writes *kv = request->state;
+    struct written written = args->is_of_counter
+                                 ? (struct written){(uint64_t)args->counter.count, args->counter.ttl}
+                                 : (struct written){br_kv_shown_version(engine, args->key), BRUIT_NEVER};
     if (awaited == 0) {
         struct bruit_kv_done done = {.wanted = 1, .held = 1, .full_member = kv->full_member};
-        write_result(request->out, engine, &done, br_kv_shown_version(engine, args->key));
+        write_result(request->out, engine, &done, written);
         return;
     }
     struct br_call *call = br_call_open(request, calls_of_write(request), BR_CALL_CONCURRENT, awaited);
-    if (call != NULL)
-        call->value = br_kv_shown_version(engine, args->key);
+    if (call == NULL)
+        return;
+    call->value = written.version_or_count;
+    call->second_value = written.ttl;
 }
 
 /*
@@ -286,9 +315,22 @@ static bool postpone_write(struct br_request *request)
     return request->is_postponed;
 }
 
+static int change_counter(struct bruit_engine *engine, struct write_args *args, uint32_t *id, bruit_time now)
+{
+    if (args->amount != NULL)
+        return br_counter_add_awaited(engine, args->key, *args->amount, args->how.ttl, &args->how, id, &args->counter,
+                                      now);
+    int error = bruit_counter_reset(engine, args->key, &args->how, id, now);
+    if (error == 0)
+        (void)bruit_counter_get(engine, args->key, &args->counter, now); /* it is known now, so that needs no memory */
+    return error;
+}
+
 static int change_store(struct br_request *request, bool is_delete, uint32_t *id, bruit_time now)
 {
-    const struct write_args *args = request->args;
+    struct write_args *args = request->args;
+    if (args->is_of_counter)
+        return change_counter(request->agent->engine, args, id, now);
     return is_delete ? bruit_kv_delete(request->agent->engine, args->key, &args->how, id, now)
                      : bruit_kv_put(request->agent->engine, args->key, args->value, &args->how, id, now);
 }
@@ -319,7 +361,7 @@ static const char *apply_write(struct br_request *request, const struct writing_
         return explain_refused_write(request, is_delete, error);
     if (is_delete && !br_kv_is_live(args->key))
         count_delete(request);
-    if (!has_flags || args->how.mode == BRUIT_KV_SEEN) /* otherwise the new record replaces them */
+    if (!args->is_of_counter && (!has_flags || args->how.mode == BRUIT_KV_SEEN)) /* else a new record replaces them */
         br_flag_records_drop(engine, args->key, &records, now);
     if (has_flags)
         error = br_flag_records_put(engine, args->key, args->value, args->flags, &args->how, id == 0 ? NULL : &flags_id,
@@ -372,20 +414,36 @@ static const char *execute_kv_write(struct br_request *request)
     return attempt_write(request, refusal != NULL ? refusal : gate_write(request, is_delete), is_delete, has_flags);
 }
 
+/* The command of another feature has arguments and a state of its own. */
+static const char *attempt_write_for(struct br_request *request, struct write_args *args, bool is_delete)
+{
+    void *own_args = request->args, *own_state = request->state;
+    BR_ASSERT(request->command->cancel == br_agent_cancel_write);
+    request->args = args;
+    request->state = br_feature_state(request->agent, &br_feature_kv_writes);
+    const char *refusal = attempt_write(request, NULL, is_delete, false);
+    request->args = own_args;
+    request->state = own_state;
+    return refusal;
+}
+
 const char *br_request_write_live(struct br_request *request, struct bruit_bytes key, struct bruit_bytes value,
                                   bruit_time ttl, bruit_time timeout)
 {
     struct write_args args = {.key = key, .value = value, .how = {.ttl = ttl, .ack_timeout = timeout}};
-    void *own_args = request->args, *own_state = request->state;
     BR_ASSERT(br_kv_is_live(key));
-    BR_ASSERT(request->command->cancel == br_agent_cancel_write);
     args.how.lifetime = ttl == 0 ? BRUIT_KV_PERMANENT : BRUIT_KV_EXPIRES;
-    request->args = &args;
-    request->state = br_feature_state(request->agent, &br_feature_kv_writes);
-    const char *refusal = attempt_write(request, NULL, value.size == 0, false);
-    request->args = own_args;
-    request->state = own_state;
-    return refusal;
+    return attempt_write_for(request, &args, value.size == 0);
+}
+
+const char *br_request_write_counter(struct br_request *request, struct bruit_bytes name, const int64_t *amount,
+                                     const struct bruit_kv_write *how)
+{
+    struct write_args args = {.key = name, .how = *how, .is_of_counter = true, .amount = amount};
+    if (how->ack > BRUIT_KV_ACK_MAX || how->ack_zones > BRUIT_KV_ACK_MAX)
+        return br_request_error(request, "%sit waits for %d members or zones at most",
+                                br_rpc_error_text(BR_RPC_INVALID_COUNTER), BRUIT_KV_ACK_MAX);
+    return attempt_write_for(request, &args, false);
 }
 
 /* A series that runs again skips what its first run has changed. So we wait for all plain writes so far. */
@@ -438,7 +496,7 @@ static void finish_write(struct bruit_engine *engine, struct kv_writes *kv, cons
         bruit_kv_forget(engine, open_id);
     if (call == NULL)
         return;
-    write_result(&body, engine, done, call->value);
+    write_result(&body, engine, done, (struct written){call->value, call->second_value});
     br_call_finish(call, NULL, &body);
 }
 

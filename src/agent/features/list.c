@@ -50,6 +50,7 @@ const struct br_feature *const br_features[] = {
     &br_feature_aggregate,
     &br_feature_kv,
     &br_feature_kv_writes,
+    &br_feature_counters,
     &br_feature_store,
     &br_feature_history, /* in the data directory, which `store` has locked */
     &br_feature_history_command,

@@ -48,6 +48,7 @@ bruit_time br_join_retry_delay(const struct br_agent *agent, bruit_time *waited)
 
 extern const struct br_feature br_feature_auto_reload;
 extern const struct br_feature br_feature_maintenance;
+extern const struct br_feature br_feature_counters;
 extern const struct br_feature br_feature_tokens;
 extern const struct br_feature br_feature_unapplied;
 

@@ -40,7 +40,7 @@ struct br_call {
 
     /* The rest belongs to the feature. */
     uint64_t id; /* usually the engine's number for the request */
-    uint64_t value;
+    uint64_t value, second_value;
     struct br_blob filter; /* set by br_call_open_filtered(); read only */
 };
 

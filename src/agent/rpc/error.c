@@ -23,6 +23,7 @@ static const struct {
     [BR_RPC_MAY_LACK_KEYS] = {500, BR_GATE_MAY_LACK_KEYS},
     [BR_RPC_OUTDATED] = {500, BR_GATE_OUTDATED},
     [BR_RPC_KEY_CHANGED] = {0, "the key has version "},
+    [BR_RPC_INVALID_COUNTER] = {400, "invalid request for a counter: "},
 
     [BR_RPC_UNKNOWN_SERVICE] = {0, "Unknown service ID "},
     [BR_RPC_UNKNOWN_CHECK] = {0, "Unknown check ID "},

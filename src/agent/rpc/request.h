@@ -17,7 +17,7 @@
 #define BR_RPC_OBJECT_MAX ((1u << 20) + 4096)
 
 /* Maximum number of command groups: one for each feature, and one for the server's own commands. */
-#define BR_RPC_GROUPS_MAX 32
+#define BR_RPC_GROUPS_MAX 36
 
 struct br_agent; /* opaque in this folder: the server only passes it to commands */
 struct br_call;

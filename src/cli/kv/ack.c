@@ -10,6 +10,13 @@ int br_cli_ack_check_zones(struct br_cli *cli, struct br_cli_ack ack)
     return 0;
 }
 
+int br_cli_ack_check(struct br_cli *cli, struct br_cli_ack ack)
+{
+    if (!br_cli_ack_is_valid(ack))
+        return br_cli_error(cli, "Invalid number of members: write -ack=1 to -ack=%d", BRUIT_KV_ACK_MAX);
+    return br_cli_ack_check_zones(cli, ack);
+}
+
 void br_cli_ack_pack(struct br_blob *out, struct br_cli_ack ack, bool is_in_series)
 {
     br_pack_uint(out, "Ack", ack.members == BR_CLI_NO_ACK ? 0 : (uint64_t)ack.members);

@@ -26,23 +26,10 @@ struct options {
 #define REPLY_GRACE (2 * BRUIT_SECOND)
 
 /* clang-format off */
-#define ACK_FLAG                                                                                     \
-    {                                                                                                \
-        "ack", BR_FLAG_INT, offsetof(struct options, ack.members), "count", BR_CLI_NO_ACK_TEXT,      \
-            "Wait until this many members have the write, 1 to 64, the asked agent included; those " \
-            "with a disk have it on disk. 1 also writes while the agent is cut off. Default: any "   \
-            "second member, if the cluster has one."                                                 \
-    }
 #define OWNER_FLAG                                                                 \
     {                                                                              \
         "owner", BR_FLAG_TEXT, offsetof(struct options, owner), "member", NULL,    \
             "Make the key ephemeral: it disappears 30 s after this member fails or leaves."    \
-    }
-#define TIMEOUT_FLAG                                                                                      \
-    {                                                                                                     \
-        "timeout", BR_FLAG_DURATION, offsetof(struct options, timeout), "5s", "5s",                       \
-            "How long to wait for the agent's initial sync, its disk and other members. Giving up does "  \
-            "not undo a write that was made. Default: 5s."                                                \
     }
 #define TTL_FLAG                                                                   \
     {                                                                              \
@@ -55,22 +42,24 @@ struct options {
     }
 /* clang-format on */
 
-static const struct br_flag put_flags[] = {ACK_FLAG, BR_CLI_ACK_ZONES_FLAG, OWNER_FLAG, TIMEOUT_FLAG, TTL_FLAG};
+static const struct br_flag put_flags[] = {
+    BR_CLI_ACK_FLAG, BR_CLI_ACK_ZONES_FLAG, OWNER_FLAG, BR_CLI_WRITE_TIMEOUT_FLAG, TTL_FLAG,
+};
 static const struct br_flag cas_flags[] = {
-    ACK_FLAG,
+    BR_CLI_ACK_FLAG,
     BR_CLI_ACK_ZONES_FLAG,
     OWNER_FLAG,
-    TIMEOUT_FLAG,
+    BR_CLI_WRITE_TIMEOUT_FLAG,
     TTL_FLAG,
     VERSION_FLAG("The version that the key must have, as \"kv get -all\" and \"kv put\" show it. 0: the key "
                  "must have no value."),
 };
 static const struct br_flag delete_flags[] = {
-    ACK_FLAG,
+    BR_CLI_ACK_FLAG,
     BR_CLI_ACK_ZONES_FLAG,
     {"recurse", BR_FLAG_SWITCH, offsetof(struct options, recurse), NULL, NULL,
      "Delete all keys that begin with the given text, and say how many. End a folder with /: app also takes apple."},
-    TIMEOUT_FLAG,
+    BR_CLI_WRITE_TIMEOUT_FLAG,
     VERSION_FLAG("Delete only if the key has this version, as \"kv get -all\" and \"kv put\" show it."),
 };
 
@@ -119,15 +108,13 @@ static int check_write_options(struct br_cli *cli, const struct options *options
         return br_cli_error(cli, "Only one of -ttl and -owner is allowed: a value has one lifetime");
     if (options->owner != NULL && options->owner[0] == 0)
         return br_cli_error(cli, "The owner is empty: write the name of a member, or leave -owner out");
-    if (!br_cli_ack_is_valid(options->ack))
-        return br_cli_error(cli, "Invalid number of members: write -ack=1 to -ack=%d", BRUIT_KV_ACK_MAX);
     if (options->version != NULL && !is_valid_version(options->version))
         return br_cli_error(
             cli,
             "Invalid version \"%s\": write the 16 digits that \"bruit kv get -all\" shows, or 0 for a key "
             "without a value",
             options->version);
-    return br_cli_ack_check_zones(cli, options->ack);
+    return br_cli_ack_check(cli, options->ack);
 }
 
 /* Writes the key's new version, and how many members hold it. Returns the exit code. */

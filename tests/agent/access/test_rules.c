@@ -22,8 +22,8 @@
 #define COMMANDS_OF_CATALOGUE "|maintenance-list|service-list|service-local|service-show|"
 #define COMMANDS_OF_SERVICES \
     "|service-register|service-wrap|service-process|check-update|maintenance-set|maintenance-end|"
-#define COMMANDS_READING_DATA "|kv-get|kv-list|kv-watch|topic-list|topic-subscribe|"
-#define COMMANDS_WRITING_DATA "|kv-put|kv-delete|topic-publish|"
+#define COMMANDS_READING_DATA "|counter-get|counter-list|kv-get|kv-list|kv-watch|topic-list|topic-subscribe|"
+#define COMMANDS_WRITING_DATA "|counter-add|counter-reset|kv-put|kv-delete|topic-publish|"
 #define COMMANDS_READING_ALL                                                                                         \
     "|agg-ask|agg-checksum|agg-list|agg-size|agg-top|get-coordinate|heartbeat|heartbeat-state|kv-stat|monitor|owner" \
     "|owner-shares|stats|stream|tls-note-bytes|tls-notes|token-records|why|history-token|"
@@ -49,6 +49,7 @@
 #define ROUTES_OF_DATA                                                                                       \
     "|GET /v1/kv/*|PUT /v1/kv/*|DELETE /v1/kv/*|GET /v1/bruit/keys|GET /v1/bruit/key/*|GET /v1/bruit/topics" \
     "|GET /v1/bruit/folder|PUT /v1/bruit/key/*|DELETE /v1/bruit/key/*"                                       \
+    "|GET /v1/bruit/counter/*|POST /v1/bruit/counter/*|DELETE /v1/bruit/counter/*|GET /v1/bruit/counters"    \
     "|GET /v1/bruit/topic/*|PUT /v1/bruit/topic/*|POST /v1/bruit/topic/*|"
 
 static int setup_agent(void **state)
