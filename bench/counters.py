@@ -150,10 +150,12 @@ def measure_adds(runs: int, seconds: int) -> None:
                 for rate in rates:
                     count = rate * seconds if system == "bruit" else min(rate * seconds, REDIS_ADDS_MAX)
                     cpu_before, sent_before, adds = cpu_of(everybody), bytes_sent(), PROCESSES * count
+                    began = common.now()
                     order(clients, "add", count, COUNTERS, rate)
+                    passed = common.now() - began if system == "bruit" else count / rate
                     time.sleep(0.6 * (system == "bruit"))  # the last batch spreads
                     cpu[system, rate].append((cpu_of(everybody) - cpu_before) / adds * 1e6)
-                    sent[system, rate].append((bytes_sent() - sent_before) / adds * PROCESSES * rate / 1e3)
+                    sent[system, rate].append((bytes_sent() - sent_before) / passed / 1e3)
                     await_sum(clients, COUNTERS, total := total + adds)
         for rate in rates:
             cells = [cell for costs in (cpu, sent) for ours, theirs in [(costs["bruit", rate], costs["Redis", rate])]

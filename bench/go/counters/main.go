@@ -4,6 +4,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"time"
 
@@ -30,7 +31,7 @@ func open(system, name, seed string) (add, get func(string) int64) {
 		return func(name string) int64 { return must(client.Incr(ctx, name).Result()) },
 			func(name string) int64 { count, _ := client.Get(ctx, name).Int64(); return count }
 	}
-	config := bruit.Config{Name: name, Bind: seed, KVMemory: 512 << 20}
+	config := bruit.Config{Name: name, Bind: seed, KVMemory: 512 << 20, Logger: slog.New(slog.DiscardHandler)}
 	if name != "0" {
 		config.Bind, config.Seeds = "127.0.0.1:0", []string{seed}
 	}
