@@ -269,6 +269,27 @@ static void test_an_add_before_the_initial_sync_joins_the_window_of_the_cluster(
     world_free(w);
 }
 
+/* While a seed is down, workers may be unsynced for 30 s, and a rate limit needs their counts all the same. */
+static void test_batches_wait_for_the_initial_sync_only_at_the_start(void **state)
+{
+    struct world *w = kv_cluster(1, 1);
+    (void)state;
+    world_run(w, S);
+    uint32_t node = world_add(w);
+    assert_int_equal(world_start(w, node), 0);
+    struct br_kv *kv = br_kv_of(w->nodes[node].engine);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[node].engine, true, w->now), 0);
+    add(w, node, "n", 1, HOUR);
+    world_run(w, 200 * MS);
+    assert_false(br_list_is_empty(&kv->counters.unsent));
+    world_run(w, S);
+    add(w, node, "n", 1, HOUR);
+    world_run(w, 10 * MS);
+    assert_true(br_list_is_empty(&kv->counters.unsent));
+    assert_false(bruit_kv_is_synced(w->nodes[node].engine));
+    world_free(w);
+}
+
 /* ---- resets ---- */
 
 static void test_a_reset_beside_continuous_adds_takes_back_exactly_what_it_has_seen(void **state)
@@ -534,6 +555,7 @@ int main(void)
         cmocka_unit_test(test_windows_keep_their_length_under_continuous_adds_on_slow_lines),
         cmocka_unit_test(test_sides_that_began_apart_come_to_share_their_windows),
         cmocka_unit_test(test_an_add_before_the_initial_sync_joins_the_window_of_the_cluster),
+        cmocka_unit_test(test_batches_wait_for_the_initial_sync_only_at_the_start),
         cmocka_unit_test(test_a_reset_beside_continuous_adds_takes_back_exactly_what_it_has_seen),
         cmocka_unit_test(test_two_resets_at_once_take_nothing_twice_and_bring_nothing_back),
         cmocka_unit_test(test_a_reset_that_arrives_before_its_adds_makes_no_count_negative),

@@ -179,6 +179,7 @@ void br_kv_counters_init(struct br_kv *kv)
 {
     br_set_init(&kv->counters.known, kv->alloc, br_load_u64(kv->store.secret));
     br_list_init(&kv->counters.unsent);
+    kv->counters.sync_due_at = br_kv_now(kv) + BATCH_PAUSE_MAX / 2;
 }
 
 void br_kv_counters_fini(struct br_kv *kv)
@@ -340,7 +341,7 @@ bruit_time br_kv_counters_deadline(const struct br_kv *kv)
 {
     if (br_list_is_empty(&kv->counters.unsent) || kv->is_leaving)
         return BRUIT_NEVER;
-    return kv->counters.batch_at + (br_kv_catchup_is_awaited(kv) ? BATCH_PAUSE_MAX / 2 : 0);
+    return br_time_max(kv->counters.batch_at, br_kv_catchup_is_awaited(kv) ? kv->counters.sync_due_at : 0);
 }
 
 void br_kv_counters_send(struct br_kv *kv)
