@@ -67,10 +67,11 @@ func (m *Member) GetCounter(ctx context.Context, name string) (counter Counter, 
 
 // ListCounters returns the counters whose names begin with prefix, in byte order. It waits for the first sync.
 func (m *Member) ListCounters(ctx context.Context, prefix string) (counters []Counter, err error) {
-	err = m.untilRead(ctx, unsynced, func() (bool, error) {
+	err = m.until(ctx, unsynced, func(now C.bruit_time) (bool, error) {
 		if mayAnswer, err := m.mayAnswer(C.BRUIT_READ_KEYS, "", 0); !mayAnswer {
 			return false, err
 		}
+		core.SendNewCounters(unsafe.Pointer(m.engine), uint64(now))
 		found, err := m.countersOf(prefix)
 		if err != nil {
 			return false, err

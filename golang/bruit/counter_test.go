@@ -29,11 +29,11 @@ func TestCountersSumAllAddsUntilAReset(t *testing.T) {
 		eventually(ctx, t, "all adds arrive", func() bool { return must(member.GetCounter(ctx, "views")).Count == 8000 })
 	}
 	must(a.AddCounter("other", 1, time.Hour))
-	expect(t, a.Flush(ctx), nil)
+	must(a.AddCounter("unsent", 1, time.Hour))
 	listed := must(a.ListCounters(ctx, "v"))
 	expect(t, []any{len(listed), listed[0].Name, listed[0].Count, listed[0].TTL > 50*time.Minute},
 		[]any{1, "views", int64(8000), true})
-	expect(t, len(must(a.ListCounters(ctx, ""))), 2)
+	expect(t, len(must(a.ListCounters(ctx, ""))), 3)
 	expect(t, len(must(a.List(ctx, ""))), 0)
 
 	expect(t, a.ResetCounter(ctx, "views", nil), nil)

@@ -1,6 +1,8 @@
 /* The operations on counters. An add is br_py_add(), and a reset is among the writes of operations.c. */
 #include "operations.h"
 
+#include "module/kv_hidden.h"
+
 static void pack_counter(struct br_blob *out, const struct bruit_counter *counter)
 {
     br_pack_int(out, NULL, counter->count);
@@ -21,6 +23,7 @@ static int list_counters(struct br_py_context *c)
     struct bruit_bytes name = c->call->value;
     struct bruit_counter counter;
     int error = 0;
+    br_counter_send_new(c->engine, c->now);
     while (c->out->size < BR_PY_PAGE_SIZE &&
            (error = bruit_counter_next(c->engine, c->call->name, &name, &counter, c->now)) == 0) {
         br_pack_array(c->out, NULL, 2);
@@ -36,6 +39,6 @@ static int list_counters(struct br_py_context *c)
 const struct br_py_operation br_py_counter_operations[] = {
     {"get counter", read_counter, &bruit_kv_module, BR_PY_READ}, /* name, number: ask the gate -> count, seconds */
     /* name: prefix, value: the last name -> pairs of name and count */
-    {"list counters", list_counters, &bruit_kv_module, BR_PY_READ},
+    {"list counters", list_counters, &bruit_kv_module, BR_PY_QUICK},
     {0},
 };

@@ -41,7 +41,6 @@ async def test_a_list_has_all_counters_of_its_prefix_in_order():
         wanted = {f"long/{number:04}/{'ü' * 150}": number for number in range(1000)}  # more than a page
         for name, count in [*reversed(wanted.items()), ("lone", 1), ("other", 1)]:
             a.counters.add(name, count, ttl=HOUR)
-        await a.flush()
         assert list(a.counters.list("long/").items()) == list(wanted.items())
         assert len(a.counters.list()) == 1002
 
@@ -73,7 +72,6 @@ def test_a_wrong_add_says_why_and_changes_nothing(arguments, ttl, kind, words):
         a.counters.add("highest", 2**63 - 1, ttl=HOUR)
         with pytest.raises(kind, match=words):
             a.counters.add(*arguments, ttl=ttl)
-        a.flush()
         assert a.counters.list() == {"highest": 2**63 - 1}
 
 

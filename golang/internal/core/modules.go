@@ -1,6 +1,7 @@
 package core
 
 // #include "driver/thread/modules.h"
+// #include "module/kv_hidden.h"
 import "C"
 
 import (
@@ -92,6 +93,11 @@ func ExplainCounter(engine unsafe.Pointer, code int) string {
 	var why explanation
 	C.br_thread_explain_counter((*C.struct_bruit_engine)(engine), C.int(code), &why[0])
 	return why.String()
+}
+
+// SendNewCounters is the input br_counter_send_new().
+func SendNewCounters(engine unsafe.Pointer, now uint64) {
+	C.br_counter_send_new((*C.struct_bruit_engine)(engine), C.bruit_time(now))
 }
 
 // ExplainPublish returns the sentence for an error of publishing.

@@ -1,6 +1,5 @@
 """Importing this module gives `limits`, and so Flask-Limiter and slowapi, the storages bruit:// and async+bruit://."""
 import asyncio
-import contextlib
 import hashlib
 import math
 import time
@@ -10,9 +9,9 @@ import limits.aio.storage
 import limits.storage
 
 from ._blocking import BlockingMember
-from ._errors import Closed, Error, Unsent
+from ._errors import Closed, Error
 from ._inbox import logger
-from ._url import SYNC_TIME, process_member
+from ._url import process_member
 
 NAME_MAX = 200  # bytes; a client chooses parts of a key, so longer ones are hashed
 TTL_MAX = 5 * 365 * 86400
@@ -94,8 +93,6 @@ class Storage(limits.storage.Storage):
                 self.incr(key, ttl, -count)
 
     def reset(self) -> int:
-        with contextlib.suppress(Unsent):  # a list lacks the counters of our next batch
-            self.member.flush(SYNC_TIME)
         names = [name for name, count in self.member.counters.list(self._prefix).items() if count != 0]
         for name in names:
             self.member.counters.reset(name, ack=1)

@@ -359,6 +359,15 @@ void br_kv_counters_send(struct br_kv *kv)
     all->batch_at = br_kv_now(kv) + pause;
 }
 
+void br_counter_send_new(struct bruit_engine *engine, bruit_time now)
+{
+    struct br_kv *kv = br_kv_of(engine);
+    if (kv == NULL || kv->counters.unstored.keys == 0 || br_kv_catchup_is_awaited(kv))
+        return;
+    bruit_host_input(kv->host, now);
+    br_kv_counters_send(kv);
+}
+
 /* ------------------------------------------------------------------ adds */
 
 /* The store's root joins the ID, because each start of a program without entropy and a clock draws the same number. */
