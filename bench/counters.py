@@ -175,7 +175,7 @@ def measure_reads(runs: int) -> None:
                     if system == "bruit":
                         await_sum([reader], counters, added)
                     for read in sorted({COUNTERS, counters}) * runs:
-                        count, before = 5 * MANY if system == "bruit" else MANY // 20, cpu_of(everybody)
+                        count, before = 2 * MANY if system == "bruit" else MANY // 20, cpu_of(everybody)
                         order([reader], "get", count, read, 0)
                         cost = (cpu_of(everybody) - before) / count * 1e6
                         costs.setdefault((counters, read), {}).setdefault(system, []).append(cost)
