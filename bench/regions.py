@@ -6,6 +6,7 @@ at that rate, and another one reads them. Bytes include the headers of IP, less 
 multiples of one copy for each other region.
 """
 import argparse
+import base64
 import contextlib
 import os
 import shutil
@@ -25,6 +26,7 @@ from rig.rpc import Rpc
 from rig.waiting import Failure, Skip, now, until
 
 RATE = 10
+GOSSIP_KEY = base64.b64encode(os.urandom(32)).decode()
 KEY, VALUE_SIZE, MESSAGE_SIZE = b"w/%06d", 100, 1000
 SETTLING_SECONDS = 15  # the joins' gossip and syncs must not count as rest
 TAIL_SECONDS = 3  # repeats follow the last delivery
@@ -34,7 +36,7 @@ def start_cluster(program: str, count: int, lines: Lines, cleanup: contextlib.Ex
     agents: list[Agent] = []
     for number in range(count):
         address, namespace = lines.add_host(number % REGION_COUNT)
-        flags = [f"-tag=zone=z{number % REGION_COUNT}", "-encrypt=" + "A" * 43 + "="]
+        flags = [f"-tag=zone=z{number % REGION_COUNT}", "-encrypt=" + GOSSIP_KEY]
         flags += ["-retry-join=" + seed.address for seed in agents[:1]]
         agent = Agent(program, f"n{number}", address, flags, rpc_address=("127.0.0.1", RPC_PORT), namespace=namespace)
         agent.spawn()
