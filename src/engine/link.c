@@ -197,24 +197,52 @@ static bool is_arriving_slowly(const struct br_core *core, bruit_time since, bru
     return br_time_since(since, core->now) >= ARRIVAL_SLOW && br_time_since(heard_at, core->now) < ARRIVAL_STUCK;
 }
 
+/* A record tells its channel only at the end. */
+static bool is_link_receiving_slowly(const struct bruit_host *host, const struct br_link *link)
+{
+    if (link->stage != BR_LINK_UP || !(link->common >> channel_of(host) & 1))
+        return false;
+    const struct br_channel *channel = &link->channels[channel_of(host)];
+    bruit_time since = channel->in_size > 0 ? channel->in_since : link->in_size > 0 ? link->in_since : BRUIT_NEVER;
+    return is_arriving_slowly(&host->engine->core, since, link->heard_at);
+}
+
 bool br_host_is_receiving_slowly(const struct bruit_host *host, bruit_node node)
 {
     const struct bruit_engine *engine = host->engine;
     const struct br_core *core = &engine->core;
-    if (!br_view_is_listed(&core->view, node))
+    if (node != 0 && !br_view_is_listed(&core->view, node))
         return false;
-    const struct br_link *link = link_of(host, node);
-    const struct br_channel *channel = link == NULL ? NULL : &link->channels[channel_of(host)];
-    if (channel != NULL && channel->in_size > 0 && is_arriving_slowly(core, channel->in_since, channel->in_heard_at))
-        return true;
-    struct bruit_addr addr = br_core_addr(core, node);
+    for (uint32_t i = 0; i < engine->links.count; i++)
+        if ((node == 0 || engine->links.items[i]->slot == node) &&
+            is_link_receiving_slowly(host, engine->links.items[i]))
+            return true;
+    struct bruit_addr addr = node == 0 ? (struct bruit_addr){0} : br_core_addr(core, node);
     for (uint32_t i = 0; i < engine->streams.count; i++) {
         const struct br_stream *stream = engine->streams.items[i];
         if (stream->purpose == BR_STREAM_THEIRS && stream->stage == BR_STREAM_READING &&
-            br_addr_same_host(&stream->peer, &addr) && is_arriving_slowly(core, stream->began_at, stream->heard_at))
+            (node == 0 || br_addr_same_host(&stream->peer, &addr)) &&
+            is_arriving_slowly(core, stream->began_at, stream->heard_at))
             return true;
     }
     return false;
+}
+
+bruit_time br_host_line_time(const struct bruit_host *host, bruit_node node, enum br_line_way way)
+{
+    const struct br_link *link = link_of(host, node);
+    if (link != NULL)
+        return link->trials.took[way];
+    bool lacks_channel = br_links_find_up(&host->engine->links, node, BR_LINK_DATA) != NULL;
+    return bruit_host_can_link(host, node) && !lacks_channel ? BRUIT_NEVER : 0;
+}
+
+bruit_time br_host_try_line(struct bruit_host *host, bruit_node node, enum br_line_way way)
+{
+    struct br_link *link = link_of(host, node);
+    if (link != NULL)
+        br_link_try(&host->engine->links, link, channel_of(host), way);
+    return br_host_line_time(host, node, way);
 }
 
 static int send_on_link(struct bruit_host *host, bruit_node node, struct bruit_bytes message, enum br_link_haste haste,

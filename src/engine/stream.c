@@ -241,15 +241,25 @@ int bruit_stream_opened(struct bruit_engine *engine, uint32_t number, bruit_time
     return 0;
 }
 
+/* A whole chunk has passed. On a thin line a large message would otherwise time out, and be sent again. */
+static void renew_for_chunk(const struct bruit_engine *engine, struct br_stream *stream)
+{
+    if (stream->purpose == BR_STREAM_USER || stream->purpose == BR_STREAM_THEIRS)
+        stream->deadline = br_time_add(engine->core.now, engine->core.config.stream_timeout);
+}
+
 void br_streams_sent(struct bruit_engine *engine, uint32_t number)
 {
     struct br_link *link = br_links_find_stream(&engine->links, number);
     if (link != NULL)
         br_link_sent(&engine->links, link);
     struct br_stream *stream = br_streams_find(&engine->streams, number);
-    if (stream == NULL || !br_connection_hear(&stream->connection, BR_DRIVER_SENT) ||
-        stream->out_sent < stream->out.bytes.size)
+    if (stream == NULL || !br_connection_hear(&stream->connection, BR_DRIVER_SENT))
         return;
+    if (stream->out_sent < stream->out.bytes.size) {
+        renew_for_chunk(engine, stream);
+        return;
+    }
     if (stream->stage == BR_STREAM_ASKING && stream->purpose == BR_STREAM_USER && stream->sender == NULL)
         br_stream_end(engine, stream, 0);
     if (stream->stage == BR_STREAM_ASKING)
@@ -361,6 +371,8 @@ int br_streams_received(struct bruit_engine *engine, uint32_t number, struct bru
         return 0;
     }
     stream->heard_at = engine->core.now;
+    if (stream->in_size % BR_STREAM_CHUNK + bytes.size >= BR_STREAM_CHUNK)
+        renew_for_chunk(engine, stream);
     int status = append(engine, stream, bytes);
     if (status == BRUIT_ETOOBIG)
         br_stream_drop(engine, stream, BRUIT_DROP_STREAM_TOO_BIG, status);

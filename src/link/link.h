@@ -25,6 +25,7 @@
  *     receive.c   the records that we read
  *     stall.c     receipts, and the replacement of stalled links     invite.c    invitations
  *     stagger.c   when kernels probe the watch links                 verify.c    the whole-structure check
+ *     trial.c     whether the line under a link is thin
  *
  * connection.h has the state of the talk with the driver, which streams and tunnels use too.
  */
@@ -34,6 +35,7 @@
 #include "codec/frame.h"
 #include "link/connection.h"
 #include "link/wire.h"
+#include "member/line.h"
 #include "member/send.h"
 #include "member/traits.h"
 
@@ -89,9 +91,20 @@ struct br_channel {
     uint32_t consumed;   /* bytes that have come since our last credit */
     struct br_buffer in; /* the pieces of the message that is coming */
     size_t in_size;
-    bruit_time in_since, in_heard_at; /* when its first and its latest piece came */
-    bool is_blocked;                  /* a send was refused, so the listener waits for room */
+    bruit_time in_since; /* when its first piece came */
+    bool is_blocked;     /* a send was refused, so the listener waits for room */
     bool is_paused;
+};
+
+/* See trial.c. The arrays are by enum br_line_way. */
+struct br_link_trials {
+    bruit_time took[2];  /* 0: the line is wide; BRUIT_NEVER: no trial has ended */
+    bruit_time until[2]; /* we begin no trial before this time */
+    bruit_time first_at; /* when the first record of their pair came */
+    uint32_t record;     /* our record whose receipt shows that they know no trials, unless one comes first; or 0 */
+    uint16_t users;      /* by bit: the channels that hear of results */
+    uint8_t owed;        /* by bit: the steps to send */
+    bool is_understood;  /* a frame of a trial has come */
 };
 
 struct br_link {
@@ -114,6 +127,8 @@ struct br_link {
     struct br_link_cipher receiving;
     struct br_buffer in; /* a hello or a record that is incomplete */
     size_t in_size;
+    bruit_time in_since; /* when the first byte of that record came */
+    struct br_link_trials trials;
     struct br_frame_reader *answer;     /* GREETING: reads their hello */
     struct br_frame out;                /* our hello, or one record */
     struct br_channel *channels;        /* by our numbers, up to links.channel_count; NULL without common ones */
@@ -275,6 +290,11 @@ int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_
 void br_links_check_all(struct br_links *links);
 /* The same for the data link with one member, if it is up. */
 void br_links_check_member(struct br_links *links, uint32_t slot);
+
+/* ---- trial.c ---- */
+
+/* See br_host_try_line(). */
+void br_link_try(struct br_links *links, struct br_link *link, unsigned channel, enum br_line_way way);
 
 /* ---- invite.c ---- */
 

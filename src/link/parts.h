@@ -141,6 +141,15 @@ void br_link_tick_stall(struct br_links *links, struct br_link *link);
 void br_link_stagger(struct br_links *links, struct br_link *link);
 void br_link_tick_stagger(struct br_links *links, struct br_link *link);
 
+/* ---- trial.c ---- */
+
+/* Room for the frame that we owe; 0 if there is none. */
+size_t br_link_trial_size(const struct br_link *link);
+/* Writes that frame. It must precede the receipt in its record, and no piece may follow it. */
+void br_link_write_trial(struct br_link *link, struct br_writer *w);
+void br_link_take_trial(struct br_links *links, struct br_link *link, struct bruit_bytes payload);
+void br_link_note_trial_receipt(struct br_links *links, struct br_link *link);
+
 /* ---- invite.c ---- */
 
 void br_link_plan_invitation(struct br_links *links, struct br_link *link);

@@ -2,17 +2,17 @@
 #include "link/parts.h"
 
 /* The buffer doubles, so that the pieces of a large message are copied about twice. */
-static int keep_piece(struct br_links *links, struct br_channel *channel, unsigned number, struct bruit_bytes piece)
+static int keep_piece(struct br_links *links, struct br_link *link, unsigned number, struct bruit_bytes piece)
 {
+    struct br_channel *channel = &link->channels[number];
     size_t needed = channel->in_size + piece.size;
     if (needed > channel->in.capacity &&
         br_buffer_reserve(&channel->in, &links->core->alloc, br_size_min(2 * needed, links->message_max[number])) != 0)
         return BRUIT_ENOMEM;
     if (piece.size > 0)
         memcpy(channel->in.data + channel->in_size, piece.data, piece.size);
-    channel->in_heard_at = links->core->now;
     if (channel->in_size == 0)
-        channel->in_since = links->core->now;
+        channel->in_since = link->in_size > 0 ? link->in_since : links->core->now;
     channel->in_size = needed;
     return 0;
 }
@@ -28,7 +28,7 @@ static void take_piece(struct br_links *links, struct br_link *link, unsigned nu
         return;
     }
     if (frame->type == BR_LINK_PIECE || channel->in_size > 0) {
-        if (keep_piece(links, channel, number, message) != 0) {
+        if (keep_piece(links, link, number, message) != 0) {
             br_link_close(links, link, BR_LINK_END_ERROR, BRUIT_ENOMEM);
             return;
         }
@@ -77,6 +77,7 @@ static void take_receipt(struct br_links *links, struct br_link *link, struct br
     links->may_owe |= br_link_has_queued(links, link);
     if (payload.data[4] == 1)
         br_link_owe_receipt(links, link, BR_LINK_AT_ONCE);
+    br_link_note_trial_receipt(links, link);
 }
 
 static void take_resume(struct br_links *links, struct br_link *link, struct bruit_bytes payload)
@@ -109,6 +110,8 @@ static void take_link_frame(struct br_links *links, struct br_link *link, const 
         take_resume(links, link, frame->payload);
     } else if (frame->type == BR_LINK_RECEIPT && is_data && link->stage == BR_LINK_UP) {
         take_receipt(links, link, frame->payload);
+    } else if (frame->type == BR_LINK_TRIAL && is_data && link->stage == BR_LINK_UP) {
+        br_link_take_trial(links, link, frame->payload);
     } else if (frame->type > BR_LINK_BYE && !(frame->type == BR_LINK_NOTE && is_data)) {
         return;
     } else if (link->stage != BR_LINK_UP || frame->channel >= BR_LINK_CHANNELS_MAX || link->ours[frame->channel] == 0) {
@@ -154,6 +157,8 @@ static void read_link_record(struct br_links *links, struct br_link *link, struc
         take_record(links, link, br_read_bytes(r, size));
         return;
     }
+    if (link->in_size == 0)
+        link->in_since = links->core->now;
     if (br_buffer_reserve(&link->in, &links->core->alloc, size) != 0 ||
         br_link_keep(links, link, br_read_bytes(r, br_size_min(size - link->in_size, br_reader_left(r)))) != 0) {
         br_link_close(links, link, BR_LINK_END_ERROR, BRUIT_ENOMEM);

@@ -122,6 +122,7 @@ struct br_link *br_link_new(struct br_links *links, uint32_t slot, enum br_link_
     if (want != NULL)
         want->dial_at = BRUIT_NEVER;
     link->receipt_at = link->stall_at = link->stalled_since = link->invite_at = link->stagger_at = BRUIT_NEVER;
+    link->trials.took[BR_LINE_IN] = link->trials.took[BR_LINE_OUT] = BRUIT_NEVER;
     link->wire = links->wire;
     link->slot = slot;
     link->purpose = (uint8_t)purpose;

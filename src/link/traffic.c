@@ -338,13 +338,16 @@ static enum br_link_haste write_runs(struct br_links *links, struct br_link *lin
 /* Returns the haste of the record. Pieces and credits need a receipt; the loss of anything else holds nobody up. */
 static enum br_link_haste write_frames(struct br_links *links, struct br_link *link, struct br_writer *w)
 {
-    bool asks_receipt = link->receipt == BR_RECEIPT_ASKING;
+    bool has_trial = br_link_trial_size(link) > 0;
     if (link->owes_want)
         write_want(links, link, w);
+    if (has_trial)
+        br_link_write_trial(link, w);
+    bool asks_receipt = link->receipt == BR_RECEIPT_ASKING;
     bool has_credit = write_credits(links, link, w);
     if (has_credit || link->receipt != BR_RECEIPT_NOT_DUE || br_link_receipt_has_waited(links, link))
         write_receipt(links, link, w);
-    enum br_link_haste haste = write_runs(links, link, w);
+    enum br_link_haste haste = has_trial ? BR_LINK_NO_RECEIPT : write_runs(links, link, w);
     return asks_receipt ? BR_LINK_AT_ONCE : has_credit ? BR_LINK_SOON : haste;
 }
 
@@ -353,8 +356,8 @@ static size_t owed_size(const struct br_links *links, const struct br_link *link
 {
     if (!br_link_may_write(link))
         return 0;
-    bool owes = link->owes_want || link->receipt != BR_RECEIPT_NOT_DUE;
-    size_t size = CONTROL_SIZE_MAX;
+    bool owes = link->owes_want || link->receipt != BR_RECEIPT_NOT_DUE || br_link_trial_size(link) > 0;
+    size_t size = CONTROL_SIZE_MAX + br_link_trial_size(link);
     for (unsigned i = 0; i < links->channel_count; i++) {
         owes |= owes_credit(link, i) || can_send_run(link, i);
         if (can_send_run(link, i))

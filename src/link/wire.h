@@ -87,6 +87,7 @@ enum br_link_frame_type {
     BR_LINK_RECEIPT, /* u32: the records that the sender has read. u8: 1 if it asks for a receipt at once */
     BR_LINK_RESUME,  /* u8 as in a want, and a struct br_link_resume. The first frame, in place of the want */
     BR_LINK_NOTE,    /* a whole message whose receipt is unhurried. */
+    BR_LINK_TRIAL,   /* u8: the step of a trial of the line. u32: microseconds. Padding may follow; see trial.c */
 };
 
 /* The link replaces an older one. */

@@ -5,6 +5,7 @@
 #define BR_MODULE_HOST_H
 
 #include "base/trace.h"
+#include "member/line.h"
 
 #include <bruit/module.h>
 #include <bruit/stats.h>
@@ -76,10 +77,22 @@ void br_host_recheck_rival(struct bruit_host *host, const struct bruit_addr *riv
 int br_host_reconnect(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr);
 
 /*
- * Has a message been on its way in for long, on our channel of the link with this member, or on a stream from its host?
- * A stream tells its sender only at the end, so it may be another's.
+ * Has a message been on its way in for long, on the link with this member (0: with any), or on a stream from its host?
+ * A record tells its channel only at the end, and a stream its sender, so the message may be another's.
  */
 bool br_host_is_receiving_slowly(const struct bruit_host *host, bruit_node node);
+/*
+ * What the last trial of the link with this member has shown (link/trial.c). 0: the line is wide, or no link is
+ * possible. BRUIT_NEVER: no trial has ended. Else the line is thin, and has needed so long for 8 kB.
+ */
+bruit_time br_host_line_time(const struct bruit_host *host, bruit_node node, enum br_line_way way);
+/* The same, and begins a trial if the result is missing or old. on_link_writable() follows each result. */
+bruit_time br_host_try_line(struct bruit_host *host, bruit_node node, enum br_line_way way);
+static inline bool br_host_is_line_thin(const struct bruit_host *host, bruit_node node, enum br_line_way way)
+{
+    bruit_time took = br_host_line_time(host, node, way);
+    return took != 0 && took != BRUIT_NEVER;
+}
 /* As bruit_host_link_send(), with another limit than BRUIT_LINK_QUEUE_MAX. */
 int br_host_link_send_within(struct bruit_host *host, bruit_node node, struct bruit_bytes message, size_t queue_max);
 

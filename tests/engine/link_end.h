@@ -20,7 +20,7 @@
 #define CREDIT 1048576
 #define PIECE 16380 /* with its head, a 64th of the credit */
 #define THEIR_CHANNEL 5
-#define FRAME_TYPES (BR_LINK_NOTE + 1)
+#define FRAME_TYPES (BR_LINK_TRIAL + 1)
 
 /* What n0's module was told. */
 static struct told {
@@ -255,7 +255,7 @@ static inline unsigned count_of(struct end *e, enum br_link_frame_type type)
             if (frame.type <= BR_LINK_LAST || frame.type == BR_LINK_NOTE)
                 e->cost += BR_LINK_HEAD_SIZE + frame.payload.size;
             else
-                memcpy(e->payloads[frame.type], frame.payload.data, frame.payload.size);
+                memcpy(e->payloads[frame.type], frame.payload.data, br_size_min(frame.payload.size, 16));
         }
         assert_false(r.failed);
     }

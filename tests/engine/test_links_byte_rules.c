@@ -1,5 +1,6 @@
 /* Links (docs/spec/wire/links.md) when bytes come in any pieces, frames are short, or memory is. */
 #include "engine/link_end.h"
+#include "module/host.h"
 #include "support/puppet.h"
 
 /* Writes a record with one whole message at `at`, and returns its size. */
@@ -272,12 +273,87 @@ static void test_a_report_of_sent_bytes_that_were_never_fetched_loses_none(void 
     assert_true(bruit_next_stream_op(engine, &op) && op.type == BRUIT_STREAM_SEND && op.bytes.data[0] == BR_LINK);
 }
 
+enum { SECOND, RESULT, FIRST, ASK }; /* the steps of a trial */
+
+static void say_trial(struct end *e, uint8_t step, uint32_t microseconds)
+{
+    uint8_t payload[5] = {step};
+    br_store_u32(payload + 1, microseconds);
+    say(e, BR_LINK_TRIAL, 0, payload, sizeof payload);
+}
+
+static bruit_time try_line(enum br_line_way way)
+{
+    bruit_time took = br_host_try_line(host_now(), them(), way);
+    pass(0);
+    return took;
+}
+
+static void test_a_line_is_thin_if_a_pair_arrives_apart_and_is_tried_again_later(void **state)
+{
+    (void)state;
+    struct end e = linked();
+    assert_int_equal(try_line(BR_LINE_IN), BRUIT_NEVER);
+    EXPECT_FLAG(&e, BR_LINK_TRIAL, ASK);
+    say_trial(&e, FIRST, 0);
+    say_number(&e, BR_LINK_RECEIPT, e.records_read, 0);
+    pass(100 * MS);
+    say_trial(&e, SECOND, 0);
+    assert_int_equal(try_line(BR_LINE_IN), 100 * MS);
+    assert_int_equal(told.writables, 1);
+    EXPECT_FLAG(&e, BR_LINK_TRIAL, RESULT);
+    assert_int_equal(br_load_u32(e.payloads[BR_LINK_TRIAL] + 1), 100000);
+
+    pass(800 * MS);
+    assert_int_equal(try_line(BR_LINE_IN), 100 * MS);
+    EXPECT_FLAG(&e, BR_LINK_TRIAL, ASK);
+    pass(S); /* a queue delays both records */
+    say_trial(&e, FIRST, 0);
+    say_trial(&e, SECOND, 0);
+    pass(600 * S);
+    assert_int_equal(try_line(BR_LINE_IN), 0);
+    EXPECT_FLAG(&e, BR_LINK_TRIAL, RESULT);
+}
+
+static void test_a_pair_is_sent_for_each_ask_and_any_result_is_bounded(void **state)
+{
+    (void)state;
+    struct end e = linked();
+    say_flag(&e, BR_LINK_TRIAL, ASK); /* too short */
+    say_trial(&e, ASK + 1, 0);
+    EXPECT(&e, BR_LINK_TRIAL, 0);
+    say_trial(&e, ASK, 0);
+    EXPECT(&e, BR_LINK_TRIAL, 2);
+    assert_int_equal(e.payloads[BR_LINK_TRIAL][0], SECOND);
+    say_trial(&e, RESULT, UINT32_MAX);
+    assert_int_equal(try_line(BR_LINE_OUT), 2 * S);
+    assert_int_equal(br_host_line_time(told.host, them(), BR_LINE_IN), BRUIT_NEVER);
+}
+
+static void test_the_line_to_a_peer_that_only_confirms_a_trial_is_wide(void **state)
+{
+    (void)state;
+    struct end e = linked();
+    assert_int_equal(try_line(BR_LINE_OUT), BRUIT_NEVER);
+    EXPECT(&e, BR_LINK_TRIAL, 2);
+    assert_int_equal(e.payloads[BR_LINK_RECEIPT][4], 1);
+    say_number(&e, BR_LINK_RECEIPT, e.records_read - 1, 0);
+    assert_int_equal(try_line(BR_LINE_OUT), BRUIT_NEVER);
+    say_number(&e, BR_LINK_RECEIPT, e.records_read, 0);
+    assert_int_equal(try_line(BR_LINE_OUT), 0);
+    assert_int_equal(try_line(BR_LINE_IN), 0);
+    EXPECT(&e, BR_LINK_TRIAL, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_records_are_read_wherever_the_stream_is_cut),
         TEST(test_the_answer_to_our_hello_may_come_byte_by_byte),
         TEST(test_a_frame_that_is_short_or_beyond_what_we_have_sent_ends_the_link),
+        TEST(test_a_line_is_thin_if_a_pair_arrives_apart_and_is_tried_again_later),
+        TEST(test_a_pair_is_sent_for_each_ask_and_any_result_is_bounded),
+        TEST(test_the_line_to_a_peer_that_only_confirms_a_trial_is_wide),
         TEST(test_a_want_without_its_byte_is_no_want),
         TEST(test_a_message_arrives_whole_or_its_link_ends_whichever_allocation_fails),
         TEST(test_a_message_leaves_whole_or_fails_or_its_link_ends_whichever_allocation_fails),

@@ -324,10 +324,13 @@ static void do_send(struct world *w, uint32_t node, const struct bruit_stream_op
         die(w, "bytes for a stream that does not exist");
     w->stream_sends++;
     w->stream_bytes += op->bytes.size;
-    struct world_flight *f = launch_on(w, line, BYTES, 1 - side, op->bytes.size);
-    if (f != NULL) {
-        load(f, op->bytes);
-    } else if (line->node[1 - side] == WORLD_OUTSIDE) {
+    for (size_t at = 0, size; at < op->bytes.size; at += size) {
+        size = w->segment != 0 && w->segment < op->bytes.size - at ? w->segment : op->bytes.size - at;
+        struct world_flight *f = launch_on(w, line, BYTES, 1 - side, size);
+        if (f != NULL)
+            load(f, (struct bruit_bytes){op->bytes.data + at, size});
+    }
+    if (line->node[1 - side] == WORLD_OUTSIDE) {
         line->bytes = realloc(line->bytes, line->size + op->bytes.size);
         memcpy(line->bytes + line->size, op->bytes.data, op->bytes.size);
         line->size += op->bytes.size;

@@ -109,6 +109,7 @@ struct world {
     bruit_time (*travels)(const struct world *world, uint32_t from, uint32_t to, size_t size);
     /* Or NULL: how long until a thin line has taken `size` bytes of a connection? The writer waits as long. */
     bruit_time (*queues)(uint32_t from, uint32_t to, size_t size);
+    size_t segment; /* with `queues`: connections deliver at most so many bytes at once; 0: all that was written */
     /* Or NULL: may this datagram pass? */
     bool (*passes)(const struct world *world, uint32_t from, uint32_t to, struct bruit_bytes packet);
     /* Or NULL: sees each event before it is noted, with all that it carries. */

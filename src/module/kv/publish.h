@@ -147,6 +147,10 @@ void br_kv_copies_verify(const struct br_kv *kv);
 
 /* Should writers wait, because so much is unconfirmed? */
 bool br_kv_copies_are_behind(const struct br_kv *kv);
+/* Are copies on their way to a holder behind a thin line? Then the other peers should get them from there. */
+bool br_kv_copies_fill_line(const struct br_kv *kv);
+/* Is this write among them? */
+bool br_kv_copies_carry_alone(const struct br_kv *kv, struct br_kv_dot dot);
 /* Makes room for one call of the next two functions. Returns 0, BRUIT_EFULL or BRUIT_ENOMEM. */
 int br_kv_copies_reserve(struct br_kv *kv);
 /* Adds our newest write, and holds its item. `request` ends with the confirmation; 0: the write is one of a series. */

@@ -118,13 +118,16 @@ void br_kv_dispatch(struct br_kv *kv, bruit_node sender, struct bruit_bytes mess
 
 /* ---- link.c ---- */
 
+/* More bytes go unasked only over a wide line (link/trial.c): the peer may be getting them from another. */
+#define BR_KV_UNASKED_MAX 8192
+
 void br_kv_link_hooks(struct bruit_hooks *hooks);
 /* A peer has sent `last_size` bytes, and will send more. Opens a link if they did not fit into a datagram. */
 void br_kv_expect_large(struct br_kv *kv, bruit_node from, size_t last_size);
 /*
- * Should we delay a question for values, because an earlier answer of this peer is still arriving? On a slow
- * network the question would fetch the same values again. `asked_at` is the time of the caller's last new
- * question. Call this again after BR_KV_HOLD.
+ * Should we delay a question for values, because a message of this peer is still arriving, or one of another peer while
+ * the line from this one is thin? The question would fetch the same values again. `asked_at` is the time of the
+ * caller's last new question. Call this again after BR_KV_HOLD.
  */
 bool br_kv_holds_question(struct br_kv *kv, bruit_node peer, bruit_time asked_at);
 #define BR_KV_HOLD (20 * BRUIT_MILLISECOND)

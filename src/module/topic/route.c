@@ -2,6 +2,7 @@
 #include "module/topic/route.h"
 
 #include "base/check.h"
+#include "module/host.h"
 
 /* Without zones, we call a neighbour far from this round trip on. Within a site even busy hosts are quicker. */
 #define ROUTE_FAR_TRIP (20 * BR_TOPIC_MS)
@@ -23,12 +24,18 @@
  */
 #define ROUTE_LAG_MAX (400 * BR_TOPIC_MS)
 
+static bool is_behind_thin_line(const struct br_topic *t, uint8_t peer)
+{
+    return br_host_is_line_thin(t->host, t->peers[peer].node, BR_LINE_IN);
+}
+
 bool br_topic_is_far(const struct br_topic *t, uint8_t peer)
 {
     if (peer == BR_TOPIC_NO_PARENT)
         return false;
     BR_ASSERT(peer < t->peer_end);
-    return t->peers[peer].zone != t->zone || (t->zone == 0 && t->peers[peer].round_trip >= ROUTE_FAR_TRIP);
+    return t->peers[peer].zone != t->zone || (t->zone == 0 && t->peers[peer].round_trip >= ROUTE_FAR_TRIP) ||
+           is_behind_thin_line(t, peer);
 }
 
 static bool has_near_peer(const struct br_topic *t)
@@ -150,8 +157,11 @@ bool br_topic_has_cheaper_route(const struct br_topic *t, const struct br_topic_
      * our cost, but hears of a rise only with the next piece, and seems cheaper until then.
      */
     bool may_be_below = edge->mode == BR_TOPIC_PUSH || edge->cost >= feed->cost || edge->offer <= feed->dearer_from;
-    return !may_be_below && !edge->has_failed && !edge->has_missed && !edge->is_spoiled &&
-           keeps_up_with_us(t, feed, peer);
+    if (may_be_below || edge->has_failed || edge->has_missed || edge->is_spoiled || !keeps_up_with_us(t, feed, peer))
+        return false;
+    /* If the thin line is our own, all neighbours seem cheaper. Those without a cost are left to tree.c. */
+    return !is_behind_thin_line(t, feed->parent) ||
+           (edge->cost > 0 && br_host_try_line(t->host, t->peers[peer].node, BR_LINE_IN) == 0);
 }
 
 bool br_topic_has_dearer_route(const struct br_topic *t, const struct br_topic_feed *feed, uint8_t peer)

@@ -1,9 +1,10 @@
 /*
  * Lets a feed cross a long line once (docs/internals/decisions/0136-topics-across-zones.md).
  *
- * A neighbour is *far* if it is in another zone or, among members without zones, has a long round trip. A member with
- * a far parent is an *entry* for the members near it. The *cost* of a route is the sum of the *tolls* of its entries,
- * and each have tells it. A member moves to a near neighbour with a cheaper route, so only one entry remains.
+ * A neighbour is *far* if it is in another zone, is behind a thin line or, among members without zones, has a long
+ * round trip. A member with a far parent is an *entry* for the members near it. The *cost* of a route is the sum of
+ * the *tolls* of its entries, and each have tells it.
+ * A member moves to a near neighbour with a cheaper route, so only one entry remains.
  */
 #ifndef BR_MODULE_TOPIC_ROUTE_H
 #define BR_MODULE_TOPIC_ROUTE_H

@@ -3,6 +3,7 @@
  * frame, so a large message delays another feed by one piece. An edge changes only after the link has taken its frame.
  */
 #include "base/check.h"
+#include "module/host.h"
 #include "module/topic/route.h"
 
 /* To a neighbour without a parent, we send a message up to this size instead of announcing it. That saves a round
@@ -31,6 +32,8 @@
 #define SEND_BULK_CHILDREN 2
 #define SEND_BULK_STEP (700 * BR_TOPIC_MS)
 #define SEND_BULK_RUN (2 * BR_TOPIC_SECOND)
+/* We queue so many bytes of pieces until the line has proved wide: they still cross it after the child has left. */
+#define SEND_THIN_QUEUE 32000
 
 void br_topic_wake(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
 {
@@ -146,8 +149,12 @@ static int send_topic_frame(struct br_topic *t, bruit_node node, const struct br
         return BRUIT_ENOMEM;
     br_writer_init(&w, buffer, size);
     br_topic_frame_encode(&w, frame);
+    bool may_be_thin = frame->type == BR_TOPIC_PIECE && br_host_line_time(t->host, node, BR_LINE_OUT) != 0;
+    size_t queue_max = may_be_thin ? SEND_THIN_QUEUE : BRUIT_LINK_QUEUE_MAX;
     int status = is_unhurried ? bruit_host_link_send_unhurried(t->host, node, br_writer_bytes(&w))
-                              : bruit_host_link_send(t->host, node, br_writer_bytes(&w));
+                              : br_host_link_send_within(t->host, node, br_writer_bytes(&w), queue_max);
+    if (status == BRUIT_EFULL && may_be_thin)
+        (void)br_host_try_line(t->host, node, BR_LINE_OUT);
     if (status == 0)
         t->stats.bytes_out += br_writer_size(&w);
     if (buffer != small)

@@ -1,6 +1,6 @@
 /*
- * The state of the topic module (docs/internals/decisions/0025-topics.md). The module uses only the public headers and
- * the containers of base/.
+ * The state of the topic module (docs/internals/decisions/0025-topics.md). The module uses the public headers, the
+ * containers of base/, and the trials of lines in module/host.h.
  *
  * Members stand on four rings, and have a *session* with their neighbours on each. A *feed* is the stream of one
  * publisher on one topic. It numbers its messages, and a member takes only the next piece, which removes

@@ -9,10 +9,13 @@
  * A far neighbour (route.h) gets more time as a parent, and waits longer to become one. On a thin line its haves
  * overtake the pieces, so it is always ahead, and a second copy would only make the line slower.
  *
+ * Only a neighbour behind a wide line (link/trial.c) replaces a parent whose bytes still arrive.
+ *
  * A neighbour with little memory can be the first to have a message and the first to drop it. So we do not follow its
  * gap while another neighbour may still bring the message.
  */
 #include "base/check.h"
+#include "module/host.h"
 #include "module/topic/route.h"
 
 /*
@@ -23,6 +26,17 @@
 #define TREE_SILENT_PATIENCE (250 * BR_TOPIC_MS)
 #define TREE_SLOW_PATIENCE (600 * BR_TOPIC_MS)
 #define TREE_DOUBLINGS_MAX 5
+/* We try the lines of so many neighbours, and begin so long before we would leave the parent. */
+#define TREE_TRIALS_MAX 3
+#define TREE_TRIAL_LEAD (40 * BR_TOPIC_MS)
+/* Until a trial ends, we assume a line of 256 kbit/s. */
+#define TREE_TRIAL_ASSUMED (250 * BR_TOPIC_MS)
+/*
+ * Behind a thin line, we wait for the parent's next piece for the time of so many trials. Pieces come in records as
+ * large as 8 trials, and several parents may share the line.
+ */
+#define TREE_SILENT_TRIALS 12
+#define TREE_ARRIVING_TRIALS 96
 /* How long we wait for a neighbour that still keeps what the others have dropped. */
 #define TREE_SKIP_PATIENCE BR_TOPIC_SECOND
 /*
@@ -106,6 +120,7 @@ bool br_topic_skip(struct br_topic *t, struct br_topic_feed *feed, uint64_t head
 
 /* What the neighbours offer beyond our position. */
 struct tree_choice {
+    uint32_t servers; /* by bit: all from which `server` is chosen */
     uint8_t best;    /* the one that is most ahead */
     uint8_t server;  /* the best among those that keep our next piece and may become the parent */
     uint8_t skipper; /* among those that have dropped it, the one that keeps the oldest message */
@@ -150,9 +165,9 @@ static struct tree_choice survey_edges(const struct br_topic *t, const struct br
                 c.skipper = i;
         } else if (edges[i].is_spoiled && feed->rejected == br_topic_messages_at(got) + 1) {
             c.has_spoiled = true;
-        } else if (!edges[i].has_failed && i != feed->parent &&
-                   (c.server == BR_TOPIC_NO_PARENT || is_better_server(t, feed, i, c.server))) {
-            c.server = i;
+        } else if (!edges[i].has_failed && i != feed->parent) {
+            c.servers |= UINT32_C(1) << i;
+            c.server = c.server == BR_TOPIC_NO_PARENT || is_better_server(t, feed, i, c.server) ? i : c.server;
         }
     }
     return c;
@@ -290,6 +305,28 @@ static int64_t seek_parent(struct br_topic *t, struct br_topic_feed *feed, const
     return await_or_skip(t, feed, c);
 }
 
+/*
+ * The neighbour that should replace a late parent: the best one behind a wide line. If there is none, our own line is
+ * probably the thin one, and the old parent's last pieces would come twice. `took` then tells how thin it is.
+ */
+static uint8_t find_wide_server(struct br_topic *t, const struct br_topic_feed *feed, uint32_t servers, int64_t *took)
+{
+    *took = 0;
+    for (unsigned tried = 0; tried < TREE_TRIALS_MAX && servers != 0; tried++) {
+        uint8_t best = BR_TOPIC_NO_PARENT;
+        for (uint8_t i = 0; i < t->peer_end; i++)
+            if (servers >> i & 1 && (best == BR_TOPIC_NO_PARENT || is_better_server(t, feed, i, best)))
+                best = i;
+        servers ^= UINT32_C(1) << best;
+        bruit_time line = br_host_try_line(t->host, t->peers[best].node, BR_LINE_IN);
+        if (line == 0)
+            return best;
+        int64_t time = line == BRUIT_NEVER ? TREE_TRIAL_ASSUMED : (int64_t)line;
+        *took = tried == 0 ? time : br_topic_earlier(*took, time);
+    }
+    return BR_TOPIC_NO_PARENT;
+}
+
 static int64_t judge_parent(struct br_topic *t, struct br_topic_feed *feed, const struct tree_choice *c)
 {
     BR_ASSERT(feed->parent < t->peer_end);
@@ -302,17 +339,29 @@ static int64_t judge_parent(struct br_topic *t, struct br_topic_feed *feed, cons
     uint32_t slow_cost = br_topic_cost(t, feed);
     if (c->server == BR_TOPIC_NO_PARENT) /* no other candidate: we ask all again, and answers clear `has_failed` */
         due = heard + (TREE_SKIP_PATIENCE + allowance) * factor;
+    int64_t try_at = due - TREE_TRIAL_LEAD - 2 * trip, took;
+    if (now < try_at)
+        return try_at;
+    uint8_t server = find_wide_server(t, feed, c->servers, &took);
+    if (server == BR_TOPIC_NO_PARENT) {
+        bruit_node parent = t->peers[feed->parent].node;
+        bool is_arriving = br_host_is_receiving_slowly(t->host, parent);
+        if (took == 0 && (is_arriving || br_host_is_line_thin(t->host, parent, BR_LINE_IN)))
+            took = TREE_TRIAL_ASSUMED;
+        due = br_topic_later(due, heard + took * (is_arriving ? TREE_ARRIVING_TRIALS : TREE_SILENT_TRIALS));
+        server = c->server;
+    }
     if (now < due)
-        return due;
+        return br_topic_earlier(due, now + TREE_TRIAL_LEAD / 2);
     t->stats.parent_changes++;
     if (feed->switches < TREE_DOUBLINGS_MAX)
         feed->switches++;
     feed->edges[feed->parent].has_failed = true;
-    if (c->server == BR_TOPIC_NO_PARENT) {
+    if (server == BR_TOPIC_NO_PARENT) {
         br_topic_orphan(t, feed);
         return now;
     }
-    br_topic_adopt(t, feed, c->server);
+    br_topic_adopt(t, feed, server);
     br_topic_undercut(t, feed, slow_cost);
     return now;
 }

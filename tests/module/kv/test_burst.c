@@ -204,9 +204,16 @@ static void test_outdated_and_silent_mirrors_do_no_harm(void **state)
     kv_put_many(w, 0, 0, 1000, 100);
     world_run(w, 10 * S);
     kv_start(w, world_add(w));
-    world_run(w, 2 * S);
-    world_pause(w, 2);
     struct br_kv *newcomer = br_kv_of(w->nodes[3].engine);
+    for (uint32_t step = 0; step < 8; step++) { /* a mirror is asked only once its line has proved wide */
+        bruit_node mirror = br_kv_peer(newcomer, world_bytes(w->nodes[1 + step % 2].name));
+        bruit_host_input(newcomer->host, w->now);
+        br_kv_expect_large(newcomer, mirror, SIZE_MAX);
+        (void)br_host_try_line(newcomer->host, mirror, BR_LINE_IN);
+        world_settle(w, 3);
+        world_run(w, S / 4);
+    }
+    world_pause(w, 2);
     uint64_t before = kv_stat(w, 1).bytes_out;
     br_kv_sync_turn(newcomer, br_kv_peer(newcomer, br_kv_own_name(br_kv_of(w->nodes[0].engine))));
     world_run(w, 3 * S);

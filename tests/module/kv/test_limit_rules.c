@@ -438,6 +438,7 @@ static void test_a_tombstone_of_a_mirror_does_not_pass_for_the_value_of_the_peer
     give_turn();
     begin_context(0, BR_KV_LEAVES_MAX, 0, their_dot(BR_KV_LEAVES_MAX));
     hand(1);
+    world_run(w, 50 * MS); /* the line from the mirror proves wide */
     for (uint64_t number = 1; number <= BR_KV_LEAVES_MAX; number++) {
         uint64_t hash = br_kv_hash(bruit_text(key_name(number))), sum = br_kv_sibling_hash(hash, their_dot(number), 1);
         leaves[number - 1] = (struct br_kv_leaf){hash, br_kv_short(sum, br_kv_of(engine)->sync.salt)};

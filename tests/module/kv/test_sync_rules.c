@@ -370,6 +370,14 @@ static void test_pushes_end_after_one_full_message_in_each_comparison(void **sta
     begin(1);
     kv_put_many(w, 0, 0, 300, 1000);
     world_run(w, 5 * S);
+    struct br_kv *kv = br_kv_of(engine);
+    for (unsigned step = 0; step < 2; step++) { /* so much goes unasked only over a line that has proved wide */
+        bruit_host_input(kv->host, w->now);
+        br_kv_expect_large(kv, br_kv_next_peer(kv, 0), SIZE_MAX);
+        (void)br_host_try_line(kv->host, br_kv_next_peer(kv, 0), BR_LINE_OUT);
+        world_settle(w, 0);
+        world_run(w, 50 * MS);
+    }
     for (unsigned round = 0; round < 2; round++) {
         compare(0, 0, 0);
         assert_int_equal(answer_paths(0), 1); /* too many of ours for one list */

@@ -87,6 +87,15 @@ static bool is_target_slow(const struct br_kv *kv, const struct br_kv_target *ta
     return br_time_since(target->flights[0].sent_at, br_kv_now(kv)) > FLOOD_PATIENCE + line + 2 * target->allowance;
 }
 
+/* Has the line to some target proved thin, and none wide? */
+static bool has_only_thin_lines(const struct br_kv *kv)
+{
+    bruit_time least = BRUIT_NEVER;
+    for (uint32_t i = 0; i < kv->flood.target_count; i++)
+        least = br_time_min(least, br_host_line_time(kv->host, kv->flood.targets[i].node, BR_LINE_OUT));
+    return least != 0 && least != BRUIT_NEVER;
+}
+
 static void judge_target(struct br_kv *kv, struct br_kv_target *target)
 {
     if (is_target_slow(kv, target))
@@ -152,6 +161,11 @@ static void announce_flood(struct br_kv *kv, const struct br_kv_target *target, 
 void br_kv_flood_report_stranded(struct br_kv *kv)
 {
     const struct br_kv_flood *f = &kv->flood;
+    /* Not while our own line is busy: they would fetch across it what is under way, or what they have sent us. */
+    for (const struct br_kv_target *t = f->targets; t < f->targets + f->target_count; t++)
+        if (t->is_late && t->flight_count == 0 && br_host_is_line_thin(kv->host, t->node, BR_LINE_OUT) &&
+            !br_kv_copies_fill_line(kv) && !br_host_is_receiving_slowly(kv->host, 0))
+            announce_flood(kv, t, true);
     for (uint32_t i = 0; i < f->target_count && f->contact_count > 0 && name_of_stranded(kv).size > 0; i++)
         if (f->targets[i].source == 0 && f->targets[i].owed_since == BRUIT_NEVER)
             announce_flood(kv, &f->targets[i], false);
@@ -225,6 +239,17 @@ static uint32_t batches_in_window(const struct br_kv_target *target)
     return flights_allowed(target) < FLOOD_WINDOW_BATCHES ? flights_allowed(target) : FLOOD_WINDOW_BATCHES;
 }
 
+/*
+ * Several members flood to one target, so a thin line would carry several copies. But a contact has only us, and so do
+ * our neighbours if we write and reach nobody by a wide line.
+ */
+static bool has_only_us(const struct br_kv *kv, const struct br_kv_target *target)
+{
+    bool is_sole = br_host_is_line_thin(kv->host, target->node, BR_LINE_OUT) && has_only_thin_lines(kv) &&
+                   br_kv_flood_has_actor(kv, kv->store.actor) && !br_kv_copies_fill_line(kv);
+    return target->stands_for == 0 && (target->source != 0 || is_sole);
+}
+
 /* A target whose disk is behind gets empty batches, so that its receipts tell when the disk has caught up. */
 static bool send_batch_on_link(struct br_kv *kv, struct br_kv_target *t)
 {
@@ -239,6 +264,8 @@ static bool send_batch_on_link(struct br_kv *kv, struct br_kv_target *t)
         (kv->is_leaving && !br_kv_flush_lets_fetch(kv, t->node)))
         return false;
     struct br_kv_flight flight = next_flight(kv, t, br_kv_log_allowed_size(kv, t->batch_size), SIZE_MAX);
+    if (flight.size > BR_KV_UNASKED_MAX && br_host_try_line(kv->host, t->node, BR_LINE_OUT) != 0 && !has_only_us(kv, t))
+        return false;
     bool has_more = flight.end < br_kv_log_end(kv) || (t->source == 0 && f->ahead != 0 && f->ahead != t->node);
     return (flight.size > 0 || t->flight_count == 0) && launch_flight(kv, t, flight, has_more);
 }
@@ -305,8 +332,10 @@ void br_kv_flood_send_receipt(struct br_kv *kv, bruit_node to, uint64_t end, boo
     br_writer_init(&w, bytes, sizeof bytes);
     br_kv_begin_extension(&w, BR_KV_FLOOD_RECEIPT, br_kv_own_name(kv));
     br_kv_write_number(&w, end);
-    /* If kv_rate keeps us from passing the writes on, we must turn late, so that the sender goes round us. */
-    br_write_u8(&w, br_kv_disk_is_busy(&kv->disk) || is_out_of_budget(kv, is_on_link));
+    /* If kv_rate or our line keeps us from passing the writes on, we must turn late, so that the sender goes round. */
+    bool is_line_thin = is_on_link && has_only_thin_lines(kv) && br_kv_share_zone(kv, br_kv_self(kv), to) &&
+                        br_host_try_line(kv->host, to, BR_LINE_IN) != 0;
+    br_write_u8(&w, br_kv_disk_is_busy(&kv->disk) || is_out_of_budget(kv, is_on_link) || is_line_thin);
     (void)send_in_flood(kv, to, w, is_on_link); /* if this is lost, the sender repeats the batch */
 }
 

@@ -49,6 +49,7 @@
 #define COPY_ASKED_MAX 32u
 /* We repeat copies to the holder only when a line of 1 Mbit/s would have carried them. */
 #define COPY_BYTE_TIME (8 * BRUIT_MICROSECOND)
+#define COPY_THIN_BYTE_TIME (128 * BRUIT_MICROSECOND) /* 64 kbit/s, if the line has proved thin */
 /* A holder that a round has found may be a poor one, so we look for the best one again after this time. */
 #define COPY_HOLDER_KEPT (10 * BRUIT_SECOND)
 
@@ -87,6 +88,9 @@ static bool is_open_copy(const struct br_kv_copy *copy)
     return copy->item != NULL && !copy->is_over;
 }
 
+static void set_copy_holder(struct br_kv *kv, bruit_node node);
+static bruit_node choose_copy_holder(struct br_kv *kv);
+
 static void plan_copies(struct br_kv *kv, bruit_time delay)
 {
     kv->copies.due_at = br_time_min(kv->copies.due_at, br_time_add(br_kv_now(kv), delay));
@@ -97,6 +101,19 @@ static void plan_copies(struct br_kv *kv, bruit_time delay)
 bool br_kv_copies_are_behind(const struct br_kv *kv)
 {
     return kv->copies.count >= COPIES_BEHIND || kv->copies.bytes >= COPIES_BEHIND_BYTES;
+}
+
+bool br_kv_copies_fill_line(const struct br_kv *kv)
+{
+    return kv->copies.count > 0 && br_host_is_line_thin(kv->host, kv->copies.holder, BR_LINE_OUT);
+}
+
+bool br_kv_copies_carry_alone(const struct br_kv *kv, struct br_kv_dot dot)
+{
+    for (uint32_t i = br_kv_copies_fill_line(kv) ? kv->copies.count : 0; i-- > 0;)
+        if (br_kv_dot_equal(kv->copies.items[i].dot, dot))
+            return true;
+    return false;
 }
 
 int br_kv_copies_reserve(struct br_kv *kv)
@@ -116,7 +133,9 @@ void br_kv_copies_add(struct br_kv *kv, const struct br_kv_wait *write, uint32_t
     struct br_kv_copies *c = &kv->copies;
     bruit_time now = br_kv_now(kv);
     BR_ASSERT(c->count < c->capacity);
-    if (c->count == 0 && br_time_since(c->chosen_at, now) >= COPY_HOLDER_KEPT)
+    if (c->count == 0 && br_host_is_line_thin(kv->host, c->holder, BR_LINE_OUT))
+        set_copy_holder(kv, choose_copy_holder(kv));
+    else if (c->count == 0 && br_time_since(c->chosen_at, now) >= COPY_HOLDER_KEPT)
         c->holder = 0;
     c->items[c->count++] = (struct br_kv_copy){.item = br_buf_hold(write->item),
                                                .dot = write->dot,
@@ -299,12 +318,17 @@ static bool takes_copy_batches(const struct br_kv *kv, bruit_node peer)
     return bruit_member_has_trait(bruit_host_engine(kv->host), peer, BRUIT_TRAIT_COPIES);
 }
 
-/* A peer that stays comes first. Then the uplink, one that outlives our host, one in our zone, and one with a disk. */
+/*
+ * A peer that stays comes first. Then the uplink, one that outlives our host, one whose line is not thin, one in our
+ * zone, one with a disk, and the present holder or one whose line has proved wide.
+ */
 static unsigned rate_copy_holder(const struct br_kv *kv, bruit_node peer, struct bruit_bytes own_zone)
 {
     bool is_near = br_bytes_equal(bruit_member_zone(bruit_host_engine(kv->host), peer), own_zone);
-    return 16u * bruit_host_is_staying(kv->host, peer) + 8u * (peer == bruit_host_uplink(kv->host)) +
-           4u * !bruit_host_is_coworker(kv->host, peer) + 2u * is_near + br_kv_counts_as_disk(kv, peer);
+    bruit_time line = br_host_line_time(kv->host, peer, BR_LINE_OUT);
+    return 64u * bruit_host_is_staying(kv->host, peer) + 32u * (peer == bruit_host_uplink(kv->host)) +
+           16u * !bruit_host_is_coworker(kv->host, peer) + 8u * (line == 0 || line == BRUIT_NEVER) + 4u * is_near +
+           2u * br_kv_counts_as_disk(kv, peer) + (line == 0 || peer == kv->copies.holder);
 }
 
 /* Among equals each is as likely, so that the writers of a cluster do not all choose one. */
@@ -396,6 +420,8 @@ static void send_copies_to_holder(struct br_kv *kv)
     }
     if (taken >= COPY_WINDOW / COPY_STREAMS_MAX)
         br_kv_expect_large(kv, c->holder, SIZE_MAX);
+    if (taken > BR_KV_UNASKED_MAX)
+        (void)br_host_try_line(kv->host, c->holder, BR_LINE_OUT);
 }
 
 struct copy_survey {
@@ -433,17 +459,33 @@ static bool is_other_holder(void *self, bruit_node peer)
     return peer != kv->copies.holder && bruit_host_is_staying(kv->host, peer);
 }
 
-/* A large write goes to one other peer at a time, and as seldom as to the holder, or its copies would fill our line. */
+static bool is_wide_holder(void *self, bruit_node peer)
+{
+    return is_other_holder(self, peer) && br_host_line_time(((struct br_kv *)self)->host, peer, BR_LINE_OUT) == 0;
+}
+
+/*
+ * A large write goes to one other peer at a time, and as seldom as to the holder, or its copies would fill our line.
+ * A holder behind a thin line gives way at once to a peer behind a wide one, and to others only if it seems lost.
+ */
 static void begin_copy_round(struct br_kv *kv, struct copy_survey survey)
 {
     struct br_kv_copies *c = &kv->copies;
     const struct br_kv_copy *oldest = &c->items[survey.oldest];
-    bool is_lost = br_time_since(c->moved_at, br_kv_now(kv)) >= survey.sent_bytes * COPY_BYTE_TIME;
+    struct bruit_bytes item = br_kv_item_bytes(oldest->item);
+    bool is_large = !br_kv_fits_datagram(kv, item);
+    /* The flood of a huge value tries several lines, so we soon know a wide one, if we have any. */
+    bool is_untried = br_kv_item_is_huge(item) && br_kv_can_flood(kv) &&
+                      br_host_try_line(kv->host, c->holder, BR_LINE_OUT) == BRUIT_NEVER;
+    bool is_thin = is_large && (is_untried || br_kv_copies_fill_line(kv));
+    bruit_time byte_time = is_thin ? COPY_THIN_BYTE_TIME : COPY_BYTE_TIME;
+    bool is_lost = br_time_since(c->moved_at, br_kv_now(kv)) >= survey.sent_bytes * byte_time;
     size_t width = c->round < 2 ? COPY_ASKED_FIRST << 2 * c->round : COPY_ASKED_MAX;
-    if (!br_kv_fits_datagram(kv, br_kv_item_bytes(oldest->item)))
-        width = is_lost || c->round == 0;
+    if (is_large)
+        width = is_lost || c->round == 0 || is_thin;
     bruit_node peers[COPY_ASKED_MAX];
-    size_t count = width == 0 ? 0 : bruit_host_pick(kv->host, peers, width, is_other_holder);
+    bool (*suits)(void *, bruit_node) = is_thin && !is_lost ? is_wide_holder : is_other_holder;
+    size_t count = width == 0 ? 0 : bruit_host_pick(kv->host, peers, width, suits);
     for (size_t i = 0; i < count; i++)
         if (may_send_copy(kv, oldest, peers[i]))
             (void)send_copy_batch(kv, peers[i], survey.oldest, bruit_host_message_room(kv->host));

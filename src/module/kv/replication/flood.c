@@ -222,8 +222,9 @@ void br_kv_on_flood(struct br_kv *kv, bruit_node from, bool is_on_link, uint64_t
     (void)keep_flooding(kv); /* without memory we only merge */
     note_stranded(kv, from, stranded);
     if (has_more || (from == f->ahead && end != 0)) {
+        bruit_time latest = end == 0 ? f->ahead_until : BRUIT_NEVER; /* only a batch renews our patience */
         f->ahead = has_more ? from : 0;
-        f->ahead_until = has_more ? br_time_add(br_kv_now(kv), BRUIT_SECOND) : BRUIT_NEVER;
+        f->ahead_until = has_more ? br_time_min(br_time_add(br_kv_now(kv), BRUIT_SECOND), latest) : BRUIT_NEVER;
     }
     /* We pass a large batch on at once: waiting for the round would only delay it. */
     if (br_reader_left(r) >= BR_KV_BULK_MAX / 2)

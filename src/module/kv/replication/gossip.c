@@ -21,6 +21,9 @@
 /* After this time, the next announcement of a value repeats its fetch. */
 #define FETCH_AGAIN (2 * BRUIT_SECOND)
 
+/* A site forwards values up to this size, and announces the others. */
+#define SITE_VALUE_MAX 256
+
 /* An item begins with its used size, because its buffer is reserved for the worst case. */
 #define SIZE_SIZE 4
 
@@ -204,10 +207,16 @@ static void note_gossiped_news(struct br_kv *kv, struct bruit_bytes item)
     br_kv_loss_on_news(kv);
 }
 
+/* A site gossips mostly to its hub, from which the write has come. */
+static bool is_announced_by_site(const struct br_kv *kv, const struct br_kv_write *write)
+{
+    return write->value.size > SITE_VALUE_MAX && bruit_host_uplink(kv->host) != 0;
+}
+
 void br_kv_forward_write(struct br_kv *kv, const struct br_kv_write *write, struct bruit_bytes item)
 {
     note_gossiped_news(kv, item);
-    if (br_kv_fits_datagram(kv, item))
+    if (br_kv_fits_datagram(kv, item) && !is_announced_by_site(kv, write))
         broadcast_write(kv, write->dot.counter, br_kv_table_hash(&kv->store, item), write_message(kv, item, 0));
     else
         br_kv_announce_write(kv, write->dot, write->key, write->value.size);
@@ -249,7 +258,7 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
         tell.ack != 0 && (is_in_burst || br_kv_flood_has_actor(kv, write.dot.actor) || br_kv_floods_by_zone(kv));
     if (status != 0 || !merged.is_news || comes_in_batch)
         return;
-    if (tell.ack != 0) {
+    if (tell.ack != 0 || is_announced_by_site(kv, &write)) {
         br_kv_forward_write(kv, &write, plain);
         return;
     }
@@ -290,6 +299,13 @@ static void fetch_key(struct br_kv *kv, bruit_node from, struct bruit_bytes key)
     (void)br_kv_send(kv, from, br_writer_bytes(&w)); /* lost: the next announcement repeats it */
 }
 
+/* No announcement may follow, so we do not wait for the result of a trial. */
+static bool is_line_busy(struct br_kv *kv, bruit_node from)
+{
+    return br_kv_holds_question(kv, from, br_kv_now(kv)) &&
+           (br_host_is_receiving_slowly(kv->host, from) || br_host_is_line_thin(kv->host, from, BR_LINE_IN));
+}
+
 void br_kv_on_announce(struct br_kv *kv, struct br_reader *r)
 {
     struct br_kv_announce a;
@@ -303,6 +319,6 @@ void br_kv_on_announce(struct br_kv *kv, struct br_reader *r)
     br_kv_loss_on_echo(kv, a.dot, false);
     if (br_kv_context_covers(&kv->store.context, a.dot))
         (void)is_echo(kv, a.dot.counter, a.dot.actor); /* only for its effect on our broadcast */
-    else if (from != 0 && !br_kv_holds_question(kv, from, br_kv_now(kv)) && !is_fetched(kv, a.dot))
+    else if (from != 0 && !is_line_busy(kv, from) && !is_fetched(kv, a.dot))
         fetch_key(kv, from, a.key);
 }

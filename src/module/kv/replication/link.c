@@ -6,7 +6,7 @@
  * We want such a link only until it is up, or has failed. The engine then closes it when it has been idle for a while,
  * and every question is repeated anyway. Only a flood keeps its links.
  */
-#include "module/kv/core.h"
+#include "module/kv/replication/targets.h"
 
 /* The longest delay of a question. Other messages from the peer's host may arrive without a pause, and would delay
  * it for ever. */
@@ -20,15 +20,25 @@ void br_kv_expect_large(struct br_kv *kv, bruit_node from, size_t last_size)
 
 bool br_kv_holds_question(struct br_kv *kv, bruit_node peer, bruit_time asked_at)
 {
-    if (br_time_since(asked_at, br_kv_now(kv)) >= HOLD_MAX || !br_host_is_receiving_slowly(kv->host, peer))
+    if (br_time_since(asked_at, br_kv_now(kv)) >= HOLD_MAX || !br_host_is_receiving_slowly(kv->host, 0))
         return false;
     /* We open a link, because the engine ends a stream after stream_timeout, even while its bytes arrive. */
     br_kv_expect_large(kv, peer, SIZE_MAX);
-    return true;
+    return br_host_is_receiving_slowly(kv->host, peer) || br_host_try_line(kv->host, peer, BR_LINE_IN) != 0;
+}
+
+/* A link or the result of its trial has come, for which a flood or a mirror may wait. */
+static void on_kv_link_writable(void *self, bruit_node node)
+{
+    struct br_kv *kv = self;
+    if (br_kv_target_find(kv, node) != NULL)
+        kv->flood.due_at = br_kv_now(kv);
+    kv->sync.resume_at = br_time_min(kv->sync.resume_at, kv->sync.mirror_count > 0 ? br_kv_now(kv) : BRUIT_NEVER);
 }
 
 static void on_kv_link_change(void *self, bruit_node node)
 {
+    on_kv_link_writable(self, node);
     if (!br_kv_flood_on_link(self, node))
         bruit_host_link_close(((struct br_kv *)self)->host, node);
 }
@@ -52,6 +62,7 @@ void br_kv_link_hooks(struct bruit_hooks *hooks)
 {
     hooks->link_message_max = BRUIT_STREAM_MESSAGE_MAX;
     hooks->on_link_message = on_kv_link_message;
+    hooks->on_link_writable = on_kv_link_writable;
     hooks->on_link_up = on_kv_link_change;
     hooks->on_link_down = on_kv_link_down;
 }

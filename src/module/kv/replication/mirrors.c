@@ -85,7 +85,8 @@ bool br_kv_mirrors_ask(struct br_kv *kv, uint32_t share)
         /* On a short line TCP's slow start is brief, so we let a new mirror begin with the peer's window. */
         if (mirror->received == 0 && !br_kv_is_line_long(kv))
             mirror->window = kv->sync.suppliers[0].window;
-        uint32_t count = br_kv_may_ask(kv, mirror) ? raise_share(&kv->sync, share < SHARE_MAX ? share : SHARE_MAX) : 0;
+        bool may_ask = br_kv_may_ask(kv, mirror) && br_host_try_line(kv->host, mirror->node, BR_LINE_IN) == 0;
+        uint32_t count = may_ask ? raise_share(&kv->sync, share < SHARE_MAX ? share : SHARE_MAX) : 0;
         has_asked |= count > 0 && br_kv_ask_keys(kv, mirror, count);
     }
     return has_asked;

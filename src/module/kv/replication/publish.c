@@ -40,7 +40,9 @@ void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item)
                     (br_kv_fits_datagram(kv, bytes) ? count_write(&kv->paces.small, SMALL_COST, br_kv_now(kv))
                                                     : count_write(&kv->paces.large, LARGE_COST, br_kv_now(kv)));
     bool wants_flood = br_kv_count_load(kv, bytes) || is_burst || br_kv_floods_by_zone(kv);
-    kv->paces.was_gossiped = false;
+    kv->paces.was_gossiped = br_kv_copies_carry_alone(kv, dot);
+    if (kv->paces.was_gossiped) /* by the holder, so the write crosses the thin line once */
+        return;
     if (wants_flood && br_kv_can_flood(kv) && br_kv_flood_write(kv, dot, bytes))
         return;
     bool is_logged = br_kv_log_append(kv, dot, bytes); /* gossiped writes too, so that a feed has no gaps */

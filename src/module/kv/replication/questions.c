@@ -14,6 +14,10 @@
  * again, the peer would send that answer twice, and the duplicate would delay the next answer.
  */
 #define QUIET_HOLDS (BRUIT_SECOND / BR_KV_HOLD)
+/* An answer that has only just begun does not count as slow yet. */
+#define FIRST_HOLDS 6
+/* We hold each repetition this much longer than a new question: the largest value takes as long at 128 kbit/s. */
+#define ARRIVAL_TIME (35 * BRUIT_SECOND)
 /*
  * A mirror has so long for an answer, plus round trips: more for the first, which needs a connection and a slow start.
  * Mirrors that share a slow network path with the peer miss this time, and so do not delay the peer for long.
@@ -108,6 +112,7 @@ static void send_question(struct br_kv *kv, struct br_kv_question *question)
     br_kv_budget_take(&kv->budget, question->message->size);
     (void)br_kv_send(kv, question->supplier->node, br_buf_bytes(question->message)); /* if this is lost, we repeat it */
     question->attempts++;
+    question->holds_left = question->kind == BR_KV_WANT ? FIRST_HOLDS : 0;
     question->repeat_at = answer_due_at(kv, question);
 }
 
@@ -336,7 +341,8 @@ bool br_kv_questions_tick(struct br_kv *kv)
     for (struct br_kv_question *late; (late = next_due_question(kv)) != NULL && late->repeat_at <= br_kv_now(kv);) {
         if (late->supplier->node != kv->sync.node) {
             br_kv_questions_dismiss(kv, late->supplier);
-        } else if (late->kind != BR_KV_DIGEST && br_kv_holds_question(kv, kv->sync.node, late->asked_at)) {
+        } else if (late->kind != BR_KV_DIGEST &&
+                   br_kv_holds_question(kv, kv->sync.node, late->asked_at + late->attempts * ARRIVAL_TIME)) {
             late->holds_left = QUIET_HOLDS;
             late->repeat_at = br_time_add(br_kv_now(kv), BR_KV_HOLD);
         } else if (late->holds_left > 0) {

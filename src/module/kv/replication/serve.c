@@ -277,6 +277,8 @@ static void add_key(struct br_kv *kv, struct keys_answer *a, uint32_t key, struc
     for (uint32_t i = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_first(&kv->store, key); i != BR_KV_NONE;
          i = br_kv_store_next(&kv->store, i)) {
         struct br_kv_dot dot = br_kv_store_dot(&kv->store, i);
+        if (br_kv_copies_carry_alone(kv, dot))
+            return; /* the peer gets it from the holder */
         bool is_shown = !a->is_announced || br_told_find(&kv->gossip.sent, dot.counter, dot.actor) != 0;
         if (is_shown && !has_dot(want, dot))
             delta.siblings[delta.sibling_count++] = i;

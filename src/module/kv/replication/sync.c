@@ -500,7 +500,7 @@ static void finish_sync(struct br_kv *kv, enum sync_ending ending, const char *o
     }
     offer_news(kv);
     br_kv_actors_archive(kv);
-    if (has_context(sync) && sync->cause != BR_KV_SYNC_TURN)
+    if (has_context(sync) && sync->cause != BR_KV_SYNC_TURN && !br_kv_copies_fill_line(kv))
         give_turn(kv);
     br_kv_catchup_on_compared(kv, is_complete, is_walked);
     if (is_complete || is_walked) {

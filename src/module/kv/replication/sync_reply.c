@@ -58,6 +58,13 @@ static void push_delta(struct br_kv *kv, const struct br_kv_key_delta *delta)
     size_t size = br_kv_key_delta_size(kv, delta);
     if (size > BR_KV_CHUNK) /* we push no large key, because the peer may be fetching it already */
         return;
+    /* The peer may be fetching the same keys, and must fetch the rest anyway. A newcomer's keys are nowhere else. */
+    if (sync->push_size + size > BR_KV_UNASKED_MAX && !br_kv_catchup_is_active(kv) &&
+        br_host_line_time(kv->host, sync->node, BR_LINE_OUT) != 0) {
+        sync->push_size = 0;
+        sync->pushed = PUSHED_MAX;
+        return;
+    }
     if (sync->push_size > 0 && sync->push_size + size > BR_KV_CHUNK)
         br_kv_push_flush(kv);
     size_t most = sync->push_size + size + BR_KV_BEGIN_MAX;

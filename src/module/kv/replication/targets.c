@@ -156,7 +156,8 @@ void br_kv_targets_choose_detour(struct br_kv *kv)
     for (uint32_t i = 0; i < f->target_count && f->contact_count > 0; i++) {
         struct br_kv_target *t = &f->targets[i];
         bruit_time grace = bruit_host_link_is_up(kv->host, t->node) ? FLOOD_LINK_GRACE : 0;
-        if (t->batch_size != 0 && br_kv_target_is_silent(kv, t, grace) && br_kv_target_confirmed(t) < lacked)
+        if (t->batch_size != 0 && br_kv_target_is_silent(kv, t, grace) && br_kv_target_confirmed(t) < lacked &&
+            !br_host_is_line_thin(kv->host, t->node, BR_LINE_OUT))
             lacked = br_kv_target_confirmed(t);
         if (!t->is_late && t->round_trip != 0 && t->stands_for == 0)
             detour = t;

@@ -72,7 +72,7 @@ bool br_kv_target_is_silent(const struct br_kv *kv, const struct br_kv_target *t
 void br_kv_target_serve(struct br_kv *kv, struct br_kv_target *target);
 /*
  * If we have no link to a late neighbour, names it to our idle neighbours in an empty batch. They would otherwise
- * hear of it only with our next write.
+ * hear of it only with our next write. And tells the targets behind thin lines that they must fetch.
  */
 void br_kv_flood_report_stranded(struct br_kv *kv);
 void br_kv_flood_send_receipt(struct br_kv *kv, bruit_node to, uint64_t end, bool is_on_link);
