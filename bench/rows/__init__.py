@@ -16,6 +16,7 @@ UNTIMED: dict[str, tuple[tuple[str, ...] | None, str]] = {
     "certificates": (None, SETTING + " tls.py measures it."),
     "limits of state and topics": (None, SETTING),
     "join plain memberlist": (None, SETTING + " memberlist.py measures it."),
+    "count": (None, "counters.py measures the C function through Python and Go. At an agent an add is one write."),
     "mark for maintenance": (None, "It is one write of a key. marks.py measures it."),
     "check external services": (None, "A run needs a target on another host. external_checks.py measures it."),
     "modules of your own": (None, "The code is the program's own."),
