@@ -1,4 +1,4 @@
-/* The rules of the uplink tree (M105 to M108), one by one. The test plays all members but n0, and writes their beacons. */
+/* The rules of the uplink tree (M105 to M108), one by one. The test plays all members but n0. */
 #include "engine/actors.h"
 
 #define LONG_LEFT 255
