@@ -158,6 +158,16 @@ static bool take_watch_ack(struct bruit_engine *engine, const struct br_ack *ack
     return true;
 }
 
+/* The end of a partition can give us an uplink too. Only a later probe shows that paths are really missing. */
+static void note_bridged_probe(struct bruit_engine *engine, uint32_t slot)
+{
+    br_uplink_note_bridged(&engine->core.view, slot);
+    if (engine->core.view.uplinks.turn <= BR_UPLINKS || !br_uplink_reaches_few(&engine->core.view))
+        return;
+    br_tree_begin(&engine->watch);
+    br_engine_watch_settle(engine);
+}
+
 /*
  * Modules get no round trip above probe_timeout, but those are the ones that the window needs. An ack from another
  * address has come through a relay.
@@ -169,7 +179,7 @@ static void learn_path_from_ack(struct bruit_engine *engine, uint32_t slot, brui
     if (is_own || rtt != 0)
         br_uplink_note_direct(&engine->core, false);
     else
-        br_uplink_note_bridged(&engine->core.view, slot);
+        note_bridged_probe(engine, slot);
     if (!is_own)
         return;
     br_tree_probed(&engine->watch, slot, true);
@@ -469,8 +479,6 @@ static void tick_uplink(struct bruit_engine *engine)
         if (engine->suspicion.count > 0)
             tell_uplink_of_suspects(engine, slot);
         br_engine_compare_members(engine, slot);
-        br_tree_begin(&engine->watch);
-        br_engine_watch_settle(engine);
     }
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].hooks.on_uplink != NULL)

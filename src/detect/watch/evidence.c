@@ -144,7 +144,7 @@ bool br_confirm_may_skip_step(const struct br_watch *w, const struct br_confirm 
 
 static bool is_in_majority(const struct br_watch *w, const struct br_confirm *exam, bruit_time since)
 {
-    if (br_quorum_is_cut_off(w))
+    if (br_quorum_is_cut_off(w) || w->roll.sparse_at != 0)
         return false;
     /* The majority may come from a partition that heals just now, so the subject gets another step to answer. */
     if (w->roll.stage == BR_QUORUM_MAJORITY)

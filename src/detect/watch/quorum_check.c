@@ -107,6 +107,7 @@ void br_quorum_stop(struct br_watch *w)
     roll->mark_capacity = 0;
     roll->stage = BR_QUORUM_IDLE;
     roll->step_at = BRUIT_NEVER;
+    roll->sparse_at = 0;
 }
 
 void br_quorum_abandon(struct br_watch *w)
@@ -512,29 +513,9 @@ static void end_sample_pass(struct br_watch *w)
     }
 }
 
-/*
- * Two members that no relay connects share no neighbour, so one of them reaches at most half of the members. A
- * partition looks the same to that member, except that there nobody answers through a relay alone.
- */
-static bool shows_sparse_network(const struct br_watch *w)
-{
-    uint32_t direct = 1, bridged = 0;
-    for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++) {
-        direct += w->roll.marks[slot] == PRESENT || w->roll.marks[slot] == ANSWERS_BY_STREAM;
-        bridged += w->roll.marks[slot] == BRIDGED;
-    }
-    return bridged > 0 && 2 * direct <= br_view_live_count(&w->core->view);
-}
-
 static void end_pass(struct br_watch *w)
 {
     const struct br_quorum_check *roll = &w->roll;
-    if (roll->stage == BR_QUORUM_ALL && shows_sparse_network(w)) {
-        br_uplink_note_sparse(&w->core->view);
-        br_tree_begin(w);
-    }
-    if (!is_calling(w))
-        return;
     if (roll->stage == BR_QUORUM_SAMPLE) {
         end_sample_pass(w);
     } else if (roll->stage == BR_QUORUM_CHECK) {
@@ -576,6 +557,35 @@ static void examine_absent(struct br_watch *w)
         br_quorum_stop(w);
 }
 
+/*
+ * Begins an uplink tree if at most half of the members answer us directly, and another answers through others. Two
+ * members that no relay connects share no neighbour, so one of them finds this. The end of a partition looks the same
+ * for a moment. So we first ping one bridged member again, and meanwhile declare nobody failed.
+ */
+static void review_sparseness(struct br_watch *w)
+{
+    struct br_quorum_check *roll = &w->roll;
+    uint32_t called = 1, direct = 1, bridged = 0;
+    for (uint32_t slot = 1; slot < roll->mark_capacity; slot++) {
+        called += roll->marks[slot] != UNCALLED;
+        direct += roll->marks[slot] == PRESENT || roll->marks[slot] == ANSWERS_BY_STREAM;
+        if (roll->marks[slot] == BRIDGED && (bridged == 0 || slot == roll->bridged))
+            bridged = slot;
+    }
+    if (bridged == 0 || 2 * direct > called || !br_tree_is_possible(w)) {
+        roll->sparse_at = 0;
+        return;
+    }
+    br_watch_ping(w, bridged);
+    if (roll->sparse_at == 0 || bridged != roll->bridged)
+        roll->sparse_at = w->core->now + 2 * w->step + br_watch_answer_time(w);
+    roll->bridged = bridged;
+    if (w->core->now >= roll->sparse_at) {
+        br_uplink_note_sparse(&w->core->view);
+        br_tree_begin(w);
+    }
+}
+
 static void step_call(struct br_watch *w)
 {
     BR_ASSERT(w->roll.stage != BR_QUORUM_IDLE);
@@ -586,6 +596,8 @@ static void step_call(struct br_watch *w)
         roll->started = br_time_add(roll->started, lateness);
     else if (is_calling(w) && roll->cursor == 0 && roll->passes > 0)
         end_pass(w);
+    if (roll->stage == BR_QUORUM_ALL || roll->stage == BR_QUORUM_MAJORITY)
+        review_sparseness(w);
     if (roll->stage == BR_QUORUM_LISTEN) /* no count has come */
         call_all(w);
     if (roll->stage == BR_QUORUM_SHARE)

@@ -180,7 +180,7 @@ static bool reserve_peers(struct br_watch *w)
 /*
  * One member that cannot take part may be the only path between two that can, and their roots would fail each other.
  */
-static bool may_have_tree(const struct br_watch *w)
+bool br_tree_is_possible(const struct br_watch *w)
 {
     return br_watch_is_on(w) && br_all_have_trait(w->core, BRUIT_TRAIT_UPLINK_TREE, 0);
 }
@@ -189,7 +189,7 @@ static void open_tree(struct br_watch *w, bruit_time duration)
 {
     struct br_tree *tree = &w->tree;
     struct br_uplinks *uplinks = &w->core->view.uplinks;
-    if (tree->peers != NULL || !may_have_tree(w) || !reserve_peers(w))
+    if (tree->peers != NULL || !br_tree_is_possible(w) || !reserve_peers(w))
         return;
     BR_TRACE(&w->core->tracer, tree_begun, .name = br_core_name(w->core, w->core->self));
     /* All members begin together, and must not come to their hub in step. */

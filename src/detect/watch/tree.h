@@ -54,7 +54,9 @@ struct br_tree {
 
 /* ---- tree.c ---- */
 
-/* We reach few of our peers. Does nothing unless all live members can take part in a tree. */
+/* Can all live members take part in a tree? */
+bool br_tree_is_possible(const struct br_watch *w);
+/* We reach few of our peers. Does nothing unless a tree is possible. */
 void br_tree_begin(struct br_watch *w);
 void br_tree_fini(struct br_watch *w);
 void br_tree_member_changed(struct br_watch *w, uint32_t slot);
