@@ -1,10 +1,12 @@
 """The agents, one on each host, and the truth about what has happened to them."""
 import base64
+import itertools
 import json
 import os
 import shutil
 import signal
 import subprocess
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -17,6 +19,7 @@ from rig.waiting import Failure, Skip
 DNS_PORT = 8600
 PINNED_COUNT = 3
 HUB_SIZE = 3  # the first agents, which are also the seeds
+OFFICE_COUNT = 3  # in a tree: the agents after the first
 USUAL_CODES = {signal.SIGINT: 0, signal.SIGTERM: 1, signal.SIGKILL: -signal.SIGKILL}
 LEFT_SOMETHING_BEHIND = 69
 
@@ -47,7 +50,8 @@ class Member(Agent):
         self.folder.mkdir()
         self.keyring.write_text(json.dumps([key]))
         self.run = Run()
-        self.is_site = False  # it reaches only the hub, from the start to the end
+        self.pathless: list[Member] = []  # those to which it has no direct path, from the start to the end
+        self.behind: list[Member] = []  # those whose only way to the others leads through it
         self.is_flooded = False  # its publisher sends more than a slow link carries
         self.is_touched = False  # a fault of this round has made it hard or impossible to reach
         self.is_gone = False  # a scale-in has taken its host, and the others must agree without it
@@ -62,7 +66,7 @@ class Member(Agent):
 
     def reaches(self, other: "Member") -> bool:
         """Is there a direct path between the two, once all faults are mended?"""
-        return self is other or not (self.is_site and other.is_site)
+        return other not in self.pathless
 
     def check_process(self) -> None:
         if not self.is_running:
@@ -119,14 +123,33 @@ class Cluster:
             for agent in self.agents:
                 agent.flags.append(f"-config-file={root}/timeout.json")
 
+    def keep_paths(self, has_path: Callable[[Member, Member], bool]) -> None:
+        """Two members drop each other's packets, unless `has_path` holds for them in either order."""
+        for member in self.members:
+            member.pathless = [other for other in self.members
+                               if not (other is member or has_path(member, other) or has_path(other, member))]
+            if member.pathless:
+                rule = f"ip saddr {{ {', '.join(other.host.range for other in member.pathless)} }} drop"
+                member.host.run("nft -f -", f"table inet paths {{\nchain in {{ type filter hook input priority 0\n"
+                                            f"{rule}\n}}\n}}\n")
+
     def make_hub(self) -> None:
-        """All members but the seeds become sites, which drop each other's packets."""
-        sites = [member for member in self.members if member.host not in self.network.seeds]
-        for site in sites:
-            site.is_site = True
-            rule = f"ip saddr {{ {', '.join(other.host.range for other in sites if other is not site)} }} drop"
-            site.host.run("nft -f -", f"table inet hub {{\nchain in {{ type filter hook input priority 0\n"
-                                      f"{rule}\n}}\n}}\n")
+        """All members but the seeds become sites, which reach only the seeds."""
+        self.keep_paths(lambda member, _: member.host in self.network.seeds)
+
+    def make_tree(self) -> None:
+        """The first member reaches only the offices, and each office its share of the others. Each names the one above
+        as its seed, and the first names the offices."""
+        head, offices, sites = self.members[0], self.members[1:1 + OFFICE_COUNT], self.members[1 + OFFICE_COUNT:]
+        above = dict.fromkeys(offices, head) | dict(zip(sites, itertools.cycle(offices)))
+        self.keep_paths(lambda member, other: above.get(member) is other)
+        head.behind = offices + sites
+        for office in offices:
+            office.behind = [site for site in sites if above[site] is office]
+        for member in self.members:
+            member.flags.remove("-retry-join=" + SEED_NAME)
+            seeds = offices if member is head else [above[member]]
+            member.flags += ["-retry-join=" + seed.address for seed in seeds]
 
     def require_tls(self, root: Path, program: Path) -> None:
         for words in (["ca"], ["cert", *(agent.name for agent in self.agents)]):

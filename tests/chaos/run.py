@@ -34,6 +34,9 @@ REGIONS_SET = ["line-down:3 10", "crash:1,5 5", "cut:3,6,9 10", "line-thin:1 dis
                "restart:4,9 1"]
 # For 16 agents. The first three are the hub.
 HUB_SET = ["crash:1 15", "crash:9 restart:14 10", "cut:6 10", "disk:12 leave:5 2"]
+# For 16 agents. The first is the head office, 2 to 4 are the offices, and 5, 8, 11 and 14 are the sites of 2.
+TREE_SET = ["crash:9 restart:14 10", "cut:6 25", "disk:12 leave:5 2", "restart:3 2", "crash:2 30", "cut:4 30",
+            "crash:1 15"]
 ALL_FAULTS = FAULTS | SHRINKING | REGIONAL
 SETTLING_SECONDS = 180  # ends only a test that hangs; Serf repairs a view every 30 s, with a peer drawn by lot
 MISTAKE = 2  # as argparse has it
@@ -72,6 +75,8 @@ class Trial:
         for name, victims in hits:
             for victim in victims:
                 victim.is_doomed = name == "scale-plug"
+                for member in victim.behind:
+                    member.is_touched = True
         goals = {workload: workload.counts["confirmed"] + 3 for workload in self.workloads}
         for workload in self.workloads:
             workload.is_working = True
@@ -169,8 +174,11 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--shrinking", action="store_true", help="play the scale-ins instead, among six agents")
     parser.add_argument("--network", choices=NETWORKS, help="deal the members out to three regions with such lines; "
                         "without other rounds, play those about regions among nine agents")
-    parser.add_argument("--hub", action="store_true", help="let the members reach each other only through the first "
+    shapes = parser.add_mutually_exclusive_group()
+    shapes.add_argument("--hub", action="store_true", help="let the members reach each other only through the first "
                         "three; without other rounds, play those about a hub among 16 agents")
+    shapes.add_argument("--tree", action="store_true", help="let the members reach each other only along a tree of "
+                        "three levels; without other rounds, play those about a tree among 16 agents")
     parser.add_argument("--tls", action="store_true", help="give the agents certificates instead of a gossip key")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--agents", type=int, default=5, choices=range(4, 50), metavar="4..49", help="of the program")
@@ -183,13 +191,16 @@ def parse_options() -> argparse.Namespace:
         options.plans, options.agents = SHRINKING_SET, max(6, options.agents)
     if options.network and not options.plans and options.rounds is None:
         options.plans, options.agents = REGIONS_SET, max(9, options.agents)
-    if options.hub and not options.plans and options.rounds is None:
-        options.plans, options.agents = HUB_SET, max(16, options.agents)
-    if options.hub and (options.agents < 5 or options.shrinking):
-        parser.error("--hub needs five agents or more, and no scale-ins")
+    is_sparse = options.hub or options.tree
+    if is_sparse and not options.plans and options.rounds is None:
+        options.plans, options.agents = HUB_SET if options.hub else TREE_SET, max(16, options.agents)
+    if is_sparse and (options.agents < 5 or options.shrinking):
+        parser.error("--hub and --tree need five agents or more, and no scale-ins")
+    if options.tree and (options.old or options.serf or any("move:" in plan for plan in options.plans)):
+        parser.error("--tree is for agents of the program at fixed addresses: leave out --old, --serf and 'move'")
     if options.tls and (options.old or options.serf):
         parser.error("--tls is for agents of the program alone: leave out --old and --serf")
-    if (options.hub or options.tls) and (not options.plans or any("key:" in plan for plan in options.plans)):
+    if (is_sparse or options.tls) and (not options.plans or any("key:" in plan for plan in options.plans)):
         parser.error("the fault 'key' needs a full mesh with a gossip key: name rounds without it")
     if options.plans and options.rounds is not None:
         parser.error("name the rounds, or draw them with --rounds, but not both")
@@ -227,6 +238,8 @@ def main() -> int:
         cluster = Cluster(folder, programs_of(options), cut_off_seconds, options.network)
         if options.hub:
             cluster.make_hub()
+        if options.tree:
+            cluster.make_tree()
         if options.tls:
             cluster.require_tls(folder, options.bruit.resolve())
     except (Skip, unittest.SkipTest) as reason:

@@ -11,7 +11,8 @@ from unittest import mock
 
 sys.dont_write_bytecode = True
 
-from run import HUB_SET, REGIONS_SET, SHORT, SHRINKING_SET, draw_round, main, parse_options, short_set  # noqa: E402
+from run import (HUB_SET, REGIONS_SET, SHORT, SHRINKING_SET, TREE_SET, draw_round, main, parse_options,  # noqa: E402
+                 short_set)
 from stops import main as main_of_stops  # noqa: E402
 
 
@@ -25,7 +26,7 @@ class Options(unittest.TestCase):
         lines = Path(__file__).with_name("README.md").read_text().splitlines()
         commands = [line.strip().partition("  ")[0] for line in lines if line.startswith("    tests/chaos/run.py")]
         self.assertEqual([plans_of(*shlex.split(command)[1:]) for command in commands],
-                         [[], [], ["cut:1,2 crash:3 20"], SHRINKING_SET, REGIONS_SET, HUB_SET])
+                         [[], [], ["cut:1,2 crash:3 20"], SHRINKING_SET, REGIONS_SET, HUB_SET, TREE_SET])
 
     def test_good_rounds_are_taken(self) -> None:
         plans = [*SHORT, "0.5", "crash:6 1", "key:1 key:2 crash:1 1"]
@@ -46,7 +47,8 @@ class Options(unittest.TestCase):
 
     def test_rounds_that_would_not_be_drawn_are_refused(self) -> None:
         for words in (["--rounds=2", "crash:1 1"], ["--rounds=-1"], ["--rounds=0"], ["--shrinking", "--rounds=2"],
-                      ["--hub", "--rounds=2"], ["--hub", "key:1 1"], ["--tls"], ["--hub", "--tls", "--serf"]):
+                      ["--hub", "--rounds=2"], ["--hub", "key:1 1"], ["--tls"], ["--hub", "--tls", "--serf"],
+                      ["--hub", "--tree"], ["--tree", "--rounds=2"], ["--tree", "--old"], ["--tree", "move:1 1"]):
             with self.subTest(words), contextlib.redirect_stderr(io.StringIO()):
                 self.assertRaises(SystemExit, plans_of, "bruit", *words)
 

@@ -74,7 +74,8 @@ step("ci all +chaos" "the options of the faults" "python3 tests/chaos/test_optio
 step("ci all +chaos" "faults among real agents" "INTEROP_PATIENCE=2 python3 tests/chaos/run.py ${bruit} --serf")
 step(all "100 rounds of orderly stops" "python3 tests/chaos/stops.py ${bruit}")
 each(all "python3 tests/chaos/run.py ${bruit}"
-    "--network regions, --shrinking, --agents 7 --rounds 15, --serf --old --rounds 15 --seed 2")
+    "--network regions, --shrinking, --agents 7 --rounds 15, --serf --old --rounds 15 --seed 2, \
+    --hub --tls, --tree --tls")
 
 set(part pages)
 step(ci "links of the manual" "tools/site --links" LOCK left)
