@@ -1,6 +1,7 @@
 /* Connects watching (detect/watch/watch.h) to links, streams and claims. */
 #include "base/time.h"
 #include "engine/engine.h"
+#include "engine/progress.h"
 #include "member/large_cluster.h"
 #include "module/host.h"
 
@@ -167,4 +168,23 @@ void br_engine_watch_tick(struct bruit_engine *engine)
     if (br_patience_of(core, core->self) > 0 && core->now >= engine->patient_until && !core->is_address_gone &&
         br_watch_is_on(&engine->watch))
         (void)br_life_announce(engine, br_life_with_patience(br_core_own_life(core), 0));
+}
+
+/* ---- for the agent ---- */
+
+struct br_uplink_info br_engine_uplink_info(const struct bruit_engine *engine)
+{
+    const struct br_view *view = &engine->core.view;
+    return (struct br_uplink_info){.uplink = br_uplink_of(view),
+                                   .depth = engine->watch.tree.route.hops,
+                                   .height = engine->watch.tree.route.height,
+                                   .has_tree = view->uplinks.is_tree,
+                                   .reaches_few = br_uplink_reaches_few(view)};
+}
+
+bool br_engine_is_indirect(const struct bruit_engine *engine, bruit_node node)
+{
+    const struct br_tree *tree = &engine->watch.tree;
+    return node < tree->capacity && br_watch_takes_part(&engine->watch, node) && !tree->peers[node].is_neighbour &&
+           engine->core.view.state[node] == BRUIT_ALIVE && !tree->route.lacks_majority;
 }

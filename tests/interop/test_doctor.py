@@ -10,8 +10,8 @@ from test_network import agent_on
 from test_watch import add_rules
 
 
-def findings(lab, agent):
-    """What the doctor says when it asks this agent: who, by the kind of trouble."""
+def findings(lab, agent, notes=None):
+    """What the doctor says when it asks this agent: who, by the kind of trouble. Its notes replace `notes`."""
     code, out, err = lab.command("ours", "doctor", "-rpc-addr=" + agent.rpc_text, "-format=json",
                                  namespace=agent.namespace)
     if code not in (0, 2) or err:
@@ -20,6 +20,8 @@ def findings(lab, agent):
     found = {finding["id"]: finding["who"] for finding in answer["findings"] if "warning" not in finding}
     if answer["healthy"] != (code == 0) or answer["healthy"] != (not found):
         raise Failure("exit code %d, but %r" % (code, answer))
+    if notes is not None:
+        notes[:] = ["%(who)s: %(what)s" % note for note in answer["notes"]]
     step("asked at %s: %s" % (agent, found or "nothing"))
     return found
 
@@ -91,6 +93,82 @@ def test_a_network_that_is_open_one_way(lab, network):
     network.drop_udp(first.address, third.address)
     expect(lab, first, "one-way-out", third.name)
     expect(lab, third, "one-way-in", first.name)
+
+
+def drop(network, pairs, what=""):
+    """The router drops such packets from the first agent of each pair to the second."""
+    addresses = ", ".join("%s . %s" % (source.address, target.address) for source, target in pairs)
+    add_rules(network.router, "chain through { type filter hook forward priority 0; ip saddr . ip daddr { %s } %s "
+              "drop; }" % (addresses, what))
+
+
+def sparse_cluster(lab, network, count, paths, last_flags=()):
+    """A full mesh, of which only the paths between these pairs of numbers stay."""
+    agents = []
+    for number in range(count):
+        if number == len(network.sides):
+            network.sides.append(network.new_namespace())
+            network.connect(number + 1, network.sides[-1])
+        agents.append(agent_on(lab, network, number + 1, 1, "ours", join=agents[0] if agents else None,
+                               flags=["-http-addr=127.0.0.1:8500", *(last_flags if number == count - 1 else ())]))
+    lab.agree(what="joined")
+    drop(network, [(agents[a], agents[b]) for a in range(count) for b in range(count)
+                   if a != b and (a, b) not in paths and (b, a) not in paths])
+    return agents
+
+
+def uplink_of(agent):
+    return agent.rpc().call("stats", has_answer=True).get("uplink", {})
+
+
+def expect_note(lab, agent, *phrases):
+    notes = []
+    until(lambda: not findings(lab, agent, notes) and all(phrase in " ".join(notes) for phrase in phrases), 60,
+          lambda: "no finding at %s, and a note with %r, but %r" % (agent, phrases, notes))
+
+
+STAR = [(0, site) for site in range(1, 7)]
+
+
+# Who: a site of a hub. That it reaches no other site is no fault. That it cannot dial its uplink is one.
+@interop(ours_only=True, needs_serf=False)
+def test_a_site_of_a_hub(lab, network):
+    hub, site, *_ = sparse_cluster(lab, network, 7, STAR)
+    until(lambda: uplink_of(site) == {"name": hub.name, "level": "2", "levels": "2"}, 90, "info shows the uplink")
+    expect_note(lab, site, hub.name + ": it is this agent's uplink", "a hub with sites", "5 members only through")
+    expect_note(lab, hub, "this agent is the root")
+    until(lambda: site.read("bruit/doctor")["healthy"], 30, lambda: "the page agrees: %r" % site.read("bruit/doctor"))
+    drop(network, [(site, hub)], "tcp flags syn")
+    expect(lab, site, "no-link", hub.name, seconds=30)
+
+
+# Who: an office in a tree of three levels. Later a path between two of its sites loses UDP in one direction.
+@interop(ours_only=True, needs_serf=False, long=True)
+def test_an_office_in_a_tree(lab, network):
+    agents = sparse_cluster(lab, network, 9, [(0, 1), (0, 2), (0, 3), (0, 4), (1, 5), (1, 6), (2, 7), (2, 8), (5, 6)])
+    until(lambda: uplink_of(agents[8]).get("level") == "3", 90, "the tree has formed")
+    expect_note(lab, agents[1], "a tree of 3 levels", "5 members only through")
+    expect_note(lab, agents[0], "4 members only through")
+    drop(network, [(agents[5], agents[6])], "meta l4proto udp")
+    expect(lab, agents[5], "one-way-out", agents[6].name, seconds=30)
+
+
+# Who: one member of a mesh whose firewall admits only one other. It causes a tree, and all the rest can tell why.
+@interop(ours_only=True, needs_serf=False, long=True)
+def test_a_firewall_that_causes_a_tree(lab, network):
+    agents = sparse_cluster(lab, network, 7, [(0, 6), *((a, b) for a in range(6) for b in range(a))])
+    until(lambda: "levels" in uplink_of(agents[1]), 90, "the tree has formed")
+    expect(lab, agents[1], "no-path", agents[6].name, seconds=30)
+
+
+# Who: a hub with one site that cannot take part in a tree, so that there is none.
+@interop(ours_only=True, needs_serf=False, long=True)
+def test_a_member_that_prevents_the_tree(lab, network):
+    agents = sparse_cluster(lab, network, 7, STAR, last_flags=["-watch=off"])
+    until(lambda: uplink_of(agents[1]) == {"name": agents[0].name}, 90, "info shows the uplink")
+    expect(lab, agents[1], "no-tree", agents[6].name, seconds=30)
+    if "no-tree" not in [finding["id"] for finding in agents[1].read("bruit/doctor")["findings"]]:
+        raise Failure("the page does not name the member")
 
 
 # Who: an agent whose process is stopped. First it is silent, then it has failed; and when it goes on, it knows why.

@@ -332,6 +332,8 @@ void br_diagnosis_conclude(struct br_diagnosis *diagnosis, struct br_json *json)
     diagnose_wrong_address(diagnosis);
     if (diagnosis->findings[BR_FAULT_CUT_OFF].count > 0)
         diagnosis->findings[BR_FAULT_MINORITY].count = 0;
+    if (diagnosis->findings[BR_FAULT_NO_TREE].count > 0) /* nobody vouches for the other sites */
+        diagnosis->findings[BR_FAULT_SILENT].count = diagnosis->findings[BR_FAULT_NO_LINK].count = 0;
     br_json_bool(json, "healthy", br_diagnosis_count(diagnosis) == 0);
     br_json_array(json, "findings");
     for (int i = 0; i < BR_FAULT_COUNT; i++) {

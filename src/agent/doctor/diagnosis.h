@@ -27,7 +27,9 @@ enum br_fault {
     BR_FAULT_NO_UDP_HERE,
     BR_FAULT_ADDRESS,
     BR_FAULT_NO_UDP,
+    BR_FAULT_NO_TREE,
     BR_FAULT_SILENT,
+    BR_FAULT_NO_PATH,
     BR_FAULT_ONE_WAY_OUT,
     BR_FAULT_ONE_WAY_IN,
     BR_FAULT_NO_LINK,
@@ -117,6 +119,7 @@ struct br_doctor_peer {
     uint64_t faults; /* one bit for each fault that was reported for it */
     uint8_t paths;   /* over which it has answered; see cli/doctor/paths.c */
     bool was_tcp_tried;
+    bool is_indirect;       /* it does not answer the agent itself, but an uplink tree vouches for it */
     unsigned changed_ports; /* how often lately its pings came from another port than it advertises */
     bool has_failed, has_returned, has_flapped; /* in the last minutes */
     bool has_conflict;                          /* about its name, which has not changed hands since */

@@ -6,9 +6,6 @@
 #define GIVE_KEYS                                                                                              \
     "Give it the keys of a healthy member, where it has its own (keyring file, -encrypt, or a pod's secret), " \
     "and start it again."
-#define ONLY_OTHERS_REACH \
-    "If only others reach it, the network is a hub whose sites do not reach each other, or a firewall is broken."
-#define AROUND_A_HUB "Between the sites of a hub this is normal: run `bruit doctor` at the hub."
 #define ONE_WAY \
     "Datagrams pass in one direction only. Other members must confirm this one at every probe, and news gets lost."
 
@@ -208,9 +205,9 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_NO_LINK] =
         {"no-link", "it is alive, but TCP connections from this agent to it fail",
          "Its crash may be known late. Syncs, large messages and direct messages fail, and topics may not "
-         "reach it. " ONLY_OTHERS_REACH,
+         "reach it. If it is this agent's uplink, news of members and large writes may not get through.",
          "Allow TCP as well as UDP on the gossip port, and check a proxy in front of it. If there is a warning about "
-         "TLS, that may be the cause instead. " AROUND_A_HUB},
+         "TLS, that may be the cause instead."},
     [BR_FAULT_NO_UDP_HERE] =
         {"no-udp-here", "no other member answers this agent by UDP, but TCP works",
          "Datagrams from or to this host are dropped. Events and writes take TCP, which costs more; "
@@ -229,8 +226,20 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_SILENT] =
         {"silent", "listed as alive, but does not answer at all",
          "Its process is stopped or starved, its host is off, or its advertised address cannot be "
-         "reached. " ONLY_OTHERS_REACH,
-         "Check on its host that the agent runs, and that others can reach this address. " AROUND_A_HUB},
+         "reached. If only others reach it, a firewall or a route blocks this pair.",
+         "Check on its host that the agent runs, and that others can reach this address."},
+    [BR_FAULT_NO_PATH] =
+        {"no-path", "other members reach it, but this agent does not, although it reaches all the rest",
+         "Its firewall or its routes probably admit only a few members. Keys, services and topics pass through those, "
+         "but direct messages, queries and -ack do not, and all members find failures later.",
+         "Allow UDP and TCP on the gossip port between it and all members. If it is meant to be the only remote site, "
+         "nothing is to do."},
+    [BR_FAULT_NO_TREE] =
+        {"no-tree", "it cannot take part in the uplink tree that this network needs",
+         "This agent reaches few members directly. Without the tree, only a single hub works: on other networks "
+         "members are declared failed although they run.",
+         "Upgrade it if it is Serf or bruit 0.7, or start it with -watch=on. If this agent should reach all members, "
+         "mend its firewall instead."},
     [BR_FAULT_ONE_WAY_OUT] = {"one-way-out", "UDP from this agent to it gets lost, but UDP back arrives", ONE_WAY,
                               "Check routes and firewalls for UDP from this host to that one."},
     [BR_FAULT_ONE_WAY_IN] = {"one-way-in", "UDP from it to this agent gets lost, but others receive its UDP", ONE_WAY,

@@ -148,6 +148,19 @@ static void diagnose_watching(struct br_diagnosis *diagnosis, struct br_reply wh
                          br_reply_uint(reach, "Reached"), br_reply_uint(reach, "Total"));
 }
 
+static void diagnose_tree(struct br_diagnosis *diagnosis, struct br_reply why)
+{
+    struct br_replies indirect = br_reply_optional_list(why, "Indirect");
+    struct br_replies obstacles = br_reply_optional_list(why, "PreventTree");
+    struct br_doctor_peer *peer;
+    for (size_t i = 0; i < indirect.count; i++)
+        if ((peer = br_diagnosis_find_peer(diagnosis, br_reply_text(indirect.items[i], NULL))) != NULL)
+            peer->is_indirect = true;
+    for (size_t i = 0; i < obstacles.count; i++)
+        if ((peer = br_diagnosis_find_peer(diagnosis, br_reply_text(obstacles.items[i], NULL))) != NULL)
+            br_diagnosis_add_peer(diagnosis, BR_FAULT_NO_TREE, peer);
+}
+
 void br_diagnose_history(struct br_diagnosis *diagnosis, struct br_reply why)
 {
     struct br_replies lines = br_reply_list(why, "Lines");
@@ -160,4 +173,5 @@ void br_diagnose_history(struct br_diagnosis *diagnosis, struct br_reply why)
             br_diagnosis_add_peer(diagnosis, BR_FAULT_NAMES, &diagnosis->peers[i]);
     note_causes(diagnosis, br_reply_optional_list(why, "Failures"));
     diagnose_watching(diagnosis, why);
+    diagnose_tree(diagnosis, why);
 }

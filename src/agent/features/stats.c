@@ -21,6 +21,7 @@
 #include "agent/trust/feature.h"
 #include "agent/rpc/caller.h"
 #include "driver/uv/driver.h"
+#include "engine/progress.h"
 
 #include <dirent.h>
 #include <jansson.h>
@@ -140,6 +141,20 @@ static void write_network_stats(struct br_blob *out, const struct br_agent *agen
     br_rpc_write_decimal(out, "packet_size_max", (uint64_t)agent->options.packet_size);
 }
 
+/* Writes the map "uplink", while the network is no full mesh. */
+static void write_uplink_stats(struct br_blob *out, const struct bruit_engine *engine)
+{
+    struct br_uplink_info info = br_engine_uplink_info(engine);
+    if (!info.has_tree && info.uplink == 0)
+        return;
+    br_pack_map(out, "uplink", info.has_tree ? 3 : 1);
+    if (info.has_tree) {
+        br_rpc_write_decimal(out, "level", info.depth + 1u);
+        br_rpc_write_decimal(out, "levels", (info.height > info.depth ? info.height : info.depth) + 1u);
+    }
+    br_pack_text(out, "name", bruit_member_name(engine, info.uplink));
+}
+
 /* Writes the map "advertise", while our advertised address, or another member's, is known to be wrong. */
 static void write_address_fault(struct br_blob *out, struct bruit_uv *uv)
 {
@@ -246,6 +261,7 @@ static const char *execute_stats(struct br_request *request)
     br_unapplied_write_stats(agent, out);
     br_external_checks_write_stats(agent, out);
     br_consul_write_stats(request->agent, out);
+    write_uplink_stats(out, agent->engine);
     br_rpc_end_map(out, 0);
     return NULL;
 }

@@ -3,6 +3,7 @@
 
 #include "agent/common/host.h"
 #include "agent/history/journal.h"
+#include "engine/progress.h"
 #include "engine/tls/view.h"
 #include "member/cause.h"
 
@@ -80,12 +81,31 @@ static void write_unwatched(struct br_blob *out, const struct bruit_engine *engi
                                         : link.error == BRUIT_ETIMEOUT ||
                                               (link.error == BRUIT_EREFUSED && link.failures >= LINK_FAILURES_MIN);
         if (link.is_up || !is_blocked || bruit_member_get(engine, link.node, &member) != 0 ||
-            member.state != BRUIT_ALIVE || member.evidence & BRUIT_EVIDENCE_ABSENT)
+            member.state != BRUIT_ALIVE || member.evidence & BRUIT_EVIDENCE_ABSENT ||
+            br_engine_is_indirect(engine, link.node))
             continue;
         br_pack_map(out, NULL, 2);
         br_pack_string(out, "Error", bruit_strerror(link.error));
         br_pack_text(out, "Name", member.name);
     }
+    end_optional_list(out, start, list);
+}
+
+static bool prevents_tree(const struct bruit_engine *engine, bruit_node node)
+{
+    struct br_uplink_info info = br_engine_uplink_info(engine);
+    struct bruit_member member;
+    return info.reaches_few && !info.has_tree && bruit_member_get(engine, node, &member) == 0 &&
+           member.state == BRUIT_ALIVE && !bruit_member_has_trait(engine, node, BRUIT_TRAIT_UPLINK_TREE);
+}
+
+static void write_names(struct br_blob *out, const char *key, const struct bruit_engine *engine,
+                        bool (*belongs)(const struct bruit_engine *, bruit_node))
+{
+    size_t start = out->size, list = br_rpc_begin(out, key);
+    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
+        if (belongs(engine, node))
+            br_pack_text(out, NULL, bruit_member_name(engine, node));
     end_optional_list(out, start, list);
 }
 
@@ -105,6 +125,7 @@ static void write_why(struct br_agent *agent, const struct br_history_search *se
     BR_ASSERT(out->size == 0);
     write_failures(out, agent->engine, name);
     br_pack_uint(out, "Forgotten", search->losses[BR_HISTORY_EVIDENCE].count + search->has_more);
+    write_names(out, "Indirect", agent->engine, br_engine_is_indirect);
     br_pack_array(out, "Lines", search->count);
     for (size_t i = 0; i < search->count; i++) {
         struct br_history_entry line = br_history_search_entry(search, i);
@@ -115,6 +136,7 @@ static void write_why(struct br_agent *agent, const struct br_history_search *se
         br_pack_uint(out, "Time", line.time_ms);
     }
     br_pack_uint(out, "Now", br_wall_ms());
+    write_names(out, "PreventTree", agent->engine, prevents_tree);
     write_reach(out, agent->engine);
     if (is_revoked(agent, name))
         br_pack_bool(out, "Revoked", true);

@@ -39,6 +39,9 @@ struct br_doctor {
     struct br_reports reports;      /* about TLS */
     bool *is_away;                  /* owned; for each member of `reports`: it is not alive, and may return */
     struct br_new_ca new_ca;
+    char uplink[BRUIT_NAME_MAX + 1]; /* its name, or empty */
+    unsigned tree_levels;            /* 0: there is no uplink tree */
+    size_t indirect_count;           /* the silent members that are no fault, because they are reached through others */
 };
 
 /* The checks, and reading the member list again. They return false when the session fails. */
@@ -81,7 +84,13 @@ enum br_check { BR_CHECK_OK, BR_CHECK_WRONG, BR_CHECK_WAIT, BR_CHECK_SKIPPED };
 bool br_doctor_report_check(struct br_doctor *doctor, const char *name, enum br_check result, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 
-/* zones.c: writes "zones" and "notes". */
+/* Prints a note, and adds it to "notes". */
+void br_doctor_report_note(struct br_doctor *doctor, const char *id, struct br_blob *who, const char *what);
+
+/* paths.c: the note about the uplink tree, if there is one. */
+void br_doctor_report_tree(struct br_doctor *doctor);
+
+/* zones.c: writes "zones", and begins "notes". */
 void br_doctor_report_zones(struct br_doctor *doctor);
 
 /* Ends the list of checks, and writes the zones, and all findings with their meaning and advice. */

@@ -47,6 +47,14 @@ bool br_doctor_refresh_members(struct br_doctor *doctor)
     return peers != NULL && br_members_check_reply(doctor->session) == 0;
 }
 
+static void read_uplink(struct br_doctor *doctor, struct br_reply uplink)
+{
+    char levels[4];
+    (void)snprintf(doctor->uplink, sizeof doctor->uplink, "%.*s", BR_PRINT_BYTES(br_reply_text(uplink, "name")));
+    (void)snprintf(levels, sizeof levels, "%.*s", BR_PRINT_BYTES(br_reply_text(uplink, "levels")));
+    doctor->tree_levels = (unsigned)strtoul(levels, NULL, 10);
+}
+
 /* Finds out which member the asked agent is, and which checks it supports. */
 static bool check_agent(struct br_doctor *doctor)
 {
@@ -63,6 +71,7 @@ static bool check_agent(struct br_doctor *doctor)
         stats.decoder->is_invalid = true;
         return false;
     }
+    read_uplink(doctor, br_reply_field(stats, "uplink"));
     br_diagnose_join(doctor->diagnosis, stats);
     br_diagnose_network(doctor->diagnosis, stats);
     br_diagnose_setup(doctor->diagnosis, stats);

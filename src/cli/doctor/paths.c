@@ -11,10 +11,14 @@
  *
  * Single losses, and answers delayed by a busy machine, are no faults. So members that do not answer are asked twice
  * at the beginning and once more at the end.
+ *
+ * In a network that is no full mesh, a member that answers over no path is no fault while the uplink tree vouches
+ * for it.
  */
 #include "cli/doctor/checks.h"
 
 #include "cli/query.h"
+#include "text/quote.h"
 
 #include <bruit/member.h>
 
@@ -33,6 +37,9 @@ enum path { DIRECT = 1, INBOUND = 2, OUTBOUND = 4, TCP = 8 };
 #define TCP_TRIES_MAX 16
 #define TCP_FAILURES_MAX 2
 #define TCP_TIMEOUT (2 * BRUIT_SECOND)
+
+/* If so many members answer and only one does not, its firewall is more likely than a site. A chain has fewer. */
+#define MESH_ANSWERS_MIN 3
 
 /* Whether this is another alive member that has answered over none of `paths`. With 0, any other alive member. */
 static bool is_silent(const struct br_doctor *doctor, const struct br_doctor_peer *peer, unsigned paths)
@@ -156,7 +163,34 @@ static bool try_tcp_with_sample(struct br_doctor *doctor)
     return tries > failures;
 }
 
+/* The agent fetches what it lacks from its uplink, and needs connections for that. */
+static bool can_dial_uplink(struct br_doctor *doctor, enum path path)
+{
+    struct br_doctor_peer *uplink = br_diagnosis_find_peer(doctor->diagnosis, br_bytes_string(doctor->uplink));
+    if (uplink == NULL || (uplink->paths & path) == 0)
+        return true; /* its silence is reported */
+    for (int attempt = 0; attempt < TCP_FAILURES_MAX; attempt++)
+        if (agent_can_join(doctor->cli, uplink->address))
+            return true;
+    br_diagnosis_add_peer(doctor->diagnosis, BR_FAULT_NO_LINK, uplink);
+    return false;
+}
+
 /* ------------------------------------------------------------------ findings */
+
+static bool is_behind_others(const struct br_doctor *doctor, const struct br_doctor_peer *peer)
+{
+    return peer->is_indirect && is_silent(doctor, peer, DIRECT | INBOUND | OUTBOUND | TCP);
+}
+
+/* Returns 0 where they look like a fault: if nobody answers, or all but one do. */
+static size_t count_indirect(const struct br_doctor *doctor, enum path path)
+{
+    size_t count = 0, others = count_silent(doctor, 0), silent = count_silent(doctor, path);
+    for (size_t i = 0; i < doctor->members.count; i++)
+        count += is_behind_others(doctor, &doctor->diagnosis->peers[i]);
+    return silent == others || (count == 1 && others - silent >= MESH_ANSWERS_MIN) ? 0 : count;
+}
 
 /*
  * If no datagram arrives from any member, reports a fault of this agent and returns true. With only one other member,
@@ -188,6 +222,8 @@ static void diagnose_peer(struct br_doctor *doctor, struct br_doctor_peer *peer,
     bool is_failed = br_doctor_peer_is(peer, "failed");
     if (is_failed ? (peer->paths & path) != 0 : !is_silent(doctor, peer, path))
         return;
+    if (doctor->indirect_count > 0 && is_behind_others(doctor, peer))
+        return;
     /* This member probably has the fault of the sample, so "does not answer at all" would mislead. */
     if (!is_failed && peer->paths == 0 && !peer->was_tcp_tried && sample_has_tcp)
         return;
@@ -197,6 +233,7 @@ static void diagnose_peer(struct br_doctor *doctor, struct br_doctor_peer *peer,
                           : peer->paths & OUTBOUND ? BR_FAULT_ONE_WAY_IN
                           : may_run                ? BR_FAULT_ADDRESS
                           : is_failed              ? BR_FAULT_FAILED
+                          : peer->is_indirect      ? BR_FAULT_NO_PATH
                                                    : BR_FAULT_SILENT;
     br_diagnosis_add_peer(doctor->diagnosis, fault, peer);
 }
@@ -213,6 +250,8 @@ bool br_doctor_check_paths(struct br_doctor *doctor)
     bool sample_has_tcp = try_tcp_with_sample(doctor);
     if (!confirm_partial_answers(doctor, path))
         return false;
+    bool has_uplink_link = can_dial_uplink(doctor, path);
+    doctor->indirect_count = count_indirect(doctor, path);
     if (!diagnose_own_network(doctor))
         for (size_t i = 0; i < doctor->members.count; i++)
             diagnose_peer(doctor, &doctor->diagnosis->peers[i], path, sample_has_tcp);
@@ -222,7 +261,34 @@ bool br_doctor_check_paths(struct br_doctor *doctor)
     doctor->diagnosis->is_isolated = silent == others;
     if (others == 0)
         return br_doctor_report_check(doctor, "answers", BR_CHECK_SKIPPED, "no other member is alive");
-    return br_doctor_report_check(doctor, "answers", silent == 0 ? BR_CHECK_OK : BR_CHECK_WRONG,
-                                  "%zu of %zu other members answer%s", others - silent, others,
-                                  path == DIRECT ? " a datagram from here" : "");
+    if (silent == 0) /* the agent believes for some seconds after a partition that it reaches few */
+        doctor->diagnosis->findings[BR_FAULT_NO_TREE].count = 0;
+    return br_doctor_report_check(
+        doctor, "answers", silent == doctor->indirect_count && has_uplink_link ? BR_CHECK_OK : BR_CHECK_WRONG,
+        "%zu of %zu other members answer%s%s", others - silent, others, path == DIRECT ? " a datagram from here" : "",
+        has_uplink_link ? "" : ", but the uplink takes no connection");
+}
+
+void br_doctor_report_tree(struct br_doctor *doctor)
+{
+    struct br_blob who = BR_BLOB_EMPTY, what = BR_BLOB_EMPTY;
+    size_t count = doctor->indirect_count;
+    if (doctor->tree_levels == 0 || doctor->diagnosis->is_isolated)
+        return;
+    br_quote_plain(&who, doctor->uplink[0] != 0 ? br_bytes_string(doctor->uplink) : doctor->diagnosis->self->name);
+    br_blob_printf(&what, "%s. The network is no full mesh, but ",
+                   doctor->uplink[0] != 0 ? "it is this agent's uplink" : "this agent is the root, and has no uplink");
+    if (doctor->tree_levels <= 2)
+        br_blob_text(&what, "a hub with sites");
+    else
+        br_blob_printf(&what, "a tree of %u levels", doctor->tree_levels);
+    if (count > 0)
+        br_blob_printf(&what,
+                       ". This agent reaches %zu member%s only through others. Membership, keys, services and topics "
+                       "get there, but direct messages, queries and -ack do not. If there should be a direct path, "
+                       "check the firewalls",
+                       count, count == 1 ? "" : "s");
+    br_doctor_report_note(doctor, "uplink-tree", &who, br_blob_string(&what));
+    br_blob_release(&who);
+    br_blob_release(&what);
 }

@@ -21,11 +21,24 @@ bool br_doctor_report_check(struct br_doctor *doctor, const char *name, enum br_
     return true;
 }
 
+void br_doctor_report_note(struct br_doctor *doctor, const char *id, struct br_blob *who, const char *what)
+{
+    struct br_cli *cli = doctor->cli;
+    br_cli_line(cli, "Note: %s: %s.", br_blob_string(who), what);
+    br_json_object(&cli->json, NULL);
+    br_json_string(&cli->json, "id", id);
+    br_json_text(&cli->json, "who", br_blob_bytes(who));
+    br_json_string(&cli->json, "what", what);
+    br_json_close(&cli->json);
+}
+
 void br_doctor_report_findings(struct br_doctor *doctor)
 {
     struct br_cli *cli = doctor->cli;
     br_json_close(&cli->json);
     br_doctor_report_zones(doctor);
+    br_doctor_report_tree(doctor);
+    br_json_close(&cli->json);
     br_diagnosis_conclude(doctor->diagnosis, &cli->json);
     unsigned count = br_diagnosis_count(doctor->diagnosis);
     unsigned warnings = 0;

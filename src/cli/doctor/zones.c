@@ -155,16 +155,9 @@ void br_doctor_report_zones(struct br_doctor *doctor)
     br_json_close(&cli->json);
     br_json_array(&cli->json, "notes");
     for (int i = 0; i < NOTE_COUNT; i++) {
-        if (notes[i].text.size > 0) {
-            br_cli_line(cli, "Note: %s: %s.", br_blob_string(&notes[i].text), note_texts[i][1]);
-            br_json_object(&cli->json, NULL);
-            br_json_string(&cli->json, "id", note_texts[i][0]);
-            br_json_text(&cli->json, "who", br_blob_bytes(&notes[i].text));
-            br_json_string(&cli->json, "what", note_texts[i][1]);
-            br_json_close(&cli->json);
-        }
+        if (notes[i].text.size > 0)
+            br_doctor_report_note(doctor, note_texts[i][0], &notes[i].text, note_texts[i][1]);
         br_blob_release(&notes[i].text);
     }
-    br_json_close(&cli->json);
     br_decoder_release(&decoder);
 }
