@@ -4,6 +4,7 @@
 #include "base/time.h"
 #include "codec/addr.h"
 #include "engine/engine.h"
+#include "engine/progress.h"
 #include "module/host.h"
 
 /* ---- what the links report ---- */
@@ -74,6 +75,11 @@ static void on_link_drop(void *context, const struct bruit_addr *from, enum brui
     br_engine_drop(context, from, true, reason);
 }
 
+static bool is_link_peer_indirect(void *context, uint32_t slot)
+{
+    return br_engine_is_indirect(context, slot);
+}
+
 const struct br_link_listener br_engine_link_listener = {
     .up = on_link_up,
     .down = on_link_down,
@@ -81,6 +87,7 @@ const struct br_link_listener br_engine_link_listener = {
     .writable = on_link_writable,
     .number = give_link_number,
     .drop = on_link_drop,
+    .is_indirect = is_link_peer_indirect,
 };
 
 /* ---- hellos ---- */

@@ -198,6 +198,8 @@ struct br_link_listener {
     uint32_t (*number)(void *context);
     /* Counts and logs what a peer did wrong. */
     void (*drop)(void *context, const struct bruit_addr *from, enum bruit_drop reason);
+    /* Do we reach this member only through others? */
+    bool (*is_indirect)(void *context, uint32_t slot);
 };
 
 struct br_links {

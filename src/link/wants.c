@@ -6,6 +6,8 @@
 /* The pause before a want dials again doubles from the first value, with each link that did not last. */
 #define REDIAL_FIRST (100 * BRUIT_MILLISECOND)
 #define REDIAL_DOUBLINGS_MAX 7
+/* Of so many redials of a member that we reach only through others we make one, because TCP alone may pass. */
+#define INDIRECT_REDIALS 8
 
 struct br_link_want *br_links_find_want(const struct br_links *links, uint32_t slot, unsigned purpose)
 {
@@ -153,7 +155,9 @@ static void dial_link(struct br_links *links, struct br_link_want *want)
     BR_ASSERT_SLOW(br_links_find(links, want->slot, want->purpose, BR_LINK_OPENING) == NULL);
     const struct br_core *core = links->core;
     bool takes_links = br_has_trait(core, want->slot, BRUIT_TRAIT_LINKS);
-    if (!takes_links || br_link_dial(links, want->slot, want->purpose) == NULL)
+    if (want->failures % INDIRECT_REDIALS != 0 && links->listener->is_indirect(links->context, want->slot))
+        br_links_plan_redial(links, want, want->error);
+    else if (!takes_links || br_link_dial(links, want->slot, want->purpose) == NULL)
         br_links_plan_redial(links, want, takes_links ? BRUIT_EFULL : BRUIT_ENOENT);
 }
 
