@@ -428,7 +428,8 @@ TABLES = {f.__name__: f for f in (packets, agents, limits, pushpull, converge, f
                                   machine, program, headlines.summary)}
 TABLES.update({name: functools.partial(kept, name=name)
                for name in (*IN_SIMULATED_TIME, "state", "backup", "writers", "delays", "store", "python",
-                            "tls", "changes", "regions", "memberlist", "counter_adds", "counter_reads", "rate_limit")})
+                            "tls", "changes", "regions", "memberlist", "counter_adds", "counter_reads", "rate_limit",
+                            "site_line")})
 TABLES.update({make.__name__: functools.partial(of_matrix, make=make) for make in (gaps.ends, gaps.goals)})
 
 
