@@ -399,7 +399,7 @@ def machine(results):
     for m in sorted((r["machine"] for r in on_real_clocks(results)), key=lambda m: m["when"], reverse=True):
         # A run of one step may have had only some of the peers installed.
         machines[m["processor"]] = max(machines.get(m["processor"], ""), describe_machine(m), key=len)
-    noise = max((r["neighbours"] for r in on_real_clocks(results)), default=0)
+    noise = max((r.get("neighbours", 0) for r in on_real_clocks(results)), default=0)
     few = any(r.get("quick") for r in results.values())
     warning = "\n\n%sOther programs used at most %s cores during a measurement." % (
         "These are the figures of a quick run. " if few else "", number(noise, 2))
