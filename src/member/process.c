@@ -49,6 +49,12 @@ static enum br_process_step process_rule(enum br_heard heard, enum br_kinship ki
     return (enum br_process_step)process_rules[heard][kinship];
 }
 
+/* Does this message about the same process have traits that a relay of 0.7 has kept from us? */
+static bool restores_traits(struct br_life known, struct br_life life)
+{
+    return known.word == life.word && (life.more & BR_MORE_KEPT & ~BR_MORE_OF_0_7 & ~known.more) != 0;
+}
+
 /*
  * Can this message add to what the view has? A second copy of an alive may supply a run ID that the first lacked,
  * but never corrects one. The exception is a suspect's announcement of a restart: the suspicion may have brought
@@ -62,9 +68,8 @@ static bool is_process_news(const struct br_core *core, uint32_t slot, enum br_h
         return br_kinship_of(core->view.life[slot], life.word) == BR_KIN_ANNOUNCED;
     if (br_process_rests_on_link(core, slot) && life.word & BR_TRAIT_LINKS)
         return true;
-    uint32_t stripped = BR_MORE_KEPT & ~BR_MORE_OF_0_7 & ~known.more; /* by a relay of 0.7 */
     if (is_copy)
-        return life.word & BR_TRAIT_LINKS && (known.word == 0 || (known.word == life.word && life.more & stripped));
+        return life.word & BR_TRAIT_LINKS && (known.word == 0 || restores_traits(known, life));
     if (heard == BR_HEARD_MEMBER)
         return br_view_is_live(&core->view, slot) &&
                ((known.word ^ life.word) & (BR_TRAIT_LINKS | BR_TRAIT_LARGE_VALUES) ||
@@ -83,6 +88,8 @@ enum br_process_step br_process_step(const struct br_core *core, uint32_t slot, 
     if (heard == BR_HEARD_VERDICT && br_life_number(life.word) != 0 && br_core_watches(core) &&
         br_process_succession(core, slot, br_life_number(life.word)) == BRUIT_PROCESS_UNNUMBERED)
         kinship = BR_KIN_REPLACED;
+    if (heard == BR_HEARD_LATE_COPY && restores_traits(br_core_life(core, slot), life))
+        heard = BR_HEARD_COPY; /* a member to which we have no path never tells us its traits itself */
     enum br_process_step step = process_rule(heard, kinship);
     bool can_end = br_core_watches(core) && br_view_is_live(&core->view, slot);
     return step == BR_PROCESS_END && !can_end ? BR_PROCESS_STORE : step;

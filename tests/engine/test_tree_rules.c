@@ -47,12 +47,16 @@ static bool is_uplink(const struct actor *a)
     return br_tree_uplink(&engine->watch) == bruit_member_find(engine, bruit_text(a->name));
 }
 
+/* A relay of 0.7 may have dropped that trait, so n0 asks the sender for its members. */
 static void test_a_beacon_begins_no_tree_beside_a_member_without_the_trait(void **state)
 {
     (void)state;
     begin_able(4);
     announce(&actors[3], 3, LIFE + 256);
+    play(S);
+    unsigned dials = actors[0].dials;
     be_behind_n0(&actors[0]);
+    assert_int_equal(actors[0].dials, dials + 1);
     play(S);
     assert_int_equal(notes_of(BR_NOTE_BEACON, NULL), 0);
 }

@@ -219,6 +219,7 @@ static void test_newer_traits_survive_a_relay_by_release_0_7(void **state)
     (void)state;
     br_process_store(&t.core, peer, BR_HEARD_COPY, cut, false);
     assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_COPY, whole), BR_PROCESS_STORE);
+    assert_int_equal(br_process_step(&t.core, peer, BR_HEARD_LATE_COPY, whole), BR_PROCESS_STORE);
     br_process_store(&t.core, peer, BR_HEARD_COPY, whole, false);
     br_process_store(&t.core, peer, BR_HEARD_COPY, cut, false);
     assert_int_equal(br_core_life(&t.core, peer).more, whole.more);

@@ -99,7 +99,9 @@ void br_beacon_take(struct br_watch *w, uint32_t from, const struct br_note *not
     BR_ASSERT(note->kind == BR_NOTE_BEACON);
     BR_ASSERT(from != w->core->self);
     bool is_answer = note->beacon.flags & BR_BEACON_ANSWER;
-    if (w->core->view.state[from] == BRUIT_DEAD) /* a partition has ended, and the sender must hear of its failure */
+    /* The sender must hear that we list it as failed. Or it knows traits that we have missed, and without a tree we
+     * would not answer, so that its root would fail us. */
+    if (w->core->view.state[from] == BRUIT_DEAD || (w->tree.peers == NULL && !br_tree_is_possible(w)))
         br_watch_sync_soon(w, from);
     if (!br_view_is_live(&w->core->view, from) || !br_tree_take_route(w, from, &note->beacon))
         return;
