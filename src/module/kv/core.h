@@ -69,7 +69,7 @@ struct br_kv_counters {
     struct br_kv_usage unstored; /* of our entries that the store has not had yet */
     bruit_time batch_at;         /* no batch leaves earlier */
     bruit_time sync_due_at;      /* batches wait so long for the initial sync */
-    uint64_t refused;            /* entries of the last batch that the store has not taken */
+    uint64_t refused;            /* entries that the store refused as the last flush or stop began */
     int error;                   /* of the last call, */
     const char *why;             /* and its sentence or NULL */
 };
@@ -154,8 +154,8 @@ void br_kv_counters_fini(struct br_kv *kv);
 /* The store's listener. `context` is the module. */
 void br_kv_counters_on_change(void *context, struct bruit_bytes key);
 bruit_time br_kv_counters_deadline(const struct br_kv *kv);
-/* Writes all unsent entries. */
-void br_kv_counters_send(struct br_kv *kv);
+/* Writes all unsent entries. Returns how many the store has refused; those stay unsent. */
+uint64_t br_kv_counters_send(struct br_kv *kv);
 
 #define BR_KV_TTL_MAX (10 * UINT64_C(366) * 24 * 3600 * BRUIT_SECOND)
 /* api.c: bruit_kv_put() or bruit_kv_delete() within an input, and also for the keys of counters. */

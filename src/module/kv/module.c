@@ -123,7 +123,7 @@ static void kv_on_restart(void *self)
 {
     struct br_kv *kv = self;
     br_kv_start(kv);
-    br_kv_counters_send(kv);
+    (void)br_kv_counters_send(kv); /* the next batch or the stop tries again */
     br_kv_ephemeral_on_restart(kv);
     bool may_lack_announcement = kv->disk.has_dropped_op || br_kv_disk_is_failed(&kv->disk);
     if (may_lack_announcement && bruit_is_stopping(bruit_host_engine(kv->host)))
@@ -133,7 +133,7 @@ static void kv_on_restart(void *self)
 static void kv_on_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_kv *kv = self;
-    br_kv_counters_send(kv);
+    kv->counters.refused = br_kv_counters_send(kv);
     if (kind == BRUIT_STOP_LEAVE)
         br_kv_ephemeral_on_leave(kv);
     br_kv_on_stop(kv, kind);
@@ -141,18 +141,19 @@ static void kv_on_stop(void *self, enum bruit_stop_kind kind)
 
 static void kv_on_flush(void *self)
 {
-    br_kv_counters_send(self);
-    br_kv_on_flush(self);
+    struct br_kv *kv = self;
+    kv->counters.refused = br_kv_counters_send(kv);
+    br_kv_on_flush(kv);
 }
 
 static void kv_hand_over(void *self, struct bruit_handover *out)
 {
     const struct br_kv *kv = self;
     br_kv_hand_over(self, out);
-    if (out->count > 0 || kv->counters.refused == 0)
+    if (kv->counters.refused == 0)
         return;
-    out->count = kv->counters.refused;
-    out->what = "counters whose last adds the store has not taken, because it is full or its disk is behind";
+    out->count += kv->counters.refused;
+    out->what = "writes, including adds to counters that the store has refused: it is full or its disk is behind";
     out->fails_alone = true;
 }
 
@@ -226,7 +227,7 @@ static void kv_on_time(void *self)
     if (br_kv_actors_have_grown(kv))
         br_kv_actors_archive(kv);
     if (br_kv_counters_deadline(kv) <= br_kv_now(kv))
-        br_kv_counters_send(kv);
+        (void)br_kv_counters_send(kv); /* the next batch tries again */
     br_kv_copies_tick(kv);
     if (kv->requests.due_at <= br_kv_now(kv))
         br_kv_requests_tick(kv);

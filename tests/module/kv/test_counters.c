@@ -490,6 +490,48 @@ static void test_adds_that_a_full_store_refuses_fail_a_flush_and_leave_later(voi
     world_free(w);
 }
 
+/* The disk keeps the keys for the next start, but it has never had these adds. */
+static void test_adds_that_a_full_store_refuses_fail_the_stop_of_a_member_that_is_alone(void **state)
+{
+    struct bruit_kv_options options;
+    (void)state;
+    bruit_kv_options_default(&options);
+    options.bytes_max = 64 << 10;
+    for (int is_restart = 0; is_restart < 2; is_restart++) {
+        struct world *w = kv_cluster_with(1, 1, &options, true);
+        struct bruit_engine *engine = w->nodes[0].engine;
+        assert_int_equal(bruit_counter_add(engine, bruit_text("n"), 1, HOUR, &(struct bruit_counter){0}, w->now), 0);
+        kv_put_many(w, 0, 0, 64, 1013);
+        assert_int_equal(bruit_stop(engine, is_restart ? BRUIT_STOP_RESTART : BRUIT_STOP_LEAVE, 5 * S, S, w->now), 0);
+        for (world_settle(w, 0); world_last_event(w, 0, BRUIT_EVENT_LEAVE_DONE) == NULL;)
+            world_run(w, MS);
+        assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_LEAVE_DONE)->error, BRUIT_EUNSENT);
+        world_free(w);
+    }
+}
+
+/* A flush gets a receipt only for the writes that the store had at its start. */
+static void test_a_flush_fails_even_if_the_store_takes_a_refused_add_meanwhile(void **state)
+{
+    uint32_t request;
+    (void)state;
+    for (bruit_time latency = 20 * MS; latency <= 300 * MS; latency += 20 * MS) {
+        struct world *w = small_cluster(2, 64 << 10, 100);
+        struct bruit_engine *engine = w->nodes[0].engine;
+        kv_put_many(w, 0, 0, 40, 1013);
+        world_run(w, S);
+        w->latency = latency;
+        assert_int_equal(bruit_counter_add(engine, bruit_text("n"), 1, HOUR, &(struct bruit_counter){0}, w->now), 0);
+        kv_put_many(w, 0, 40, 24, 1013);
+        assert_int_equal(bruit_flush(engine, 20 * S, &request, w->now), 0);
+        kv_delete(w, 0, "key-0000000");
+        while (world_last_event(w, 0, BRUIT_EVENT_FLUSH_DONE) == NULL)
+            world_run(w, MS);
+        assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_FLUSH_DONE)->error, BRUIT_EUNSENT);
+        world_free(w);
+    }
+}
+
 static void test_reads_of_ever_new_names_take_no_memory(void **state)
 {
     struct world *w = kv_cluster(1, 1);
@@ -566,6 +608,8 @@ int main(void)
         cmocka_unit_test(test_counters_keep_to_a_quarter_of_the_store_and_out_of_its_last_quarter),
         cmocka_unit_test(test_counters_leave_half_of_the_writers_to_keys),
         cmocka_unit_test(test_adds_that_a_full_store_refuses_fail_a_flush_and_leave_later),
+        cmocka_unit_test(test_adds_that_a_full_store_refuses_fail_the_stop_of_a_member_that_is_alone),
+        cmocka_unit_test(test_a_flush_fails_even_if_the_store_takes_a_refused_add_meanwhile),
         cmocka_unit_test(test_reads_of_ever_new_names_take_no_memory),
         cmocka_unit_test(test_an_awaited_add_that_is_refused_has_added_nothing),
         cmocka_unit_test(test_a_counter_that_changes_all_the_time_holds_no_newcomer_up),

@@ -344,19 +344,20 @@ bruit_time br_kv_counters_deadline(const struct br_kv *kv)
     return br_time_max(kv->counters.batch_at, br_kv_catchup_is_awaited(kv) ? kv->counters.sync_due_at : 0);
 }
 
-void br_kv_counters_send(struct br_kv *kv)
+uint64_t br_kv_counters_send(struct br_kv *kv)
 {
     struct br_kv_counters *all = &kv->counters;
     bruit_time pause = 0;
-    all->refused = 0;
+    uint64_t refused = 0;
     BR_LIST_EACH_SAFE(link, &all->unsent) {
         struct br_counter *c = BR_LIST_OF(link, struct br_counter, unsent);
         refresh_counter(kv, c, br_kv_now(kv));
-        all->refused += c->own.tally.adds > 0 && store_entry(kv, c, &c->own, NULL, NULL) != 0;
+        refused += c->own.tally.adds > 0 && store_entry(kv, c, &c->own, NULL, NULL) != 0;
         pause += BATCH_PAUSE_EACH;
     }
-    pause = all->refused > 0 ? BATCH_PAUSE_MAX : br_time_min(br_time_max(pause, BATCH_PAUSE_MIN), BATCH_PAUSE_MAX);
+    pause = refused > 0 ? BATCH_PAUSE_MAX : br_time_min(br_time_max(pause, BATCH_PAUSE_MIN), BATCH_PAUSE_MAX);
     all->batch_at = br_kv_now(kv) + pause;
+    return refused;
 }
 
 void br_counter_send_new(struct bruit_engine *engine, bruit_time now)
@@ -365,7 +366,7 @@ void br_counter_send_new(struct bruit_engine *engine, bruit_time now)
     if (kv == NULL || kv->counters.unstored.keys == 0 || br_kv_catchup_is_awaited(kv))
         return;
     bruit_host_input(kv->host, now);
-    br_kv_counters_send(kv);
+    (void)br_kv_counters_send(kv); /* the next batch tries again */
 }
 
 /* ------------------------------------------------------------------ adds */

@@ -431,7 +431,7 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
         out->is_waiting |= br_kv_catchup_is_awaited(kv); /* the sync may show that we are the first member */
     }
     bruit_host_note_held(kv->host, count_held(kv, out->has_unreached && !is_unjoined), describe_held(kv));
-    if (has_disk && (h->is_restart || is_unjoined))
+    if (has_disk && (h->is_restart || is_unjoined) && kv->counters.refused == 0) /* the disk lacks refused adds */
         br_host_note_kept(kv->host);
 }
 
