@@ -65,7 +65,7 @@ static inline bool br_kv_is_of_catalog(struct bruit_bytes key)
     return br_bytes_has_prefix(key, br_bytes_text(BR_KV_EXTERNAL)) || br_kv_is_live(key);
 }
 
-/* The entries of counters (codec/counter.h). No program reads, lists or watches them as keys. */
+/* The entries of counters (codec/counter/record.h). No program reads, lists or watches them as keys. */
 #define BR_KV_COUNTERS BR_KV_LIVE "n/"
 #define BR_KV_COUNTERS_END BR_KV_LIVE "n0" /* the first key after them */
 static inline bool br_kv_is_counter(struct bruit_bytes key)

@@ -27,7 +27,7 @@ def parse(url: str) -> dict[str, Any]:
     if scheme != "bruit" or not separator or len(seeds) < len(matches):
         raise Invalid("write the URL as bruit:// for one host, or as bruit://HOST,HOST with two or three of your "
                       "hosts; it has no password, path or query, and a gossip key is the option `key`")
-    ports = next((ports for _, ports in seeds if "-" in ports), None)  # a seed with one port is an agent
+    ports = next((ports for _, ports in seeds if "-" in ports), None)  # one port means an agent: we then bind port 0
     if ports and all(re.fullmatch(r"localhost|127(\.\d+){3}|\[::1\]", host) for host, _ in seeds):
         address = seeds[0][0].replace("localhost", "127.0.0.1")
     else:

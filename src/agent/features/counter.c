@@ -171,7 +171,7 @@ static void serve_counter_read(struct br_http_request *request)
         br_api_serve_command(request, &http_commands[request->route->variant]);
 }
 
-/* A command cannot wait for an HTTP client, so the request waits first: for the sync, and for earlier writes. */
+/* Only an RPC client's command can be postponed. So we hold the HTTP request back for the sync and earlier writes. */
 static void serve_counter_change(struct br_http_request *request)
 {
     char why[BR_WHY_MAX];

@@ -39,7 +39,7 @@ static uint64_t adds_in(int64_t count)
     return ((uint64_t)count + ODD_BITS) ^ ODD_BITS;
 }
 
-/* The adds that a node shows. At any time, it shows none that nobody has made. */
+/* Returns a bit for each add that the node's count includes. Fails the run if that is an add which nobody has made. */
 static uint64_t shown_adds(struct br_state *state, uint32_t node, uint32_t number)
 {
     char room[24];
