@@ -322,14 +322,29 @@ static void beat_tree(struct br_watch *w)
         tree->until = w->core->now + TREE_LINGER * br_uplink_interval(w->core);
 }
 
+/*
+ * We were stalled for `gap` and could hear nobody, so that time does not count as silence. The time before it still
+ * does, or a root that stalls every few seconds would never fail anybody.
+ */
+static void excuse_stall(struct br_watch *w, bruit_time gap)
+{
+    struct br_tree *tree = &w->tree;
+    bruit_time now = w->core->now;
+    tree->answered_at = br_time_min(tree->answered_at + gap, now);
+    tree->stamped_at = br_time_min(tree->stamped_at + gap, now);
+    for (uint32_t slot = 1; slot < tree->capacity && br_tree_uplink(w) == 0; slot++)
+        if (tree->peers[slot].vouched_at != 0)
+            tree->peers[slot].vouched_at = br_time_min(tree->peers[slot].vouched_at + gap, now);
+}
+
 bruit_time br_tree_tick(struct br_watch *w)
 {
     struct br_tree *tree = &w->tree;
     bruit_time now = w->core->now;
     if (tree->tick_at > now)
         return tree->tick_at;
-    if (now - tree->tick_at > RETRY_STEPS * w->step) /* we were stalled, and could hear nobody */
-        tree->answered_at = tree->stamped_at = now;
+    if (now - tree->tick_at > RETRY_STEPS * w->step)
+        excuse_stall(w, now - tree->tick_at);
     if (br_tree_uplink(w) != 0)
         review_uplink(w);
     bruit_time next = now + RETRY_STEPS * w->step;
