@@ -156,8 +156,10 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
         br_carry_suspicion(engine, stream->index); /* it may have been away when we first tried */
     if (error == 0 && stream->reason == BR_SYNC_SUSPECT)
         br_carry_fetch_refutation(engine, stream->index);
-    if (error != 0 && stream->purpose == BR_STREAM_SYNC && !has_opened) /* an uplink must accept connections */
+    if (error != 0 && stream->purpose == BR_STREAM_SYNC && !has_opened) { /* an uplink must accept connections */
         br_tree_dial_failed(&engine->watch, stream->index);
+        br_engine_watch_settle(engine);
+    }
     if (error != 0 && stream->purpose == BR_STREAM_SYNC)
         BR_TRACE(&engine->core.tracer, sync_failed, .addr = stream->peer, .why = bruit_strerror(error));
 }

@@ -94,6 +94,13 @@ static void take_from_below(struct br_watch *w, uint32_t from, const struct br_n
         tree->differing = from;
 }
 
+static void take_sum_of_uplink(struct br_watch *w, uint32_t sum)
+{
+    w->tree.uplink_differs = sum != sum_of_members(w);
+    if (w->tree.uplink_differs)
+        (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_COMPARE, .slot = br_tree_uplink(w)});
+}
+
 void br_beacon_take(struct br_watch *w, uint32_t from, const struct br_note *note)
 {
     BR_ASSERT(note->kind == BR_NOTE_BEACON);
@@ -111,6 +118,6 @@ void br_beacon_take(struct br_watch *w, uint32_t from, const struct br_note *not
         take_from_below(w, from, note);
     else if (is_answer && br_tree_uplink(w) == 0) /* it may be a root that is about to join us */
         br_tree_vouch(w, from, 0, w->tree.peers[from].depth);
-    else if (is_answer && from == br_tree_uplink(w) && note->number != sum_of_members(w))
-        (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_COMPARE, .slot = from});
+    else if (is_answer && from == br_tree_uplink(w))
+        take_sum_of_uplink(w, note->number);
 }

@@ -255,10 +255,17 @@ void br_tree_probed(struct br_watch *w, uint32_t slot, bool has_answered)
 
 void br_tree_dial_failed(struct br_watch *w, uint32_t slot)
 {
-    if (w->tree.peers != NULL && slot == br_tree_uplink(w))
-        w->tree.has_failed_dial = true;
-    else
+    if (w->tree.peers == NULL || slot != br_tree_uplink(w)) {
         br_uplink_drop(&w->core->view, slot);
+        return;
+    }
+    w->tree.has_failed_dial = true;
+    /*
+     * We keep an uplink that answers beacons, so only the spare can tell us of joins and failures. We dial it only if
+     * there is news, because each connection makes it the better root, and each new root is dialled again.
+     */
+    if (w->tree.uplink_differs)
+        (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_COMPARE, .slot = w->core->view.uplinks.slots[1]});
 }
 
 /* Only an answer proves a path in both directions. So we ask the sender of any other beacon before we rely on it. */

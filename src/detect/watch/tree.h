@@ -50,6 +50,7 @@ struct br_tree {
     uint32_t differing;     /* the last member behind us whose sum was not ours, or 0 */
     uint8_t uplink_flags;   /* enum br_beacon_flag, of the uplink's last beacon */
     bool has_failed_dial;   /* to the uplink, which our next beacon tells */
+    bool uplink_differs;    /* the sum in the uplink's last answer was not ours */
 };
 
 /* ---- tree.c ---- */
@@ -62,7 +63,10 @@ void br_tree_fini(struct br_watch *w);
 void br_tree_member_changed(struct br_watch *w, uint32_t slot);
 /* Our probe of this member has ended, with its own answer or without any. */
 void br_tree_probed(struct br_watch *w, uint32_t slot, bool has_answered);
-/* A connection to this member has not opened. In a tree we tell an uplink so, and otherwise we give it up. */
+/*
+ * A connection to this member has not opened. If it is our uplink in a tree, we tell it so, and ask the spare for
+ * what we have missed. Any other uplink or spare we give up.
+ */
 void br_tree_dial_failed(struct br_watch *w, uint32_t slot);
 /* Follows, or takes as uplink, the live member that has sent this beacon. Returns false if there is no tree. */
 bool br_tree_take_route(struct br_watch *w, uint32_t from, const struct br_beacon *beacon);
