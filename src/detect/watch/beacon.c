@@ -116,7 +116,7 @@ void br_beacon_take(struct br_watch *w, uint32_t from, const struct br_note *not
         br_beacon_send(w, from, true);
     if (note->beacon.flags & BR_BEACON_UPWARD)
         take_from_below(w, from, note);
-    else if (is_answer && br_tree_uplink(w) == 0) /* it may be a root that is about to join us */
+    else if (is_answer && br_tree_uplink(w) == 0) /* It lives, though it has not chosen us as its uplink yet. */
         br_tree_vouch(w, from, 0, w->tree.peers[from].depth);
     else if (is_answer && from == br_tree_uplink(w))
         take_sum_of_uplink(w, note->number);

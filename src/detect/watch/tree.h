@@ -45,7 +45,7 @@ struct br_tree {
     bruit_time accepted_at; /* when we last accepted a connection; 0 if a member could not dial us since */
     uint64_t summed_view;   /* the checksum of the view for which `sum` holds */
     uint32_t sum;           /* of the live members and their states */
-    uint32_t cursor;        /* the slot at which the beacons to members that are no neighbours go on */
+    uint32_t cursor;        /* a step sends few beacons to non-neighbours, and the next resumes at this slot */
     uint32_t dialled;       /* the last uplink that we have logged, and have compared members with in any case */
     uint32_t differing;     /* the last member behind us whose sum was not ours, or 0 */
     uint8_t uplink_flags;   /* enum br_beacon_flag, of the uplink's last beacon */
@@ -68,7 +68,10 @@ void br_tree_probed(struct br_watch *w, uint32_t slot, bool has_answered);
  * what we have missed. Any other uplink or spare we give up.
  */
 void br_tree_dial_failed(struct br_watch *w, uint32_t slot);
-/* Follows, or takes as uplink, the live member that has sent this beacon. Returns false if there is no tree. */
+/*
+ * Takes the route in the beacon of a live member. That may begin our tree, and make the sender a neighbour, the uplink
+ * or its spare. From the uplink we copy the route. Returns false if we have no tree afterwards.
+ */
 bool br_tree_take_route(struct br_watch *w, uint32_t from, const struct br_beacon *beacon);
 /* Makes a beacon to this member due at the next step. */
 void br_tree_owe(struct br_watch *w, uint32_t slot);
