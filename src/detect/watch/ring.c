@@ -400,6 +400,8 @@ void br_watch_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int
 {
     BR_ASSERT(w->dials > 0);
     w->dials--;
+    if (error == 0 && br_tree_uplink(w) == 0)
+        br_tree_vouch(w, slot, 0, 1);
     if (number == BR_QUORUM_DIAL)
         br_quorum_dial_ended(w, slot, error, was_open);
     else

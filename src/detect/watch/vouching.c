@@ -11,6 +11,9 @@
 #include "member/process.h"
 #include "member/reach.h"
 
+/* The root has at most so many connections open to overdue members, or a lost office would cost it hundreds. */
+#define OVERDUE_DIALS_MAX 16
+
 /* May the member's last word still be on its ordinary way to us? */
 static bool is_current(const struct br_watch *w, const struct br_tree_peer *peer)
 {
@@ -70,6 +73,14 @@ static bruit_time survey(struct br_watch *w)
     return (route->lacks_majority ? w->window : 0) + (has_restart ? restart : 0);
 }
 
+/* Beacons are datagrams, so we also dial: a firewall may let the member's connections pass, and nothing else. */
+static void ask_overdue(struct br_watch *w, uint32_t slot)
+{
+    w->tree.peers[slot].is_owed |= w->tree.peers[slot].is_neighbour;
+    if (!w->tree.route.lacks_majority && w->dials < OVERDUE_DIALS_MAX)
+        (void)br_watch_dial(w, slot, BR_QUORUM_DIAL);
+}
+
 bruit_time br_tree_judge(struct br_watch *w)
 {
     BR_ASSERT(br_tree_uplink(w) == 0);
@@ -84,8 +95,8 @@ bruit_time br_tree_judge(struct br_watch *w)
         /* A join or a refutation is a sign of life too. */
         bruit_time due = is_suspect ? br_time_max(heard + patience, view->since[slot] + suspicion)
                                     : br_time_max(heard, view->since[slot]) + patience - suspicion;
-        if (w->tree.peers[slot].is_neighbour && !is_current(w, &w->tree.peers[slot]))
-            w->tree.peers[slot].is_owed = true;
+        if (!is_current(w, &w->tree.peers[slot]))
+            ask_overdue(w, slot);
         if (due > now) {
             next = br_time_min(next, due);
             continue;
