@@ -107,7 +107,7 @@ uint32_t br_uplink_tick(struct br_core *core)
         return 0;
     u->compare_at = br_time_add(core->now, br_uplink_interval(core));
     if (u->is_tree)
-        return u->slots[0];
+        return br_uplink_of(&core->view);
     uint32_t slot = u->slots[u->turn++ % BR_UPLINKS];
     return slot != 0 && br_view_is_live(&core->view, slot) ? slot : br_uplink_of(&core->view);
 }

@@ -125,6 +125,17 @@ static void test_only_another_sum_opens_a_connection_to_the_uplink(void **state)
     assert_int_equal(actors[0].dials, dials + 1);
 }
 
+/* Otherwise its store would wait for members out of its reach, and `bruit wait -synced` with it. */
+static void test_the_root_lets_its_modules_compare_with_a_neighbour(void **state)
+{
+    (void)state;
+    begin_able(3);
+    send_beacon(&actors[1], BR_BEACON_ANSWER, (struct br_route){.hops = 1}, 0);
+    assert_int_equal(br_tree_uplink(&engine->watch), 0);
+    engine->core.view.uplinks.compare_at = 1;
+    assert_int_equal(br_uplink_tick(&engine->core), bruit_member_find(engine, bruit_text("b")));
+}
+
 /* With room for three names in a beacon, the seven members behind n0 take three. */
 static void test_a_long_list_of_members_takes_several_beacons(void **state)
 {
@@ -160,6 +171,7 @@ int main(void)
         TEST(test_the_root_suspects_after_3_2_seconds_and_fails_after_4_2),
         TEST(test_only_an_answer_makes_an_uplink_and_a_lost_route_is_not_taken_again),
         TEST(test_only_another_sum_opens_a_connection_to_the_uplink),
+        TEST(test_the_root_lets_its_modules_compare_with_a_neighbour),
         TEST(test_a_long_list_of_members_takes_several_beacons),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
