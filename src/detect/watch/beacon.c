@@ -94,10 +94,12 @@ static void take_from_below(struct br_watch *w, uint32_t from, const struct br_n
         tree->differing = from;
 }
 
+/* A long list of vouches gets several answers, but costs one connection. */
 static void take_sum_of_uplink(struct br_watch *w, uint32_t sum)
 {
+    bool has_compared = w->tree.uplink_differs;
     w->tree.uplink_differs = sum != sum_of_members(w);
-    if (w->tree.uplink_differs)
+    if (w->tree.uplink_differs && !has_compared)
         (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_COMPARE, .slot = br_tree_uplink(w)});
 }
 

@@ -317,6 +317,7 @@ static void beat_tree(struct br_watch *w)
 {
     struct br_tree *tree = &w->tree;
     tree->beat_at = w->core->now + br_uplink_interval(w->core);
+    tree->uplink_differs = false;
     if (tree->route.lacks_majority) /* the way to the others may be a path that we do not know yet */
         owe_all(w, false);
     br_tree_owe(w, br_tree_uplink(w));

@@ -50,7 +50,7 @@ struct br_tree {
     uint32_t differing;     /* the last member behind us whose sum was not ours, or 0 */
     uint8_t uplink_flags;   /* enum br_beacon_flag, of the uplink's last beacon */
     bool has_failed_dial;   /* to the uplink, which our next beacon tells */
-    bool uplink_differs;    /* the sum in the uplink's last answer was not ours */
+    bool uplink_differs;    /* the uplink has answered in this interval, with a sum that was not ours */
 };
 
 /* ---- tree.c ---- */
