@@ -248,6 +248,18 @@ static bool is_about_sender(const struct bruit_engine *engine, const struct br_a
            br_addr_same_host(&addr, engine->packet_from);
 }
 
+/*
+ * Others bring the refutation of a member that has failed our last probe, in which even relays were silent. It ends
+ * our confirmation before that can begin a quorum check, so we would never learn that we reach few members.
+ */
+static void note_distant_refutation(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
+{
+    const struct br_probe_verdict *last = &engine->probe.verdict;
+    if (slot == last->slot && last->nacks < last->relays && alive->incarnation > last->incarnation &&
+        engine->core.view.state[slot] == BRUIT_SUSPECT)
+        br_watch_check_paths(&engine->watch);
+}
+
 static int take_alive(struct bruit_engine *engine, struct bruit_bytes body)
 {
     struct br_alive alive;
@@ -261,6 +273,8 @@ static int take_alive(struct bruit_engine *engine, struct bruit_bytes body)
         return 0;
     if (slot != 0 && is_hearsay)
         br_hearsay_follow_move(engine, slot, &alive);
+    if (is_live && is_hearsay)
+        note_distant_refutation(engine, slot, &alive);
     return br_claim_alive_of(engine, slot, &alive);
 }
 

@@ -370,6 +370,13 @@ void br_watch_probe_failed(struct br_watch *w, uint32_t slot)
     examine_after(w, slot, w->core->config.probe_interval, "it has failed a probe");
 }
 
+/* In a large cluster, each member of a side that returns would ping everybody. */
+void br_watch_check_paths(struct br_watch *w)
+{
+    if (!br_is_large_cluster(w->core) && br_tree_is_possible(w))
+        br_quorum_begin(w, true);
+}
+
 void br_watch_name_claimed(struct br_watch *w, uint32_t slot)
 {
     examine_after(w, slot, 0, "another address claims its name");

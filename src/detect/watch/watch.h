@@ -238,6 +238,8 @@ void br_watch_ping_as(struct br_watch *w, uint32_t slot, uint32_t seq);
  * is for the trace. */
 void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why);
 void br_watch_probe_failed(struct br_watch *w, uint32_t slot);
+/* We may lack paths to many members. Begins a quorum check that accuses nobody, if a tree could follow. */
+void br_watch_check_paths(struct br_watch *w);
 /* Another address claims the name of this member, which may have moved. */
 void br_watch_name_claimed(struct br_watch *w, uint32_t slot);
 /* Ends the confirmation for this member, if there is one, without a finding. */
