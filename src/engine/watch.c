@@ -175,7 +175,7 @@ void br_engine_watch_tick(struct bruit_engine *engine)
 struct br_uplink_info br_engine_uplink_info(const struct bruit_engine *engine)
 {
     const struct br_view *view = &engine->core.view;
-    return (struct br_uplink_info){.uplink = br_uplink_of(view),
+    return (struct br_uplink_info){.uplink = view->uplinks.is_tree ? view->uplinks.slots[0] : br_uplink_of(view),
                                    .depth = engine->watch.tree.route.hops,
                                    .height = engine->watch.tree.route.height,
                                    .has_tree = view->uplinks.is_tree,
