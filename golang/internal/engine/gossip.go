@@ -18,6 +18,7 @@ package engine
 // #include "link/stream.c"
 // #include "link/table.c"
 // #include "link/traffic.c"
+// #include "link/trial.c"
 // #include "link/verify.c"
 // #include "link/wants.c"
 // #include "link/wire.c"
