@@ -6,9 +6,9 @@ from support import HERE, ROOT, Case, build_unoptimised, output_of
 
 LIBRARIES = ["bruit-sim", "bruit-uv", "bruit-openssl", "bruit"]
 # docs/internals/decisions/0011-growing-abi.md says why these cannot grow.
-FROZEN = set("addr aggregate_item bytes cidr cipher coordinate heartbeat_config join_result join_target keys_answer "
-             "module owner_site sim_link sim_set sim_step sim_story sources store_op tag_filter thread_tls "
-             "tls_pem tls_provider topic_reader uv_join_result wire_exchange".split())
+FROZEN = set("addr aggregate_item bytes cidr cipher coordinate counter heartbeat_config join_result join_target "
+             "keys_answer module owner_site sim_link sim_set sim_step sim_story sources store_op tag_filter "
+             "thread_tls tls_pem tls_provider topic_reader uv_join_result wire_exchange".split())
 # These are passed in arrays. Each has its number of fields.
 WITHOUT_WRAPPER = {"service_pair": 2, "service_address": 3, "check": 8, "seed": 2, "owner_tag": 2}
 # The caller states the size in the struct, from its first release on.
