@@ -12,11 +12,14 @@
 #define GRAPH_NODES_MAX 64
 #define SETTLED 60000 /* ms; by then all have joined, and have their uplinks */
 #define HOP_TIME 1500 /* ms that data may take for each hop of the longest path */
+/* A first message opens a link at each end of its way. With TLS, each takes about eight round trips of a far line. */
+#define FAR_LINKS_TIME 4000
 
 /* Sets of nodes have a bit for each. */
 struct graph {
     uint64_t neighbours[GRAPH_NODES_MAX];
     uint64_t all;
+    bool has_far_lines;
 };
 
 static uint64_t bit(uint32_t node)
@@ -111,6 +114,7 @@ static void draw_sites(struct br_draw *d, struct graph *g, uint64_t sites, uint6
     say_set(d, " with ", office);
     say(d, "\n");
     if (one_in(d, 4)) {
+        g->has_far_lines = true;
         say_set(d, "at 0s delay 100ms of ", sites);
         say(d, "\n");
     }
@@ -232,7 +236,8 @@ void br_draw_graphs(struct br_draw *d)
     draw_write(d, &g, SETTLED, g.all);
     uint32_t publisher = node(d);
     say(d, "at %ums publish n%u t0 %u\n", SETTLED, publisher, between(d, 1, 2000));
-    say(d, "at %ums expect messages 1 within %ums\n", SETTLED, HOP_TIME * longest_path(&g, g.all));
+    say(d, "at %ums expect messages 1 within %ums\n", SETTLED,
+        HOP_TIME * longest_path(&g, g.all) + (g.has_far_lines ? FAR_LINKS_TIME : 0));
     say(d, "at %ums expect service all passing stays %ums\n", SETTLED, at - SETTLED);
     uint32_t back = draw_incident(d, g, at);
     say(d, "at %ums expect one view within 60s\n", back);
