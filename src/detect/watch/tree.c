@@ -340,6 +340,10 @@ static void excuse_stall(struct br_watch *w, bruit_time gap)
     bruit_time now = w->core->now;
     tree->answered_at = br_time_min(tree->answered_at + gap, now);
     tree->stamped_at = br_time_min(tree->stamped_at + gap, now);
+    /* After so long, our neighbours may have forgotten us, and would ignore our beacons. */
+    for (uint32_t slot = 1; slot < tree->capacity && gap > w->core->config.gossip_to_the_dead; slot++)
+        if (tree->peers[slot].is_neighbour)
+            (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = slot});
     for (uint32_t slot = 1; slot < tree->capacity && br_tree_uplink(w) == 0; slot++)
         if (tree->peers[slot].vouched_at != 0)
             tree->peers[slot].vouched_at = br_time_min(tree->peers[slot].vouched_at + gap, now);
