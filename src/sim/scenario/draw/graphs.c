@@ -178,7 +178,8 @@ static void draw_write(struct br_draw *d, const struct graph *g, uint32_t at, ui
 /* `g` is the graph without what is lost, and `running` are the members that can tell. */
 static void say_outcome(struct br_draw *d, const struct graph *g, uint64_t running, uint32_t at, uint32_t back)
 {
-    uint32_t hops = 0;
+    /* The root waits 2 s more for each level, and a declaration takes another to come down (M107). */
+    uint32_t hops = longest_path(g, g->all), extra = hops > 4 ? 3 * (hops - 4) : 0;
     for (uint64_t left = running; left != 0;) {
         uint64_t side = component_of(g, running, one_of(d, left), &hops);
         left &= ~side;
@@ -186,7 +187,7 @@ static void say_outcome(struct br_draw *d, const struct graph *g, uint64_t runni
             say(d, "at %ums expect", at);
             say_set(d, " ", g->all & ~side);
             say_set(d, " gone at ", side);
-            say(d, " within %us\n", side == running ? 20 : 30);
+            say(d, " within %us\n", (side == running ? 20 : 30) + extra);
         }
         if ((side & (side - 1)) == 0)
             continue;
