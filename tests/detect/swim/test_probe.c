@@ -51,6 +51,7 @@ static bool tick(struct fixture *f, bruit_time now)
     f->t.core.now = now;
     for (;;) {
         switch (br_probe_tick(&f->p, now)) {
+        case BR_PROBE_NO_PATH: fail_msg("these tests have no uplink tree"); break;
         case BR_PROBE_ROUND_ENDED:
             f->rounds++;
             br_probe_round_begin(&f->p);
