@@ -277,9 +277,9 @@ static const struct br_py_operation operations[] = {
      */
     {"put", put_key, &bruit_kv_module, BR_PY_QUICK},
     {"reset counter", reset_counter, &bruit_kv_module, BR_PY_QUICK}, /* the same without a value */
-    {"delete", delete_key, &bruit_kv_module, BR_PY_QUICK},         /* the same without a value */
-    {"forget write", forget_write, &bruit_kv_module, BR_PY_INPUT}, /* number: request */
-    {"list", list_keys, &bruit_kv_module, BR_PY_READ},             /* name: prefix, value: the last key -> entries */
+    {"delete", delete_key, &bruit_kv_module, BR_PY_QUICK},           /* the same without a value */
+    {"forget write", forget_write, &bruit_kv_module, BR_PY_INPUT},   /* number: request */
+    {"list", list_keys, &bruit_kv_module, BR_PY_READ},               /* name: prefix, value: the last key -> entries */
     /* name: prefix, number: cursor -> keys or nil for a gap, cursor */
     {"changes", list_changes, &bruit_kv_module, BR_PY_READ},
     {"join ended", note_join_ended, NULL, BR_PY_INPUT},

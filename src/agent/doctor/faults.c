@@ -223,11 +223,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"no-udp", "no answer by UDP, but TCP works",
          "Datagrams are dropped on the way. The member may seem to fail and return; events and writes take TCP.",
          LET_UDP_THROUGH},
-    [BR_FAULT_SILENT] =
-        {"silent", "listed as alive, but does not answer at all",
-         "Its process is stopped or starved, its host is off, or its advertised address cannot be "
-         "reached. If only others reach it, a firewall or a route blocks this pair.",
-         "Check on its host that the agent runs, and that others can reach this address."},
+    [BR_FAULT_SILENT] = {"silent", "listed as alive, but does not answer at all",
+                         "Its process is stopped or starved, its host is off, or its advertised address cannot be "
+                         "reached. If only others reach it, a firewall or a route blocks this pair.",
+                         "Check on its host that the agent runs, and that others can reach this address."},
     [BR_FAULT_NO_PATH] =
         {"no-path", "other members reach it, but this agent does not, although it reaches all the rest",
          "Its firewall or its routes probably admit only a few members. Keys, services and topics pass through those, "

@@ -70,7 +70,7 @@ static void verify_roll_call(const struct br_watch *w)
 
 void br_watch_verify(const struct br_watch *w)
 {
-    const bruit_time timers[] = {w->relink_at,    w->second_at,    w->beat_at,      w->recall_at,
+    const bruit_time timers[] = {w->relink_at,    w->second_at,    w->beat_at,       w->recall_at,
                                  w->roll.step_at, w->roll.fail_at, w->log.resend_at, w->tree.tick_at};
     uint32_t dials = 0;
     if (!br_watch_is_on(w))

@@ -100,7 +100,7 @@ struct br_quorum_check {
     bruit_time fail_at;        /* in a minority: when the absent fail; else BRUIT_NEVER */
     bruit_time sparse_at;      /* when we begin an uplink tree, unless `bridged` answers us directly; or 0 */
     uint32_t bridged;
-    uint8_t *marks;            /* by slot: quorum.h */
+    uint8_t *marks; /* by slot: quorum.h */
     uint32_t mark_capacity;
     uint32_t caller; /* the member that we defer to; of several, the last one that was no suspect */
     uint32_t number;

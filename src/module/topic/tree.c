@@ -121,9 +121,9 @@ bool br_topic_skip(struct br_topic *t, struct br_topic_feed *feed, uint64_t head
 /* What the neighbours offer beyond our position. */
 struct tree_choice {
     uint32_t servers; /* by bit: all from which `server` is chosen */
-    uint8_t best;    /* the one that is most ahead */
-    uint8_t server;  /* the best among those that keep our next piece and may become the parent */
-    uint8_t skipper; /* among those that have dropped it, the one that keeps the oldest message */
+    uint8_t best;     /* the one that is most ahead */
+    uint8_t server;   /* the best among those that keep our next piece and may become the parent */
+    uint8_t skipper;  /* among those that have dropped it, the one that keeps the oldest message */
     bool has_spoiled;
     bool has_keeper;  /* one keeps our next piece, though it may be slow or busy */
     bool has_hopeful; /* one that is not our child may still get that piece */
