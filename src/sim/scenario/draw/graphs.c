@@ -175,11 +175,13 @@ static void draw_write(struct br_draw *d, const struct graph *g, uint32_t at, ui
     say(d, " within %ums\n", HOP_TIME * longest_path(g, among));
 }
 
-/* `g` is the graph without what is lost, and `running` are the members that can tell. */
-static void say_outcome(struct br_draw *d, const struct graph *g, uint64_t running, uint32_t at, uint32_t back)
+/* `g` is the graph without what is lost, and `running` are the members that can tell. `extra` is in seconds. */
+static void say_outcome(struct br_draw *d, const struct graph *g, uint64_t running, uint32_t at, uint32_t back,
+                        uint32_t extra)
 {
     /* The root waits 2 s more for each level, and a declaration takes another to come down (M107). */
-    uint32_t hops = longest_path(g, g->all), extra = hops > 4 ? 3 * (hops - 4) : 0;
+    uint32_t hops = longest_path(g, g->all);
+    extra += hops > 4 ? 3 * (hops - 4) : 0;
     for (uint64_t left = running; left != 0;) {
         uint64_t side = component_of(g, running, one_of(d, left), &hops);
         left &= ~side;
@@ -220,7 +222,7 @@ static uint32_t draw_incident(struct br_draw *d, struct graph g, uint32_t at)
         for (uint32_t node = 0; node < d->nodes; node++)
             g.neighbours[node] &= lost & bit(node) ? ~bit(victim) : g.all;
     }
-    say_outcome(d, &g, running, at, at + length);
+    say_outcome(d, &g, running, at, at + length, kind == 1 ? 7 : 0); /* `stop` adds the shortest suspicion (L5) */
     return at + length;
 }
 
