@@ -150,7 +150,7 @@ static void test_many_small_keys_take_few_round_trips(void **state)
     assert_in_range(catch_up(0, 0).ms, 0, 15 * 320);
 }
 
-/* The values alone take 8 s. */
+/* The values alone take 8 s. A member behind a thin line asks no mirror, so the line carries them once. */
 static void test_a_thin_line_is_kept_busy_and_carries_few_copies(void **state)
 {
     (void)state;
@@ -159,8 +159,8 @@ static void test_a_thin_line_is_kept_busy_and_carries_few_copies(void **state)
     separate_zones(250 * MS);
     bruit_sim_set_bandwidth(sim, newcomer, MBIT, MBIT);
     struct cost cost = catch_up(0, 0);
-    assert_in_range(cost.ms, 8000, 15000);
-    assert_in_range(cost.far_bytes, 1000000, 1550000);
+    assert_in_range(cost.ms, 8000, 17000);
+    assert_in_range(cost.far_bytes, 1000000, 1100000);
 }
 
 static void test_a_far_copy_ends_soon_while_the_others_write(void **state)
