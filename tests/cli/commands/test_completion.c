@@ -139,7 +139,7 @@ static void test_bash_completes_commands_and_flags(void **state)
     expect_offers("bruit nothing -", "\n");
     assert_null(strstr(bash_offers("bruit \"\""), "man")); /* for the build alone */
     assert_non_null(
-        strstr(bash_offers("bruit \"\""), "agent agg backup check completion consul doctor event force-leave "));
+        strstr(bash_offers("bruit \"\""), "agent agg backup check completion consul counter doctor event "));
 }
 
 /* A group is a word, and what is in it the next; only then come flags. Others have no second word. */
