@@ -1,4 +1,4 @@
-/* A sum of int64_t that may leave their range and come back, whatever the order of its terms. Begin with zero. */
+/* Adds int64_t terms exactly, even while the running sum is outside their range. The caller zeroes it first. */
 #ifndef BR_CODEC_COUNTER_WIDE_SUM_H
 #define BR_CODEC_COUNTER_WIDE_SUM_H
 

@@ -153,7 +153,7 @@ bool br_quorum_has_direct_answer(const struct br_watch *w, uint32_t slot);
  * indirect probers. */
 bool br_quorum_has_stream_answer(const struct br_watch *w);
 void br_quorum_stop(struct br_watch *w);
-/* Also forgets the result of the last check: nobody is absent any more. */
+/* Stops the quorum check, and clears the mark "absent" that the last check has left on members. */
 void br_quorum_abandon(struct br_watch *w);
 bruit_time br_quorum_tick(struct br_watch *w);
 
