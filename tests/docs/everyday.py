@@ -67,7 +67,7 @@ def join_on_purpose(network: Lan) -> None:
     for each in seed, host:
         start_agent(each, "bruit agent")
     host.run(inline_code("operating/joining.md", "bruit join ADDRESS").replace("ADDRESS", seed.address))
-    seed.run("bruit wait -members=2")
+    seed.run("bruit wait -members=2\n" + inline_code("operating/regions.md", "bruit wait -converged"))
 
 
 @follows("concepts/topics.md", "Watch and size")
