@@ -227,7 +227,8 @@ bool br_host_is_receiving_slowly(const struct bruit_host *host, bruit_node node)
     struct bruit_addr addr = node == 0 ? (struct bruit_addr){0} : br_core_addr(core, node);
     for (uint32_t i = 0; i < engine->streams.count; i++) {
         const struct br_stream *stream = engine->streams.items[i];
-        if (stream->purpose == BR_STREAM_THEIRS && stream->stage == BR_STREAM_READING &&
+        /* Without bytes it may be in a handshake of TLS, which is slow over any far line, however wide. */
+        if (stream->purpose == BR_STREAM_THEIRS && stream->stage == BR_STREAM_READING && stream->in_size > 0 &&
             (node == 0 || br_addr_same_host(&stream->peer, &addr)) &&
             is_arriving_slowly(core, stream->began_at, stream->heard_at))
             return true;

@@ -373,6 +373,8 @@ int br_streams_received(struct bruit_engine *engine, uint32_t number, struct bru
         return 0;
     }
     stream->heard_at = engine->core.now;
+    if (stream->in_size == 0)
+        stream->began_at = engine->core.now;
     if (stream->in_size % BR_STREAM_CHUNK + bytes.size >= BR_STREAM_CHUNK)
         renew_for_chunk(engine, stream);
     int status = append(engine, stream, bytes);

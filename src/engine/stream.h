@@ -73,7 +73,7 @@ struct br_stream {
     const struct bruit_host *origin; /* USER: the module that has opened it; NULL: the courier */
     uint64_t delivery;               /* its number for the message */
     bruit_time dialled_at;           /* PING and EXAM */
-    bruit_time began_at;
+    bruit_time began_at; /* when it was dialled or accepted; once bytes have come, when the first of them came */
     bruit_time heard_at; /* when the latest bytes came */
     struct br_frame out;
     size_t out_sent;
