@@ -203,6 +203,8 @@ void br_host_set_on_founding(struct bruit_host *host, void (*on_founding)(void *
 bool br_host_lacks_only_seeds(const struct bruit_host *host);
 /* For hand_over() of a restart, or in that case: our disk keeps what the module counts, so that fails no stop. */
 void br_host_note_kept(struct bruit_host *host);
+/* During a flush or a stop: the time until its limit. */
+bruit_time br_host_hand_over_time_left(const struct bruit_host *host);
 /* For on_restart() in a stop: the stop lasts BRUIT_RESTART_LEAD more, in which the module can try its disk again. */
 void br_host_note_disk_failed(struct bruit_host *host);
 /* A member that fell silent is back. For a while, a stop does not count what it has missed as spread. */

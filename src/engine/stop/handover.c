@@ -63,6 +63,11 @@ void br_host_note_kept(struct bruit_host *host)
     host->is_kept = true;
 }
 
+bruit_time br_host_hand_over_time_left(const struct bruit_host *host)
+{
+    return br_time_since(host->engine->core.now, host->engine->stop.limit_at);
+}
+
 void br_host_note_return(struct bruit_host *host, bruit_time failed_at)
 {
     struct bruit_engine *engine = host->engine;

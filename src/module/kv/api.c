@@ -468,7 +468,7 @@ int br_kv_write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes
     static const struct bruit_kv_write plain = {.struct_size = sizeof plain};
     if (how == NULL)
         how = &plain;
-    if (kv->is_leaving)
+    if (kv->is_leaving && !br_kv_is_counter(key)) /* a stop may still owe its batch of counters */
         return BRUIT_ECLOSED;
     if (bruit_tls_is_revoked(bruit_host_engine(kv->host)))
         return BRUIT_EREVOKED;

@@ -157,7 +157,8 @@ int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put)
 
 int br_kv_put_awaited(struct br_kv *kv, const struct br_kv_put *put, struct br_kv_waiter waiter)
 {
-    BR_ASSERT(!kv->is_leaving || br_kv_is_reserved(put->key)); /* a member that leaves removes its services */
+    /* A member that leaves still removes its services, and writes its last batch of counters. */
+    BR_ASSERT(!kv->is_leaving || br_kv_is_reserved(put->key) || br_kv_is_counter(put->key));
     br_kv_start(kv);
     br_kv_catchup_mark_disk(kv);
     if (put->owner_life.is_writer)

@@ -68,8 +68,8 @@ struct br_kv_counters {
     struct br_list unsent;
     struct br_kv_usage unstored; /* of our entries that the store has not had yet */
     bruit_time batch_at;         /* no batch leaves earlier */
-    bruit_time sync_due_at;      /* until then, batches wait for the initial sync */
-    uint64_t refused;            /* entries that the store refused as the last flush or stop began */
+    bruit_time sync_due_at;      /* until then, batches wait for the initial sync; 0 before the first add */
+    uint64_t owed;               /* entries that the latest flush or stop has not got into the store */
     int error;                   /* of the last call, */
     const char *why;             /* and its sentence or NULL */
 };
@@ -156,6 +156,10 @@ void br_kv_counters_on_change(void *context, struct bruit_bytes key);
 bruit_time br_kv_counters_deadline(const struct br_kv *kv);
 /* Writes all unsent entries. Returns how many the store has refused; those stay unsent. */
 uint64_t br_kv_counters_send(struct br_kv *kv);
+/* The same for a flush or a stop, unless the batch still waits for the initial sync. Sets `owed`. */
+void br_kv_counters_send_owed(struct br_kv *kv);
+/* Do the owed entries wait for the sync or the disk? Otherwise the store is full. */
+bool br_kv_counters_are_delayed(const struct br_kv *kv);
 
 #define BR_KV_TTL_MAX (10 * UINT64_C(366) * 24 * 3600 * BRUIT_SECOND)
 /* api.c: bruit_kv_put() or bruit_kv_delete() within an input, and also for the keys of counters. */

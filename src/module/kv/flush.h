@@ -63,6 +63,8 @@ void br_kv_flush_fini(struct br_kv *kv);
 void br_kv_on_stop(void *self, enum bruit_stop_kind kind);
 void br_kv_on_flush(void *self);
 void br_kv_hand_over(void *self, struct bruit_handover *out);
+/* Begins the present flush or stop again, because its receipts cover only the writes from before its start. */
+void br_kv_flush_anew(struct br_kv *kv);
 
 /* Counts a write of the program as one that no peer has confirmed, so that a flush or a stop waits for it. */
 void br_kv_flush_on_write(struct br_kv *kv, bool is_ephemeral);

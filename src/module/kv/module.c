@@ -133,7 +133,7 @@ static void kv_on_restart(void *self)
 static void kv_on_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_kv *kv = self;
-    kv->counters.refused = br_kv_counters_send(kv);
+    br_kv_counters_send_owed(kv);
     if (kind == BRUIT_STOP_LEAVE)
         br_kv_ephemeral_on_leave(kv);
     br_kv_on_stop(kv, kind);
@@ -142,19 +142,27 @@ static void kv_on_stop(void *self, enum bruit_stop_kind kind)
 static void kv_on_flush(void *self)
 {
     struct br_kv *kv = self;
-    kv->counters.refused = br_kv_counters_send(kv);
+    br_kv_counters_send_owed(kv);
     br_kv_on_flush(kv);
 }
 
 static void kv_hand_over(void *self, struct bruit_handover *out)
 {
-    const struct br_kv *kv = self;
-    br_kv_hand_over(self, out);
-    if (kv->counters.refused == 0)
+    struct br_kv *kv = self;
+    if (kv->counters.owed > 0) {
+        br_kv_counters_send_owed(kv);
+        if (kv->counters.owed == 0)
+            br_kv_flush_anew(kv);
+    }
+    br_kv_hand_over(kv, out);
+    if (kv->counters.owed == 0)
         return;
-    out->count += kv->counters.refused;
-    out->what = "writes, including adds to counters that the store has refused: it is full or its disk is behind";
+    out->count += kv->counters.owed;
+    out->what = "writes, including adds to counters that the store has not taken: it is full, or behind with its disk "
+                "or its sync";
     out->fails_alone = true;
+    out->is_waiting |= br_kv_counters_are_delayed(kv);
+    out->progress += kv->disk.stored;
 }
 
 static void on_disk_news(struct br_kv *kv, struct br_kv_disk_news news)

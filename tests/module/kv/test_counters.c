@@ -269,6 +269,61 @@ static void test_an_add_before_the_initial_sync_joins_the_window_of_the_cluster(
     world_free(w);
 }
 
+static int error_at_end(struct world *w, uint32_t node, uint32_t event)
+{
+    for (world_settle(w, node); world_last_event(w, node, event) == NULL;)
+        world_run(w, MS);
+    return world_last_event(w, node, event)->error;
+}
+
+/* Way 0 is a flush, 1 a leave, and 2 a restart. */
+static int hand_over(struct world *w, uint32_t node, int way, bruit_time limit)
+{
+    struct bruit_engine *engine = w->nodes[node].engine;
+    uint32_t request;
+    if (way == 0)
+        assert_int_equal(bruit_flush(engine, limit, &request, w->now), 0);
+    else
+        assert_int_equal(bruit_stop(engine, way == 1 ? BRUIT_STOP_LEAVE : BRUIT_STOP_RESTART, limit, S, w->now), 0);
+    return error_at_end(w, node, way == 0 ? BRUIT_EVENT_FLUSH_DONE : BRUIT_EVENT_LEAVE_DONE);
+}
+
+static void test_a_job_that_ends_before_its_sync_counts_in_the_window_of_the_cluster(void **state)
+{
+    (void)state;
+    for (int way = 0; way < 3; way++) {
+        struct world *w = kv_cluster(1, 2);
+        w->latency = 20 * MS;
+        add(w, 0, "n", 5, 60 * S);
+        world_run(w, 30 * S);
+        uint32_t job = world_add(w);
+        assert_int_equal(world_start(w, job), 0);
+        assert_int_equal(bruit_kv_expect_join(w->nodes[job].engine, true, w->now), 0);
+        assert_int_equal(world_join(w, job, 0), 0);
+        assert_int_equal(add(w, job, "n", 1, 60 * S), 1);
+        assert_int_equal(hand_over(w, job, way, 5 * S), 0);
+        assert_true(get(w, 0, "n").count == 6 || get(w, 1, "n").count == 6);
+        world_run(w, 33 * S);
+        assert_int_equal(get(w, 0, "n").count, 0);
+        assert_int_equal(get(w, 1, "n").count, 0);
+        world_free(w);
+    }
+}
+
+static void test_a_short_stop_does_not_spend_its_time_on_the_sync(void **state)
+{
+    struct world *w = kv_cluster_with(1, 1, NULL, true);
+    (void)state;
+    uint32_t job = world_add(w);
+    assert_int_equal(world_start(w, job), 0);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[job].engine, true, w->now), 0);
+    add(w, job, "n", 1, HOUR);
+    assert_int_equal(hand_over(w, job, 1, 100 * MS), 0);
+    assert_int_equal(kv_stat(w, job).writes, 1);
+    assert_false(bruit_kv_is_synced(w->nodes[job].engine));
+    world_free(w);
+}
+
 /* While a seed is down, workers may be unsynced for 30 s, and a rate limit needs their counts all the same. */
 static void test_batches_wait_for_the_initial_sync_only_at_the_start(void **state)
 {
@@ -280,7 +335,7 @@ static void test_batches_wait_for_the_initial_sync_only_at_the_start(void **stat
     struct br_kv *kv = br_kv_of(w->nodes[node].engine);
     assert_int_equal(bruit_kv_expect_join(w->nodes[node].engine, true, w->now), 0);
     add(w, node, "n", 1, HOUR);
-    world_run(w, 200 * MS);
+    world_run(w, 450 * MS);
     assert_false(br_list_is_empty(&kv->counters.unsent));
     world_run(w, S);
     add(w, node, "n", 1, HOUR);
@@ -511,7 +566,7 @@ static void test_adds_that_a_full_store_refuses_fail_the_stop_of_a_member_that_i
 }
 
 /* A flush gets a receipt only for the writes that the store had at its start. */
-static void test_a_flush_fails_even_if_the_store_takes_a_refused_add_meanwhile(void **state)
+static void test_a_flush_begins_anew_if_the_store_takes_a_refused_add_meanwhile(void **state)
 {
     uint32_t request;
     (void)state;
@@ -525,11 +580,30 @@ static void test_a_flush_fails_even_if_the_store_takes_a_refused_add_meanwhile(v
         kv_put_many(w, 0, 40, 24, 1013);
         assert_int_equal(bruit_flush(engine, 20 * S, &request, w->now), 0);
         kv_delete(w, 0, "key-0000000");
-        while (world_last_event(w, 0, BRUIT_EVENT_FLUSH_DONE) == NULL)
-            world_run(w, MS);
-        assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_FLUSH_DONE)->error, BRUIT_EUNSENT);
+        assert_int_equal(error_at_end(w, 0, BRUIT_EVENT_FLUSH_DONE), 0);
+        assert_int_equal(get(w, 1, "n").count, 1);
         world_free(w);
     }
+}
+
+static void test_a_stop_waits_for_a_disk_that_is_behind(void **state)
+{
+    static const uint8_t value[60000];
+    struct world *w = kv_cluster_with(1, 1, NULL, true);
+    struct bruit_engine *engine = w->nodes[0].engine;
+    char name[24];
+    (void)state;
+    w->disk_delay = 300 * MS;
+    assert_int_equal(bruit_counter_add(engine, bruit_text("n"), 1, HOUR, &(struct bruit_counter){0}, w->now), 0);
+    for (size_t size = sizeof value, key = 0; size > 0; key++) {
+        (void)snprintf(name, sizeof name, "%zu", key);
+        if (bruit_kv_put(engine, bruit_text(name), br_bytes(value, size), NULL, NULL, w->now) != 0)
+            size /= 2;
+    }
+    uint64_t writes = kv_stat(w, 0).writes;
+    assert_int_equal(hand_over(w, 0, 2, 5 * S), 0);
+    assert_int_equal(kv_stat(w, 0).writes, writes + 1);
+    world_free(w);
 }
 
 static void test_reads_of_ever_new_names_take_no_memory(void **state)
@@ -609,7 +683,10 @@ int main(void)
         cmocka_unit_test(test_counters_leave_half_of_the_writers_to_keys),
         cmocka_unit_test(test_adds_that_a_full_store_refuses_fail_a_flush_and_leave_later),
         cmocka_unit_test(test_adds_that_a_full_store_refuses_fail_the_stop_of_a_member_that_is_alone),
-        cmocka_unit_test(test_a_flush_fails_even_if_the_store_takes_a_refused_add_meanwhile),
+        cmocka_unit_test(test_a_flush_begins_anew_if_the_store_takes_a_refused_add_meanwhile),
+        cmocka_unit_test(test_a_stop_waits_for_a_disk_that_is_behind),
+        cmocka_unit_test(test_a_job_that_ends_before_its_sync_counts_in_the_window_of_the_cluster),
+        cmocka_unit_test(test_a_short_stop_does_not_spend_its_time_on_the_sync),
         cmocka_unit_test(test_reads_of_ever_new_names_take_no_memory),
         cmocka_unit_test(test_an_awaited_add_that_is_refused_has_added_nothing),
         cmocka_unit_test(test_a_counter_that_changes_all_the_time_holds_no_newcomer_up),

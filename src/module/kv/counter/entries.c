@@ -179,7 +179,6 @@ void br_kv_counters_init(struct br_kv *kv)
 {
     br_set_init(&kv->counters.known, kv->alloc, br_load_u64(kv->store.secret));
     br_list_init(&kv->counters.unsent);
-    kv->counters.sync_due_at = br_kv_now(kv) + BATCH_PAUSE_MAX / 2;
 }
 
 void br_kv_counters_fini(struct br_kv *kv)
@@ -336,12 +335,17 @@ static int store_entry(struct br_kv *kv, struct br_counter *c, const struct br_c
     return 0;
 }
 
-/* The initial sync may bring the end that our new entries should take, so they wait for it a little. */
+/* The initial sync may bring the end that our new entries should take, so our first batch waits for it a little. */
+static bruit_time batch_held_until(const struct br_kv *kv)
+{
+    return br_kv_catchup_is_awaited(kv) ? kv->counters.sync_due_at : 0;
+}
+
 bruit_time br_kv_counters_deadline(const struct br_kv *kv)
 {
     if (br_list_is_empty(&kv->counters.unsent) || kv->is_leaving)
         return BRUIT_NEVER;
-    return br_time_max(kv->counters.batch_at, br_kv_catchup_is_awaited(kv) ? kv->counters.sync_due_at : 0);
+    return br_time_max(kv->counters.batch_at, batch_held_until(kv));
 }
 
 uint64_t br_kv_counters_send(struct br_kv *kv)
@@ -358,6 +362,21 @@ uint64_t br_kv_counters_send(struct br_kv *kv)
     pause = refused > 0 ? BATCH_PAUSE_MAX : br_time_min(br_time_max(pause, BATCH_PAUSE_MIN), BATCH_PAUSE_MAX);
     all->batch_at = br_kv_now(kv) + pause;
     return refused;
+}
+
+/* The sync gets at most half of the time of the flush or stop, because a peer must still confirm the batch. */
+void br_kv_counters_send_owed(struct br_kv *kv)
+{
+    struct br_kv_counters *all = &kv->counters;
+    bruit_time now = br_kv_now(kv);
+    all->sync_due_at = br_time_min(all->sync_due_at, now + br_host_hand_over_time_left(kv->host) / 2);
+    all->owed = all->unstored.keys > 0 && now < batch_held_until(kv) ? all->unstored.keys : br_kv_counters_send(kv);
+}
+
+bool br_kv_counters_are_delayed(const struct br_kv *kv)
+{
+    return br_kv_now(kv) < batch_held_until(kv) ||
+           !br_kv_has_room(kv, br_bytes(NULL, 0), BR_KV_KEY_MAX + BR_COUNTER_ENTRY_SIZE);
 }
 
 void br_counter_send_new(struct bruit_engine *engine, bruit_time now)
@@ -406,6 +425,8 @@ int br_counter_add_awaited(struct bruit_engine *engine, struct bruit_bytes name,
     if (how != NULL && (status = store_entry(kv, c, &entry, how, request)) != 0)
         return status;
     bool starts_batch = how == NULL && br_list_is_empty(&kv->counters.unsent);
+    if (starts_batch && kv->counters.sync_due_at == 0)
+        kv->counters.sync_due_at = now + BATCH_PAUSE_MAX;
     if (starts_batch)
         kv->counters.batch_at = br_time_max(kv->counters.batch_at, now);
     set_unsent(kv, c, how == NULL);
@@ -452,8 +473,8 @@ int bruit_counter_reset(struct bruit_engine *engine, struct bruit_bytes name, co
     if (kv != NULL)
         bruit_host_input(kv->host, now);
     int status = open_counter(kv, name, now, &c);
-    if (status != 0)
-        return status;
+    if (status != 0 || kv->is_leaving)
+        return status != 0 ? status : BRUIT_ECLOSED;
     if (br_kv_catchup_is_awaited(kv)) { /* the reset would miss the entries that are to come */
         status = how != NULL && how->policy != BRUIT_KV_AT_ONCE ? br_kv_safe_await_sync(kv, how, false) : 0;
         return status != 0 ? status : BRUIT_EBUSY;

@@ -289,6 +289,14 @@ void br_kv_on_flush(void *self)
         h->missing = 0;
 }
 
+void br_kv_flush_anew(struct br_kv *kv)
+{
+    if (kv->is_leaving)
+        br_kv_on_stop(kv, kv->handover.is_restart ? BRUIT_STOP_RESTART : BRUIT_STOP_LEAVE);
+    else
+        br_kv_on_flush(kv);
+}
+
 static void ask_for_context(struct br_kv *kv, bruit_node peer)
 {
     struct br_kv_flush *h = &kv->handover;
@@ -431,7 +439,7 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
         out->is_waiting |= br_kv_catchup_is_awaited(kv); /* the sync may show that we are the first member */
     }
     bruit_host_note_held(kv->host, count_held(kv, out->has_unreached && !is_unjoined), describe_held(kv));
-    if (has_disk && (h->is_restart || is_unjoined) && kv->counters.refused == 0) /* the disk lacks refused adds */
+    if (has_disk && (h->is_restart || is_unjoined) && kv->counters.owed == 0) /* the disk lacks owed adds */
         br_host_note_kept(kv->host);
 }
 
