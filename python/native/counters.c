@@ -36,9 +36,18 @@ static int list_counters(struct br_py_context *c)
     return br_thread_gate(c->engine, BRUIT_READ_KEYS, bruit_text(""), is_empty ? BRUIT_READ_EMPTY : 0, c->why);
 }
 
+static int reset_unsynced(struct br_py_context *c)
+{
+    int error = br_counter_reset_unsynced(c->engine, c->call->name, c->now);
+    if (error != 0)
+        br_thread_explain_counter(c->engine, error, c->why);
+    return error;
+}
+
 const struct br_py_operation br_py_counter_operations[] = {
     {"get counter", read_counter, &bruit_kv_module, BR_PY_READ}, /* name, number: ask the gate -> count, seconds */
     /* name: prefix, value: the last name -> pairs of name and count */
     {"list counters", list_counters, &bruit_kv_module, BR_PY_QUICK},
+    {"reset counter unsynced", reset_unsynced, &bruit_kv_module, BR_PY_QUICK}, /* name */
     {0},
 };

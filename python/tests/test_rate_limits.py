@@ -83,6 +83,20 @@ def test_no_call_of_a_request_fails_while_the_seeds_are_down(worker, monkeypatch
     assert remaining(limiter) == 5
 
 
+def test_two_unsynced_workers_that_clear_at_once_take_nothing_twice(worker, monkeypatch):
+    monkeypatch.setattr("bruit._url.SYNC_TIME", 0)
+    a, b = (worker(f"bruit://{NOBODY}", bind=f"{HOST}:0") for _ in "ab")
+    b.storage.member.join(a.storage.member.addr, trusted=True)
+    assert a.hit(FIVE, cost=4)
+    wait_until(lambda: remaining(b) == 1)
+    a.clear(FIVE)
+    b.clear(FIVE)
+    for sender, reader in (a, b), (b, a):
+        sender.hit(FIVE, "later")
+        wait_until(lambda reader=reader, sender=sender: remaining(reader, "later") == remaining(sender, "later"))
+    assert a.storage.get(FIVE.key_for()) == b.storage.get(FIVE.key_for()) == 0
+
+
 @pytest.mark.parametrize("strategy", ["moving-window", "sliding-window-counter"])
 def test_other_strategies_are_refused_at_the_start(worker, strategy):
     with pytest.raises(NotImplementedError, match="bruit.limits.Storage"):

@@ -67,6 +67,8 @@ void br_kv_compare_with_rest(struct bruit_engine *engine, bruit_time now);
 int br_counter_add_awaited(struct bruit_engine *engine, struct bruit_bytes name, int64_t amount, bruit_time ttl,
                            const struct bruit_kv_write *how, uint32_t *request, struct bruit_counter *out,
                            bruit_time now);
+/* As bruit_counter_reset() without `how`, but also before the initial sync. Adds that the sync brings later count. */
+int br_counter_reset_unsynced(struct bruit_engine *engine, struct bruit_bytes name, bruit_time now);
 /* An input that sends the batch now if it begins a counter, so that bruit_counter_next() finds our own adds. */
 void br_counter_send_new(struct bruit_engine *engine, bruit_time now);
 

@@ -58,6 +58,11 @@ class Storage(limits.storage.Storage):
             return count + self._local.get(key), ttl or max(0, self._local.get_expiry(key) - time.time())
         return count, ttl
 
+    def _warn(self, effect: str, error: Error) -> None:
+        if time.monotonic() > self._logged_at + LOG_PAUSE:
+            self._logged_at = time.monotonic()
+            logger.warning("%s: %s", effect, error)
+
     def incr(self, key: str, expiry: float, amount: int = 1) -> int:
         counters = self.member.counters
         try:
@@ -65,9 +70,7 @@ class Storage(limits.storage.Storage):
         except Closed:
             raise
         except Error as error:
-            if time.monotonic() > self._logged_at + LOG_PAUSE:
-                self._logged_at = time.monotonic()
-                logger.warning("some rate limits count only the requests of this process: %s", error)
+            self._warn("some rate limits count only the requests of this process", error)
             self._local = self._local or limits.storage.MemoryStorage()
             self._local.incr(key, expiry, amount)
             return self._read(key)[0]
@@ -86,11 +89,11 @@ class Storage(limits.storage.Storage):
         if self._local is not None:
             self._local.clear(key)
         try:
-            self.member.counters.reset(self._name(key), ack=1, timeout=0.001)
-        except Error:  # a reset needs the cluster's state, and room in the store
-            count, ttl = self._read(key)
-            if ttl > 0:
-                self.incr(key, ttl, -count)
+            self.member._engine.call("reset counter unsynced", self._name(key))  # also while the seeds are down
+        except Closed:
+            raise
+        except Error as error:
+            self._warn("some rate limits cannot be cleared before their window ends", error)
 
     def reset(self) -> int:
         names = [name for name, count in self.member.counters.list(self._prefix).items() if count != 0]

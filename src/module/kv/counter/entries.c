@@ -465,8 +465,8 @@ static int store_reset(struct br_kv *kv, struct br_counter *c, const struct brui
     return status;
 }
 
-int bruit_counter_reset(struct bruit_engine *engine, struct bruit_bytes name, const struct bruit_kv_write *how,
-                        uint32_t *request, bruit_time now)
+static int reset_counter_entries(struct bruit_engine *engine, struct bruit_bytes name, const struct bruit_kv_write *how,
+                                 uint32_t *request, bool needs_sync, bruit_time now)
 {
     struct br_kv *kv = br_kv_of(engine);
     struct br_counter *c;
@@ -475,7 +475,7 @@ int bruit_counter_reset(struct bruit_engine *engine, struct bruit_bytes name, co
     int status = open_counter(kv, name, now, &c);
     if (status != 0 || kv->is_leaving)
         return status != 0 ? status : BRUIT_ECLOSED;
-    if (br_kv_catchup_is_awaited(kv)) { /* the reset would miss the entries that are to come */
+    if (needs_sync && br_kv_catchup_is_awaited(kv)) { /* the reset would miss the entries that are to come */
         status = how != NULL && how->policy != BRUIT_KV_AT_ONCE ? br_kv_safe_await_sync(kv, how, false) : 0;
         return status != 0 ? status : BRUIT_EBUSY;
     }
@@ -488,4 +488,15 @@ int bruit_counter_reset(struct bruit_engine *engine, struct bruit_bytes name, co
     if (c->own.tally.adds > 0) /* the record names what the store holds */
         status = store_entry(kv, c, &c->own, NULL, NULL);
     return status != 0 || c->entries == 0 ? status : store_reset(kv, c, how, request);
+}
+
+int bruit_counter_reset(struct bruit_engine *engine, struct bruit_bytes name, const struct bruit_kv_write *how,
+                        uint32_t *request, bruit_time now)
+{
+    return reset_counter_entries(engine, name, how, request, true, now);
+}
+
+int br_counter_reset_unsynced(struct bruit_engine *engine, struct bruit_bytes name, bruit_time now)
+{
+    return reset_counter_entries(engine, name, NULL, NULL, false, now);
 }
