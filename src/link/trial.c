@@ -8,6 +8,7 @@
  * A line that is not thin is *wide*, and counts so until the link ends. So does the line to a member of release 0.7,
  * which confirms our record and does not answer it.
  */
+#include "base/check.h"
 #include "base/time.h"
 #include "link/parts.h"
 
@@ -29,6 +30,7 @@ enum trial_step { TRIAL_SECOND, TRIAL_RESULT, TRIAL_FIRST, TRIAL_ASK };
 void br_link_try(struct br_links *links, struct br_link *link, unsigned channel, enum br_line_way way)
 {
     struct br_link_trials *trials = &link->trials;
+    BR_ASSERT(channel < links->channel_count);
     if (trials->until[way] > links->core->now)
         return;
     trials->users |= (uint16_t)(1u << channel);
@@ -59,6 +61,7 @@ void br_link_write_trial(struct br_link *link, struct br_writer *w)
 {
     static const uint8_t padded[TRIAL_PADDING] = {TRIAL_SECOND};
     struct br_link_trials *trials = &link->trials;
+    BR_ASSERT(trials->owed != 0);
     uint8_t small[5] = {0};
     while (!(trials->owed >> small[0] & 1))
         small[0]++;

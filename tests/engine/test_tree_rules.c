@@ -1,5 +1,6 @@
 /* The rules of the uplink tree (M105 to M108), one by one. The test plays all members but n0. */
 #include "engine/actors.h"
+#include "engine/progress.h"
 
 #define LONG_LEFT 255
 #define BEST_RANK UINT16_MAX
@@ -121,8 +122,10 @@ static void test_only_another_sum_opens_a_connection_to_the_uplink(void **state)
         dials = second == 2 ? actors[0].dials : dials; /* a new uplink is dialled once */
     }
     assert_int_equal(actors[0].dials, dials);
-    send_beacon(&actors[0], BR_BEACON_ANSWER, (struct br_route){.root = 1, .rank = BEST_RANK}, sum_at_n0() + 1);
-    assert_int_equal(actors[0].dials, dials + 1);
+    for (int answers = 0; answers < 3; answers++) { /* as many as a long list of vouches gets */
+        send_beacon(&actors[0], BR_BEACON_ANSWER, (struct br_route){.root = 1, .rank = BEST_RANK}, sum_at_n0() + 1);
+        assert_int_equal(actors[0].dials, dials + 1);
+    }
 }
 
 /* Otherwise its store would wait for members out of its reach, and `bruit wait -synced` with it. */
@@ -132,6 +135,7 @@ static void test_the_root_lets_its_modules_compare_with_a_neighbour(void **state
     begin_able(3);
     send_beacon(&actors[1], BR_BEACON_ANSWER, (struct br_route){.hops = 1}, 0);
     assert_int_equal(br_tree_uplink(&engine->watch), 0);
+    assert_int_equal(br_engine_uplink_info(engine).uplink, 0); /* or `bruit info` would show uplinks in a cycle */
     engine->core.view.uplinks.compare_at = 1;
     assert_int_equal(br_uplink_tick(&engine->core), bruit_member_find(engine, bruit_text("b")));
 }

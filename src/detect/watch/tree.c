@@ -125,6 +125,7 @@ uint32_t br_tree_own_stamp(const struct br_watch *w)
 static void become_root(struct br_watch *w)
 {
     struct br_tree *tree = &w->tree;
+    BR_ASSERT(tree->peers != NULL);
     tree->lost = tree->route;
     tree->route = (struct br_route){
         .root = br_watch_ring_place(w->core, w->core->self), .rank = own_rank(w), .height = tree->lost.height};
@@ -137,6 +138,7 @@ static void become_root(struct br_watch *w)
 static void follow(struct br_watch *w, const struct br_beacon *beacon)
 {
     struct br_tree *tree = &w->tree;
+    BR_ASSERT(br_tree_uplink(w) != 0);
     struct br_route route = beacon->route;
     if (route.root == br_watch_ring_place(w->core, w->core->self) || route.hops++ == UINT8_MAX) { /* a loop */
         become_root(w);
@@ -273,6 +275,7 @@ bool br_tree_take_route(struct br_watch *w, uint32_t from, const struct br_beaco
 {
     struct br_tree *tree = &w->tree;
     uint32_t *slots = w->core->view.uplinks.slots;
+    BR_ASSERT(from != 0);
     bool is_answer = beacon->flags & BR_BEACON_ANSWER;
     if (beacon->left >= 8 * LEFT_MIN)
         open_tree(w, beacon->left * br_uplink_interval(w->core) / 8);
@@ -355,6 +358,7 @@ bruit_time br_tree_tick(struct br_watch *w)
     bruit_time now = w->core->now;
     if (tree->tick_at > now)
         return tree->tick_at;
+    BR_ASSERT(tree->peers != NULL);
     if (now - tree->tick_at > RETRY_STEPS * w->step)
         excuse_stall(w, now - tree->tick_at);
     if (br_tree_uplink(w) != 0)

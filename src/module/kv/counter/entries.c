@@ -7,6 +7,7 @@
  *
  * Timer: the next batch.
  */
+#include "base/check.h"
 #include "codec/counter/record.h"
 #include "codec/counter/refusals.h"
 #include "codec/counter/wide_sum.h"
@@ -56,6 +57,7 @@ static void set_unsent(struct br_kv *kv, struct br_counter *c, bool is_unsent)
     if (is_unsent)
         br_list_push_back(&all->unsent, &c->unsent);
     int by = c->is_stored ? 0 : is_unsent ? 1 : -1;
+    BR_ASSERT(by >= 0 || all->unstored.keys > 0);
     all->unstored.keys += (uint64_t)by;
     all->unstored.bytes += (uint64_t)by * br_counter_entry_bytes(c->head.key);
 }
@@ -325,6 +327,7 @@ static int put_until(struct br_kv *kv, struct bruit_bytes key, struct bruit_byte
 static int store_entry(struct br_kv *kv, struct br_counter *c, const struct br_counter_entry *entry,
                        const struct bruit_kv_write *how, uint32_t *request)
 {
+    BR_ASSERT(entry->tally.adds > 0);
     uint8_t key[BR_KV_KEY_MAX], value[BR_COUNTER_ENTRY_SIZE];
     int status = put_until(kv, br_counter_key(key, c->head.key, entry->id), br_counter_write_entry(value, entry),
                            entry->end, how, request);
@@ -449,6 +452,8 @@ int bruit_counter_add(struct bruit_engine *engine, struct bruit_bytes name, int6
 
 static int store_reset(struct br_kv *kv, struct br_counter *c, const struct bruit_kv_write *how, uint32_t *request)
 {
+    BR_ASSERT(c->entries > 0);
+    BR_ASSERT(c->entries <= BRUIT_COUNTER_RESET_MAX);
     struct entry_walk walk;
     struct br_writer w;
     size_t size = (size_t)c->entries * BR_COUNTER_RESET_ITEM_SIZE;
