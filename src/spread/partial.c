@@ -10,6 +10,9 @@
 
 #include <string.h>
 
+/* We add this to a suspect's incarnation. No few suspects then cancel out against others, or against refutations. */
+#define SUSPECT_MARK UINT32_C(0x9e3779b9)
+
 /* A sum takes 4 bytes and a member some 80. After calm joins views nearly always agree, so few sums are best. */
 #define BUCKET_SMALL 4
 #define BUCKET_LARGE 64
@@ -117,10 +120,10 @@ void br_sums_write(const struct br_view *view, uint8_t *sums, uint32_t count)
     for (uint32_t slot = 1; slot < view->used; slot++) {
         if (!br_view_is_listed(view, slot) || !br_view_is_live(view, slot))
             continue;
-        /* The factor is odd, so each incarnation of a member adds another number. */
-        uint32_t term = ((uint32_t)(identity_of(view, slot) >> 32) | 1) * view->incarnation[slot];
         /* Gossip does not cross an uplink tree, so there these syncs also carry the suspicions. */
-        term += view->uplinks.is_tree && view->state[slot] == BRUIT_SUSPECT;
+        uint32_t mark = view->uplinks.is_tree && view->state[slot] == BRUIT_SUSPECT ? SUSPECT_MARK : 0;
+        /* The factor is odd, so each incarnation of a member adds another number. */
+        uint32_t term = ((uint32_t)(identity_of(view, slot) >> 32) | 1) * (view->incarnation[slot] + mark);
         uint8_t *sum = sums + offset_of(view, slot, count);
         br_store_u32(sum, br_load_u32(sum) + term);
     }

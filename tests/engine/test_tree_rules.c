@@ -140,6 +140,31 @@ static void test_the_root_lets_its_modules_compare_with_a_neighbour(void **state
     assert_int_equal(br_uplink_tick(&engine->core), bruit_member_find(engine, bruit_text("b")));
 }
 
+/* Otherwise two sides with as many suspects would not exchange them, and each would fail the other's in the end. */
+static void test_the_sums_of_a_sync_tell_who_is_suspected_and_who_has_refuted(void **state)
+{
+    (void)state;
+    enum { CASES = 3 * 3 * 3 }; /* each of three members is as before, a suspect, or has refuted */
+    uint8_t sums[CASES][BR_SUM_SIZE];
+    begin_able(3);
+    be_behind_n0(&actors[0]);
+    struct br_view view = engine->core.view;
+    uint8_t states[MEMBERS + 2];
+    uint32_t incarnations[MEMBERS + 2];
+    for (unsigned n = 0; n < CASES; n++) {
+        view.state = memcpy(states, engine->core.view.state, view.used);
+        view.incarnation = memcpy(incarnations, engine->core.view.incarnation, view.used * sizeof *incarnations);
+        for (unsigned i = 0, digits = n; i < 3; i++, digits /= 3) {
+            uint32_t slot = bruit_member_find(engine, bruit_text(actors[i].name));
+            states[slot] = digits % 3 == 1 ? BRUIT_SUSPECT : BRUIT_ALIVE;
+            incarnations[slot] += digits % 3 == 2;
+        }
+        br_sums_write(&view, sums[n], 1);
+        for (unsigned earlier = 0; earlier < n; earlier++)
+            assert_memory_not_equal(sums[n], sums[earlier], BR_SUM_SIZE);
+    }
+}
+
 /* With room for three names in a beacon, the seven members behind n0 take three. */
 static void test_a_long_list_of_members_takes_several_beacons(void **state)
 {
@@ -176,6 +201,7 @@ int main(void)
         TEST(test_only_an_answer_makes_an_uplink_and_a_lost_route_is_not_taken_again),
         TEST(test_only_another_sum_opens_a_connection_to_the_uplink),
         TEST(test_the_root_lets_its_modules_compare_with_a_neighbour),
+        TEST(test_the_sums_of_a_sync_tell_who_is_suspected_and_who_has_refuted),
         TEST(test_a_long_list_of_members_takes_several_beacons),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
