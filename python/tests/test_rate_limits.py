@@ -85,7 +85,7 @@ def test_no_call_of_a_request_fails_while_the_seeds_are_down(worker, monkeypatch
 
 def test_two_unsynced_workers_that_clear_at_once_take_nothing_twice(worker, monkeypatch):
     monkeypatch.setattr("bruit._url.SYNC_TIME", 0)
-    a, b = (worker(f"bruit://{NOBODY}", bind=f"{HOST}:0") for _ in "ab")
+    a, b = (worker(f"bruit://{NOBODY}", bind=f"{HOST}:0", label="two") for _ in "ab")
     b.storage.member.join(a.storage.member.addr, trusted=True)
     assert a.hit(FIVE, cost=4)
     wait_until(lambda: remaining(b) == 1)
