@@ -5,6 +5,8 @@
 #include "member/large_cluster.h"
 #include "module/host.h"
 
+#define SEED_RELAYS_MAX 3
+
 /*
  * A member that others found unreachable asks for a longer window for this long. With the default window that must end
  * within the 60 s after which the contract's times hold again.
@@ -38,6 +40,21 @@ static void fail_unreached(struct bruit_engine *engine)
         uint8_t cause =
             br_cause_make(is_stalled ? BRUIT_CAUSE_STALLED : BRUIT_CAUSE_UNREACHABLE, BRUIT_EVIDENCE_ABSENT);
         (void)br_claim_verdict(engine, slot, cause, BR_TELL_NOTHING); /* which cannot fail */
+    }
+}
+
+/* Of many seeds we ask a few, from a random one on. */
+static void ping_through_seeds(struct bruit_engine *engine, uint32_t slot, uint32_t seq)
+{
+    const struct br_search *search = &engine->search;
+    uint32_t count = search->asked_count, first = count == 0 ? 0 : br_rng_below(&engine->watch.rng, count);
+    for (uint32_t i = 0, asked = 0; i < count && asked < SEED_RELAYS_MAX; i++) {
+        const struct br_asked_seed *seed = &search->asked[(first + i) % count];
+        uint32_t relay = seed->state == BR_SEED_MET ? br_engine_member_at(engine, &seed->addr) : 0;
+        if (relay == 0 || relay == slot || !br_view_is_live(&engine->core.view, relay))
+            continue;
+        br_watch_ping_through(&engine->watch, slot, relay, seq);
+        asked++;
     }
 }
 
@@ -81,6 +98,10 @@ static void carry_out(struct bruit_engine *engine, const struct br_watch_act *ac
     case BR_WATCH_COMPARE:
         if (is_listed)
             br_engine_compare_members(engine, act->slot);
+        break;
+    case BR_WATCH_ASK_SEEDS:
+        if (is_listed)
+            ping_through_seeds(engine, act->slot, act->number);
         break;
     case BR_WATCH_ABSENCE: tell_absence(engine); break;
     case BR_WATCH_FAIL_ABSENT: fail_unreached(engine); break;

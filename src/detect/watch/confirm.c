@@ -91,11 +91,13 @@ static void end_exam(struct br_watch *w, struct br_confirm *exam, enum br_prober
     exam->slot = 0;
 }
 
-bool br_confirm_acked(struct br_watch *w, uint32_t slot, uint32_t seq)
+bool br_confirm_acked(struct br_watch *w, uint32_t slot, uint32_t seq, bool is_relayed)
 {
     struct br_confirm *exam = find_exam(w, slot);
     if (exam == NULL || (exam->doubts_old_word && seq != br_confirm_seq(w, exam)))
         return false;
+    if (is_relayed && br_confirm_misses_probers(exam))
+        br_quorum_check_own_paths(w);
     end_exam(w, exam, BR_FOUND_ALIVE);
     return true;
 }
@@ -450,6 +452,7 @@ static void step_exam(struct br_watch *w, struct br_confirm *exam)
         br_confirm_ask_probers(w, exam);
         br_confirm_ask_relays(w, exam);
     }
+    br_confirm_ask_seeds(w, exam);
     /*
      * We gossip a suspicion first. If any member reaches the suspect, it refutes before we declare it failed.
      * Every watcher does so, because in a partition one wave of gossip misses some members, and they would accept

@@ -13,6 +13,8 @@
 /* Confirmations that are short of time ask more relays at a step. They share this limit, or a large partition
  * would cause a flood. */
 #define RELAYS_IN_HASTE 192
+/* We ask our seeds only up to this step, because a whole side of a partition may have the same ones. */
+#define SEED_STEPS_MAX 3
 
 static const struct br_watch_prober *find_witness(const struct br_confirm *exam, uint32_t slot)
 {
@@ -110,6 +112,20 @@ void br_confirm_ask_relays(struct br_watch *w, struct br_confirm *exam)
         br_watch_ping_through(w, exam->slot, slot, br_confirm_seq(w, exam));
         asked++;
     }
+}
+
+bool br_confirm_misses_probers(const struct br_confirm *exam)
+{
+    unsigned reporting = br_confirm_count_probers(exam, BR_FOUND_NOTHING_YET, 0);
+    return exam->is_ours && exam->steps > 1 && 4 * reporting < 3 * exam->witness_count;
+}
+
+/* If many witnesses are out of reach, so are many random relays. Our seeds we have reached before. */
+void br_confirm_ask_seeds(struct br_watch *w, const struct br_confirm *exam)
+{
+    if (exam->steps <= SEED_STEPS_MAX && br_confirm_misses_probers(exam) && br_tree_is_possible(w))
+        (void)br_watch_act(w, (struct br_watch_act){
+                                  .kind = BR_WATCH_ASK_SEEDS, .slot = exam->slot, .number = br_confirm_seq(w, exam)});
 }
 
 /* A site of a hub reaches no other site. Without its uplinks, it would report each of them as silent. */

@@ -46,8 +46,6 @@ uint64_t br_watch_ring_place(const struct br_core *core, uint32_t slot);
 bool br_watch_is_nearer(const struct br_core *core, uint32_t slot, uint32_t other);
 /* Drops the message if the queue is full. Confirmations and quorum checks repeat theirs at each step. */
 void br_watch_send(struct br_watch *w, struct br_send send);
-/* Asks `relay` to ping `slot`. The ack will show that it was relayed. */
-void br_watch_ping_through(struct br_watch *w, uint32_t slot, uint32_t relay, uint32_t seq);
 /* In a BR_SEND_WATCH_NOTE, `token` is this, `seq` the number, `about` the subject, and `silence_ms` for a report. */
 static inline uint32_t br_note_token(enum br_note_kind kind, unsigned flag)
 {
@@ -76,7 +74,7 @@ static inline uint32_t br_confirm_seq(const struct br_watch *w, const struct br_
 bool br_confirm_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why);
 /* A sign of life ends the confirmation for this member, if there is one. It does not if the member may have
  * crashed after sending it. Returns whether one has ended. */
-bool br_confirm_acked(struct br_watch *w, uint32_t slot, uint32_t seq);
+bool br_confirm_acked(struct br_watch *w, uint32_t slot, uint32_t seq, bool is_relayed);
 void br_confirm_member_changed(struct br_watch *w, uint32_t slot);
 /* Ends all confirmations. While link monitoring is on, those that follow a closed link go on, because declaring a
  * crash needs no majority. */
@@ -97,6 +95,9 @@ bruit_time br_confirm_tick(struct br_watch *w);
 void br_confirm_ask_probers(struct br_watch *w, struct br_confirm *exam);
 void br_confirm_ask_relays(struct br_watch *w, struct br_confirm *exam);
 void br_confirm_ask_uplinks(struct br_watch *w, const struct br_confirm *exam);
+/* Have we asked the witnesses a step ago, and over a quarter have not reported? */
+bool br_confirm_misses_probers(const struct br_confirm *exam);
+void br_confirm_ask_seeds(struct br_watch *w, const struct br_confirm *exam);
 void br_confirm_pass_suspicion_through(struct br_watch *w, const struct br_confirm *exam, uint32_t witness);
 
 /* ---- evidence.c ---- */
@@ -139,6 +140,8 @@ static inline bool br_quorum_is_deferred(const struct br_watch *w)
 }
 /* Begins a quorum check, unless we or another member are running one. */
 void br_quorum_begin(struct br_watch *w, bool is_follower);
+/* We may reach few members, and the others through those. Pings all, whoever else checks for our side. */
+void br_quorum_check_own_paths(struct br_watch *w);
 void br_quorum_heard(struct br_watch *w, uint32_t caller, bool is_minority, bool will_share);
 void br_quorum_counted(struct br_watch *w, const struct br_note *note);
 /* Has our quorum check found a majority without this member, and is it up to us to confirm its failure? */

@@ -235,6 +235,15 @@ void br_quorum_begin(struct br_watch *w, bool is_follower)
     br_quorum_sample_draw(w);
 }
 
+/* A leader finds only the members one relay from itself, so it would take a branch behind us for a minority. */
+void br_quorum_check_own_paths(struct br_watch *w)
+{
+    if (!br_tree_is_possible(w) || w->roll.stage == BR_QUORUM_ALL || w->roll.stage == BR_QUORUM_MAJORITY)
+        return;
+    br_quorum_stop(w);
+    br_quorum_begin(w, true);
+}
+
 /* At its lowest pace, a leader needs about a window for each 1,024 members. If we gave up sooner, our whole side would
  * ping everybody. */
 static bruit_time patience_with_leader(const struct br_watch *w)
@@ -572,7 +581,10 @@ static void review_sparseness(struct br_watch *w)
         if (roll->marks[slot] == BRIDGED && (bridged == 0 || slot == roll->bridged))
             bridged = slot;
     }
-    if (bridged == 0 || 2 * direct > called || !br_tree_is_possible(w)) {
+    /* In a large cluster only a gateway may find this, and between two equal sides it reaches just over half. */
+    bool may_be_gateway = br_is_large_cluster(w->core) && roll->is_follower;
+    bool reaches_enough = may_be_gateway ? 4 * direct > 3 * called : 2 * direct > called;
+    if (bridged == 0 || reaches_enough || !br_tree_is_possible(w)) {
         roll->sparse_at = 0;
         return;
     }

@@ -392,7 +392,7 @@ uint32_t br_watch_ack(struct br_watch *w, uint32_t seq)
         return slot;
     if (slot == w->beaten)
         w->beaten = 0;
-    bool is_first = br_confirm_acked(w, slot, is_relayed ? seq - BR_SEQ_WATCH_RELAYED : seq);
+    bool is_first = br_confirm_acked(w, slot, is_relayed ? seq - BR_SEQ_WATCH_RELAYED : seq, is_relayed);
     if (is_relayed && (is_first || br_quorum_is_silent(w, slot)))
         br_uplink_note_bridged(&w->core->view, slot);
     if (is_fresh && is_listed_as_crashed(w, slot))

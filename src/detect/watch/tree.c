@@ -200,6 +200,8 @@ static void open_tree(struct br_watch *w, bruit_time duration)
     tree->began_at = tree->answered_at = w->core->now;
     tree->until = w->core->now + duration;
     tree->route = (struct br_route){.height = FIRST_HEIGHT};
+    for (uint32_t slot = 1; slot < tree->capacity; slot++) /* their beacons go first */
+        tree->peers[slot].is_neighbour = br_quorum_has_direct_answer(w, slot);
     become_root(w);
     owe_all(w, false);
     tick_within(w, 0); /* the others may be about to fail members that they have no path to */

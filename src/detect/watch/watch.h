@@ -138,6 +138,7 @@ enum br_watch_act_kind {
     BR_WATCH_MOVED,       /* `slot` is dead at the address that we know, and others reach its name elsewhere */
     BR_WATCH_SYNC,        /* `slot` can be reached again */
     BR_WATCH_COMPARE,     /* `slot`, our uplink, may list other members than we do */
+    BR_WATCH_ASK_SEEDS,   /* give `slot` and `number` to br_watch_ping_through(), with our seeds as relays */
     BR_WATCH_ABSENCE,     /* BRUIT_EVIDENCE_ABSENT has changed for some members: see br_watch_next_absence() */
     BR_WATCH_FAIL_ABSENT, /* we list the absent as failed, and do not gossip that */
 };
@@ -145,7 +146,7 @@ enum br_watch_act_kind {
 struct br_watch_act {
     bruit_time until; /* DIAL */
     uint32_t slot;
-    uint32_t number;  /* DIAL */
+    uint32_t number;  /* DIAL, ASK_SEEDS */
     uint32_t witness; /* TELL */
     uint8_t kind;     /* enum br_watch_act_kind */
     uint8_t cause;
@@ -247,6 +248,8 @@ void br_watch_abandon_confirm(struct br_watch *w, uint32_t slot);
 /* Hints: a watch link has ended without a bye. The member's kernel has closed it, or it broke after `age`. */
 void br_watch_link_closed(struct br_watch *w, uint32_t slot);
 void br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age);
+/* Asks `relay` to ping `slot`. The ack will show that it was relayed. */
+void br_watch_ping_through(struct br_watch *w, uint32_t slot, uint32_t relay, uint32_t seq);
 /* Returns the member that has answered, or 0 if the ack is for no ping of ours. */
 uint32_t br_watch_ack(struct br_watch *w, uint32_t seq);
 /* A member has answered a probe itself, after this time. On slow links, that makes the window longer. */
