@@ -265,9 +265,10 @@ static int take_alive(struct bruit_engine *engine, struct bruit_bytes body)
     struct br_alive alive;
     if (br_alive_decode(&alive, body) != 0)
         return malformed(engine);
-    uint32_t slot = br_view_find_text(&engine->core.view, alive.node);
+    const struct br_view *view = &engine->core.view;
+    uint32_t slot = br_view_find_text(view, alive.node);
     bool is_hearsay = !is_about_sender(engine, &alive);
-    bool is_live = slot != 0 && br_view_is_live(&engine->core.view, slot);
+    bool is_live = slot != 0 && br_view_is_live(view, slot);
     if (is_hearsay ? !is_live && br_hearsay_is_stale(engine, &alive, NULL)
                    : br_hearsay_is_late_move(engine, slot, &alive))
         return 0;
@@ -275,7 +276,12 @@ static int take_alive(struct bruit_engine *engine, struct bruit_bytes body)
         br_hearsay_follow_move(engine, slot, &alive);
     if (is_live && is_hearsay)
         note_distant_refutation(engine, slot, &alive);
-    return br_claim_alive_of(engine, slot, &alive);
+    bool was_unreachable =
+        slot != 0 && view->state[slot] == BRUIT_DEAD && br_cause_kind(view->cause[slot]) == BRUIT_CAUSE_UNREACHABLE;
+    int status = br_claim_alive_of(engine, slot, &alive);
+    if (was_unreachable && !is_hearsay && br_view_is_live(view, slot))
+        br_watch_note_return(&engine->watch, slot);
+    return status;
 }
 
 static int take_suspect(struct bruit_engine *engine, struct bruit_bytes body)

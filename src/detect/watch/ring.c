@@ -263,6 +263,8 @@ static void beat(struct br_watch *w)
  */
 #define RECALL_DRAWS 3
 #define RECALL_INTERVAL BRUIT_SECOND
+/* The first sync makes the members of each side refute their failures, and a later one carries the refutations. */
+#define RETURNER_SYNCS 3
 
 static bool is_missed(const struct br_watch *w, uint32_t slot)
 {
@@ -286,9 +288,29 @@ void br_watch_sync_soon(struct br_watch *w, uint32_t slot)
         w->sync_after = br_time_add(w->core->now, RECALL_INTERVAL);
 }
 
+void br_watch_note_return(struct br_watch *w, uint32_t slot)
+{
+    if (!br_watch_is_on(w))
+        return;
+    w->returner = slot;
+    w->returner_syncs = RETURNER_SYNCS;
+    br_watch_recall(w);
+}
+
+/* We may be the only member of our side that reaches the returner. The members behind it then need our syncs. */
+static void sync_with_returner(struct br_watch *w)
+{
+    if (w->returner_syncs == 0)
+        return;
+    w->returner_syncs--;
+    if (w->core->view.state_count[BRUIT_DEAD] > 0)
+        br_watch_sync_soon(w, w->returner);
+}
+
 static void ping_the_missed(struct br_watch *w)
 {
     const struct br_view *view = &w->core->view;
+    sync_with_returner(w);
     for (unsigned i = 0; i < RECALL_DRAWS; i++) {
         /* In a minority we ping the absent in turn. We fail them within seconds, and a random choice might miss
          * one that is back. */

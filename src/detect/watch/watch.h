@@ -178,6 +178,8 @@ struct br_watch {
     bruit_time recall_at;
     bruit_time recall_until;
     uint32_t recall_turn;
+    uint32_t returner;      /* the member that has last come back to us after it was unreachable */
+    uint8_t returner_syncs; /* that we still owe it */
     bruit_time sync_after;
     bruit_time crash_until; /* a link was closed: until then, a refused connection also counts as a crash */
 
@@ -248,6 +250,8 @@ void br_watch_abandon_confirm(struct br_watch *w, uint32_t slot);
 /* Hints: a watch link has ended without a bye. The member's kernel has closed it, or it broke after `age`. */
 void br_watch_link_closed(struct br_watch *w, uint32_t slot);
 void br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age);
+/* A member that had failed as unreachable has told us itself that it lives. */
+void br_watch_note_return(struct br_watch *w, uint32_t slot);
 /* Asks `relay` to ping `slot`. The ack will show that it was relayed. */
 void br_watch_ping_through(struct br_watch *w, uint32_t slot, uint32_t relay, uint32_t seq);
 /* Returns the member that has answered, or 0 if the ack is for no ping of ours. */
