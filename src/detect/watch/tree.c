@@ -200,7 +200,8 @@ static void open_tree(struct br_watch *w, bruit_time duration)
     tree->began_at = tree->answered_at = w->core->now;
     tree->until = w->core->now + duration;
     tree->route = (struct br_route){.height = FIRST_HEIGHT};
-    for (uint32_t slot = 1; slot < tree->capacity; slot++) /* their beacons go first */
+    /* If our own quorum check begins the tree, we know our neighbours, and their beacons go first. */
+    for (uint32_t slot = 1; slot < tree->capacity && w->roll.sparse_at != 0; slot++)
         tree->peers[slot].is_neighbour = br_quorum_has_direct_answer(w, slot);
     become_root(w);
     owe_all(w, false);
