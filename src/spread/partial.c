@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-/* We add this to a suspect's incarnation. No few suspects then cancel out against others, or against refutations. */
+/* We add this to a suspect's incarnation. With a round number, two different sets of suspects could have one sum. */
 #define SUSPECT_MARK UINT32_C(0x9e3779b9)
 
 /* A sum takes 4 bytes and a member some 80. After calm joins views nearly always agree, so few sums are best. */
