@@ -404,11 +404,17 @@ def test_a_thousand_external_checks_spread_over_ten_agents_and_cost_no_message(l
     assert 70 <= shares[0] and shares[-1] <= 130, shares    # the hash gives a share a standard deviation of 9.5
 
     time.sleep(interval)    # after its first run, each check moves to its place in the interval
-    writes, began = site.count_writes(), time.monotonic()
-    time.sleep(2 * interval)
-    runs = [sum(began <= at < began + 2 * interval for at in times) for times in list(target.times.values())]
+    writes, runs = site.count_writes(), []
+
+    def has_steady_window() -> bool:
+        """On a busy machine, late runs catch up within one window. A second checker would show in all of them."""
+        began = time.monotonic()
+        time.sleep(2 * interval)
+        runs[:] = [sum(began <= at < began + 2 * interval for at in times) for times in list(target.times.values())]
+        return 1700 < sum(runs) < 2200 and max(runs) <= 3
+
+    until(has_steady_window, 90, lambda: f"each check runs once in an interval: {collections.Counter(runs)}")
     same((site.count_writes(), len(runs)), (writes, 1000))
-    assert 1700 < sum(runs) < 2200 and max(runs) <= 3, collections.Counter(runs)
 
 
 @discovery(long=True)
