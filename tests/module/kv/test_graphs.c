@@ -1,4 +1,4 @@
-/* The initial sync where members do not all reach each other (J110, K50). */
+/* The initial sync and anti-entropy where members do not all reach each other (J110, K50). */
 #include "module/kv/core.h"
 #include "module/kv_hidden.h"
 #include "support/kv.h"
@@ -223,6 +223,42 @@ static void test_an_uplink_stands_for_the_peers_that_a_store_cannot_meet(void **
     }
 }
 
+static void write_large_value_behind_cut(uint32_t office)
+{
+    static const uint8_t value[BRUIT_KV_VALUE_MAX];
+    const char key[] = {(char)('a' + office), 0};
+    uint32_t site = 3 * office + 1;
+    world_cut(w, 0, office, true);
+    assert_int_equal(bruit_kv_put(engine_of(site), bruit_text(key), br_bytes(value, sizeof value), NULL, NULL, w->now),
+                     0);
+    world_settle(w, site);
+    world_run(w, 1800 * MS); /* too short for a failure, after which members compare anyway */
+    world_cut(w, 0, office, false);
+}
+
+/* Only the uplink's turn fetches it. The seeds vary the moment in each second at which a member compares. */
+static void test_a_large_value_whose_announcement_was_lost_goes_up_the_tree(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        if (seed > 1)
+            world_free(w);
+        w = kv_world(seed);
+        w->config.watch = BRUIT_WATCH_ON;
+        for (uint32_t i = 0; i < 13; i++)
+            kv_start(w, world_add(w));
+        assert_true(world_wait_all_alive(w, 60 * S));
+        lay_out(w->count, tree);
+        world_run(w, 30 * S);
+        for (uint32_t office = 1; office <= 3; office++) {
+            write_large_value_behind_cut(office);
+            world_run(w, 15 * S);
+            for (uint32_t i = 0; i < w->count; i++)
+                assert_int_equal(kv_stat(w, i).keys, office);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -231,6 +267,7 @@ int main(void)
         cmocka_unit_test_teardown(test_nobody_founds_a_cluster_far_from_a_complete_store, tear_down),
         cmocka_unit_test_teardown(test_nobody_founds_a_cluster_beside_a_member_that_nobody_reaches, tear_down),
         cmocka_unit_test_teardown(test_an_uplink_stands_for_the_peers_that_a_store_cannot_meet, tear_down),
+        cmocka_unit_test_teardown(test_a_large_value_whose_announcement_was_lost_goes_up_the_tree, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

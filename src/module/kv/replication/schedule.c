@@ -87,9 +87,13 @@ void br_kv_sync_on_uplink(void *self, bruit_node node)
     struct br_kv_sync *sync = &kv->sync;
     bool gives_way = sync->node != node && !(br_kv_catchup_flags(kv) & BR_KV_HAS_SOURCE);
     bool is_free = sync->state == BR_KV_SYNC_IDLE || (sync->state == BR_KV_SYNC_DIGEST && gives_way);
+    bruit_node turn = sync->next_is_turn ? sync->next : 0;
     if (is_free && kv->options.sync_interval != 0 && !br_kv_catchup_is_awaited(kv) && !kv->is_leaving &&
         (kv->health.limit == BRUIT_KV_LIMIT_NONE || sync->failures == 0) && bruit_host_is_peer(kv->host, node))
         br_kv_sync_with(kv, node);
+    /* We fetch a site's large values only in our turn. It offers that once a second too, so we might drop each one. */
+    if (turn != 0 && turn != node && sync->next == 0)
+        br_kv_sync_turn(kv, turn);
     if (sync->node == node && sync->cause != BR_KV_SYNC_TURN)
         sync->cause = BR_KV_SYNC_UPLINK;
 }
