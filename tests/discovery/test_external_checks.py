@@ -146,7 +146,8 @@ def test_external_checks_of_each_kind_run_and_follow_their_targets(lab: Any) -> 
     expect(last, sql=("critical", "connection refused"), http=("warning", ": 429 "))
     target.status = 503
     expect(last, http=("critical", ": 503 "))
-    assert any(node.log_since(0, "Check http of the external node rds is now critical") for node in site.nodes)
+    line = "Check http of the external node rds is now critical"
+    until(lambda: any(node.log_since(0, line) for node in site.nodes), 10, "the checker logs the change")
     target.status = 200
     expect(last, http=("passing", ": 200 "))
 
