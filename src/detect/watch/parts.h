@@ -140,7 +140,7 @@ static inline bool br_quorum_is_deferred(const struct br_watch *w)
 }
 /* Begins a quorum check, unless we or another member are running one. */
 void br_quorum_begin(struct br_watch *w, bool is_follower);
-/* We may reach few members, and the others through those. Pings all, whoever else checks for our side. */
+/* Begins our own quorum check of all members, even if a leader runs one for our side. We may be the side's gateway. */
 void br_quorum_check_own_paths(struct br_watch *w);
 void br_quorum_heard(struct br_watch *w, uint32_t caller, bool is_minority, bool will_share);
 void br_quorum_counted(struct br_watch *w, const struct br_note *note);
