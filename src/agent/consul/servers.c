@@ -161,10 +161,8 @@ bool br_consul_await_consistent(struct br_http_request *request)
     struct br_agent *agent = request->agent;
     if (br_http_param(request, "consistent") == NULL)
         return true;
-    (void)br_kv_make_up_for_absence(agent->engine, br_agent_now(agent));
-    br_agent_kick(agent);
-    /* The kick may end a minority, in which the store counts as current. So only this second answer holds. */
     bool is_current = br_kv_make_up_for_absence(agent->engine, br_agent_now(agent));
+    br_agent_kick(agent);
     if (!br_consul_admit_consistent(request))
         return false;
     if (!is_current && !br_http_retry_within(request, BR_GATE_PATIENCE))

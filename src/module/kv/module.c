@@ -76,6 +76,8 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
 {
     struct br_kv *kv = self;
     br_kv_ephemeral_on_members(kv);
+    if (br_kv_is_cut_off(bruit_host_engine(kv->host))) /* the start of a minority is a change of our own member */
+        br_kv_sync_note_absence(kv);
     if (node == br_kv_self(kv))
         return;
     if (changes & BRUIT_CHANGE_JOINED)
@@ -84,8 +86,6 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
     if (changes & (BRUIT_CHANGE_SUSPECTED | BRUIT_CHANGE_FAILED) && br_host_has_module(kv->host, node))
         br_kv_ephemeral_on_separation(kv);
     br_kv_flood_on_members(kv);
-    if (br_kv_is_cut_off(bruit_host_engine(kv->host)))
-        br_kv_sync_note_absence(kv);
     br_kv_sync_member(kv, node, changes);
     br_kv_health_on_member(kv, node, changes);
     br_kv_copies_review(kv);

@@ -23,9 +23,13 @@ bool br_kv_make_up_for_absence(struct bruit_engine *engine, bruit_time now)
     if (kv == NULL)
         return true;
     bruit_host_input(kv->host, now); /* the engine may notice its stall only now */
-    /* In a minority there is nobody to ask yet. The caller decides whether it answers there. */
+    /*
+     * The caller decides whether it answers in a minority, and may see the majority return a tick before we do. So
+     * there too we need a comparison since the last change of the members.
+     */
+    bool has_compared_in_minority = br_kv_is_cut_off(engine) && kv->sync.fresh_since >= kv->sync.absent_at;
     if (kv->sync.absent_at == 0 || kv->options.sync_interval == 0 || br_kv_next_peer(kv, 0) == 0 ||
-        br_kv_is_cut_off(engine))
+        has_compared_in_minority)
         return true;
     if (kv->sync.state == BR_KV_SYNC_IDLE)
         br_kv_sync_soon(kv, 0, 0);
