@@ -1,4 +1,5 @@
 /* The rules of the uplink tree (M105 to M108), one by one. The test plays all members but n0. */
+#include "detect/watch/parts.h"
 #include "engine/actors.h"
 #include "engine/progress.h"
 
@@ -165,6 +166,24 @@ static void test_the_sums_of_a_sync_tell_who_is_suspected_and_who_has_refuted(vo
     }
 }
 
+/* The leader may be a hub, and n0 one of its sites, which would then seem as good a root. */
+static void test_a_member_that_has_answered_only_the_leader_is_no_neighbour(void **state)
+{
+    (void)state;
+    uint8_t hash[4];
+    begin_able(4);
+    uint32_t slot = bruit_member_find(engine, bruit_text(actors[1].name));
+    for (unsigned i = 1; i < 4; i++)
+        actors[i].acks = false;
+    br_store_u32(hash, (uint32_t)br_watch_ring_place(&engine->core, slot));
+    say(&actors[0], (struct br_note){.kind = BR_NOTE_COUNT, .flag = 1, .hashes = br_bytes(hash, sizeof hash)});
+    play(0);
+    assert_true(br_quorum_has_direct_answer(&engine->watch, slot));
+    be_behind_n0(&actors[0]);
+    assert_true(engine->core.view.uplinks.is_tree);
+    assert_false(engine->watch.tree.peers[slot].is_neighbour);
+}
+
 /* With room for three names in a beacon, the seven members behind n0 take three. */
 static void test_a_long_list_of_members_takes_several_beacons(void **state)
 {
@@ -202,6 +221,7 @@ int main(void)
         TEST(test_only_another_sum_opens_a_connection_to_the_uplink),
         TEST(test_the_root_lets_its_modules_compare_with_a_neighbour),
         TEST(test_the_sums_of_a_sync_tell_who_is_suspected_and_who_has_refuted),
+        TEST(test_a_member_that_has_answered_only_the_leader_is_no_neighbour),
         TEST(test_a_long_list_of_members_takes_several_beacons),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
