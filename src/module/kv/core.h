@@ -68,7 +68,7 @@ struct br_kv_counters {
     struct br_list unsent;
     struct br_kv_usage unstored; /* of our entries that the store has not had yet */
     bruit_time batch_at;         /* no batch leaves earlier */
-    bruit_time sync_due_at;      /* until then, batches wait for the initial sync; 0 before the first add */
+    bruit_time sync_due_at;      /* until then, batches wait for the initial sync */
     uint64_t owed;               /* entries that the latest flush or stop has not got into the store */
     int error;                   /* of the last call, */
     const char *why;             /* and its sentence or NULL */

@@ -345,6 +345,21 @@ static void test_batches_wait_for_the_initial_sync_only_at_the_start(void **stat
     world_free(w);
 }
 
+static void test_the_first_add_of_a_worker_that_has_waited_for_its_sync_leaves_at_once(void **state)
+{
+    struct world *w = kv_cluster(1, 1);
+    (void)state;
+    uint32_t node = world_add(w);
+    assert_int_equal(world_start(w, node), 0);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[node].engine, true, w->now), 0);
+    world_run(w, S);
+    add(w, node, "n", 1, HOUR);
+    world_run(w, 10 * MS);
+    assert_int_equal(kv_stat(w, node).writes, 1);
+    assert_false(bruit_kv_is_synced(w->nodes[node].engine));
+    world_free(w);
+}
+
 /* ---- resets ---- */
 
 static void test_a_reset_beside_continuous_adds_takes_back_exactly_what_it_has_seen(void **state)
@@ -686,6 +701,7 @@ int main(void)
         cmocka_unit_test(test_a_flush_begins_anew_if_the_store_takes_a_refused_add_meanwhile),
         cmocka_unit_test(test_a_stop_waits_for_a_disk_that_is_behind),
         cmocka_unit_test(test_a_job_that_ends_before_its_sync_counts_in_the_window_of_the_cluster),
+        cmocka_unit_test(test_the_first_add_of_a_worker_that_has_waited_for_its_sync_leaves_at_once),
         cmocka_unit_test(test_a_short_stop_does_not_spend_its_time_on_the_sync),
         cmocka_unit_test(test_reads_of_ever_new_names_take_no_memory),
         cmocka_unit_test(test_an_awaited_add_that_is_refused_has_added_nothing),

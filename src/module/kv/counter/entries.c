@@ -20,6 +20,8 @@
 #define BATCH_PAUSE_MIN (10 * BRUIT_MILLISECOND)
 #define BATCH_PAUSE_EACH (5 * BRUIT_MILLISECOND)
 #define BATCH_PAUSE_MAX (500 * BRUIT_MILLISECOND)
+/* From a run's start. A worker that begins to serve later must not hide its adds from the others. */
+#define SYNC_WAIT (750 * BRUIT_MILLISECOND)
 /* A reset record outlasts its entries by this and an eighth, or a member with a slow clock would count them again. */
 #define RESET_MARGIN (10 * BRUIT_SECOND)
 /* Each new counter looks at so many others, and frees those that have ended. So most of the known ones have not. */
@@ -181,6 +183,7 @@ void br_kv_counters_init(struct br_kv *kv)
 {
     br_set_init(&kv->counters.known, kv->alloc, br_load_u64(kv->store.secret));
     br_list_init(&kv->counters.unsent);
+    kv->counters.sync_due_at = br_kv_now(kv) + SYNC_WAIT;
 }
 
 void br_kv_counters_fini(struct br_kv *kv)
@@ -338,7 +341,7 @@ static int store_entry(struct br_kv *kv, struct br_counter *c, const struct br_c
     return 0;
 }
 
-/* The initial sync may bring the end that our new entries should take, so our first batch waits for it a little. */
+/* The initial sync may bring the end that our new entries should take, so they wait for it a little. */
 static bruit_time batch_held_until(const struct br_kv *kv)
 {
     return br_kv_catchup_is_awaited(kv) ? kv->counters.sync_due_at : 0;
@@ -428,8 +431,6 @@ int br_counter_add_awaited(struct bruit_engine *engine, struct bruit_bytes name,
     if (how != NULL && (status = store_entry(kv, c, &entry, how, request)) != 0)
         return status;
     bool starts_batch = how == NULL && br_list_is_empty(&kv->counters.unsent);
-    if (starts_batch && kv->counters.sync_due_at == 0)
-        kv->counters.sync_due_at = now + BATCH_PAUSE_MAX;
     if (starts_batch)
         kv->counters.batch_at = br_time_max(kv->counters.batch_at, now);
     set_unsent(kv, c, how == NULL);
