@@ -16,12 +16,14 @@ struct br_identity br_identity_of(struct bruit_bytes name, const struct bruit_ad
 struct listing {
     struct br_pushpull_reader pushpull;
     struct br_reader rest;
+    uint32_t entries; /* of a push/pull, read so far, live or not */
     bool has_heartbeats;
 };
 
 static void listing_begin(struct listing *listing, const struct br_their_state *state)
 {
     listing->has_heartbeats = state->heartbeats != NULL;
+    listing->entries = 0;
     br_pushpull_reader_init(&listing->pushpull);
     br_reader_init(&listing->rest,
                    listing->has_heartbeats ? br_bytes(state->body.data, state->heartbeats->blocks_size) : state->body);
@@ -50,6 +52,7 @@ static bool next_of_pushpull(struct listing *listing, struct br_alive *out)
         if (step != BR_PUSHPULL_HEADER && step != BR_PUSHPULL_ENTRY)
             return false;
         (void)br_read_bytes(&listing->rest, consumed);
+        listing->entries += step == BR_PUSHPULL_ENTRY;
         if (step == BR_PUSHPULL_ENTRY && entry.state <= BR_ENTRY_SUSPECT) {
             *out = entry.alive;
             return true;
@@ -133,11 +136,12 @@ void br_look_read(struct bruit_engine *engine, struct br_stream *stream, const s
     struct listing listing;
     struct br_identity member;
     struct bruit_bytes name;
-    bool has_expected = false, has_other = false;
+    bool has_expected = false, has_other = false, has_sender_left = false;
     uint32_t live_count = 0;
     listing_begin(&listing, state);
     while (listing_next(&listing, &name, &member)) {
         uint32_t slot = br_view_find_text(&core->view, name);
+        has_sender_left |= live_count == 0 && listing.entries > 1 && begins_with_sender(&listing);
         if (live_count++ == 0 && look->reason == BR_LOOK_RIVAL && begins_with_sender(&listing))
             has_other = member.name != look->expected.name;
         look->lists_us |= slot == core->self;
@@ -153,7 +157,9 @@ void br_look_read(struct bruit_engine *engine, struct br_stream *stream, const s
     bool is_lone_seed = is_seed && live_count == 1 && (state->heartbeats != NULL || stream->pushpull.header.nodes == 1);
     if (look->reason == BR_LOOK_DRIVER && has_expected && !has_other)
         look->on_answer(stream, state);
-    if (look->expected.addr.size == 0 || (has_expected && !has_other) || is_lone_seed)
+    /* The first live member in the answer of a seed that has left may be us. As our own seed, we would write alone. */
+    bool will_any_do = look->expected.addr.size == 0 && !(is_seed && has_sender_left);
+    if (will_any_do || (has_expected && !has_other) || is_lone_seed)
         br_stream_end(engine, stream, 0);
     else
         br_stream_end_with(engine, stream, BRUIT_EREFUSED, br_bytes_string(ANOTHER_MEMBER));

@@ -282,6 +282,25 @@ static void test_who_may_write_and_flush_alone(void **state)
     }
 }
 
+/* A seed that has left answers until its process ends, and the only live member in its answer is the job. */
+static void test_a_job_does_not_take_a_seed_that_has_left_for_itself(void **state)
+{
+    (void)state;
+    struct bruit_kv_options options;
+    bruit_kv_options_default(&options);
+    options.is_in_program = true;
+    w = kv_cluster_with(1, 2, &options, false);
+    world_leave(w, 1, 5 * S);
+    world_run(w, 10 * S);
+    const struct bruit_seed by_name = {w->nodes[1].addr, false};
+    assert_int_equal(bruit_seeds_set(writer(), &by_name, 1, 0, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, S);
+    assert_int_equal(put("k", PLAIN), BRUIT_EUNREACHABLE);
+    assert_int_equal(put("k", SAFE(.ack = 1)), 0);
+    assert_int_equal(flush(10 * S), BRUIT_EUNSENT);
+}
+
 /* The driver keeps the seeds only a moment after the join. Until then a seed must not pass for a worker of the pool. */
 static void test_a_flush_right_after_the_join_counts_a_seed_on_the_same_host(void **state)
 {
@@ -523,6 +542,7 @@ int main(void)
         TEST(test_a_minority_of_two_writes),
         TEST(test_the_option_makes_one_copy_the_default),
         TEST(test_who_may_write_and_flush_alone),
+        TEST(test_a_job_does_not_take_a_seed_that_has_left_for_itself),
         TEST(test_a_flush_right_after_the_join_counts_a_seed_on_the_same_host),
         TEST(test_a_flush_fails_while_the_only_peer_restarts),
         TEST(test_a_write_succeeds_if_the_last_peer_leaves_meanwhile),
