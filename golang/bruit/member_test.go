@@ -119,8 +119,8 @@ func TestItsOwnAnswerCountsOnlyIfNoOtherSeedFails(t *testing.T) {
 	brief, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
 	defer cancel()
 	expectError(t, errorOf(a.Get(brief, "color")), bruit.ErrTimeout, "not got the cluster's state")
-	a.Close()
-	expect(t, start(t, bruit.Config{Name: "a", Bind: own, Seeds: []string{own}}).WaitSynced(ctx), nil)
+	const other = "127.63.0.5:17947" // after a Close, a child that another test has forked may still hold the first port
+	expect(t, start(t, bruit.Config{Name: "a", Bind: other, Seeds: []string{other}}).WaitSynced(ctx), nil)
 }
 
 func TestTwoOfThreeSeedsServeWithoutTheThird(t *testing.T) {

@@ -170,15 +170,21 @@ func TestExternalServicesAndMarksAreNoKeys(t *testing.T) {
 
 func TestOnlyATiedServiceGoesAtOnceWhenItsMemberCrashes(t *testing.T) {
 	ctx := begin(t)
-	members := cluster(ctx, t, bruit.Config{ServiceGrace: time.Hour}, "a", "b")
-	a, b := members[0], members[1]
-	expect(t, b.Register(ctx, bruit.Service{Name: "web", ID: "beside"}), nil)
-	expect(t, b.Register(ctx, bruit.Service{Name: "web", ID: "inside", Tied: true}), nil)
-	eventually(ctx, t, "both instances", func() bool { return len(must(a.Lookup(ctx, "web"))) == 2 })
-	expect(t, must(a.Lookup(ctx, "web"))[1].Tied, true)
-	eventually(ctx, t, "the watch link", func() bool { return a.Stats().WatchLinks == 1 })
-	b.Close()
-	eventually(ctx, t, "the crash", func() bool { return len(must(a.Lookup(ctx, "web"))) < 2 })
+	var a *bruit.Member
+	// A socket that is closed with unread bytes is reset, which proves no crash. We cannot see those bytes, so we try again.
+	eventually(ctx, t, "a crash", func() bool {
+		members := cluster(ctx, t, bruit.Config{ServiceGrace: time.Hour}, "a", "b")
+		b := members[1]
+		a = members[0]
+		expect(t, b.Register(ctx, bruit.Service{Name: "web", ID: "beside"}), nil)
+		expect(t, b.Register(ctx, bruit.Service{Name: "web", ID: "inside", Tied: true}), nil)
+		eventually(ctx, t, "both instances", func() bool { return len(must(a.Lookup(ctx, "web"))) == 2 })
+		expect(t, must(a.Lookup(ctx, "web"))[1].Tied, true)
+		eventually(ctx, t, "the watch link", func() bool { return a.Stats().WatchLinks == 1 })
+		b.Close()
+		return nextChange(ctx, t, a, "b", bruit.Failed).Cause == bruit.Crashed
+	})
+	eventually(ctx, t, "the tied instance goes", func() bool { return len(must(a.Lookup(ctx, "web"))) < 2 })
 	left := must(a.Lookup(ctx, "web"))
 	expect(t, len(left), 1)
 	expect(t, left[0].ID, "beside")
