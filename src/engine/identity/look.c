@@ -136,12 +136,13 @@ void br_look_read(struct bruit_engine *engine, struct br_stream *stream, const s
     struct listing listing;
     struct br_identity member;
     struct bruit_bytes name;
-    bool has_expected = false, has_other = false, has_sender_left = false;
+    bool has_expected = false, has_other = false, follows_left_sender = false;
     uint32_t live_count = 0;
     listing_begin(&listing, state);
     while (listing_next(&listing, &name, &member)) {
         uint32_t slot = br_view_find_text(&core->view, name);
-        has_sender_left |= live_count == 0 && listing.entries > 1 && begins_with_sender(&listing);
+        if (live_count == 0 && slot == core->self)
+            follows_left_sender = listing.entries > 1 && begins_with_sender(&listing);
         if (live_count++ == 0 && look->reason == BR_LOOK_RIVAL && begins_with_sender(&listing))
             has_other = member.name != look->expected.name;
         look->lists_us |= slot == core->self;
@@ -158,7 +159,7 @@ void br_look_read(struct bruit_engine *engine, struct br_stream *stream, const s
     if (look->reason == BR_LOOK_DRIVER && has_expected && !has_other)
         look->on_answer(stream, state);
     /* The first live member in the answer of a seed that has left may be us. As our own seed, we would write alone. */
-    bool will_any_do = look->expected.addr.size == 0 && !(is_seed && has_sender_left);
+    bool will_any_do = look->expected.addr.size == 0 && !(is_seed && follows_left_sender);
     if (will_any_do || (has_expected && !has_other) || is_lone_seed)
         br_stream_end(engine, stream, 0);
     else
