@@ -13,7 +13,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: bruit
     app.kubernetes.io/name: bruit
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 spec:
   maxUnavailable: 1
   selector:
@@ -27,7 +27,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: bruit
     app.kubernetes.io/name: bruit
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 data:
   settings.json: |
     {
@@ -43,7 +43,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: bruit
     app.kubernetes.io/name: bruit
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 spec:
   # The name resolves to the addresses of all pods, which are the seeds.
   clusterIP: None
@@ -62,7 +62,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: bruit
     app.kubernetes.io/name: bruit
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 spec:
   # A service belongs to the agent that registered it: register at one agent, such as bruit-0.bruit:8500.
   selector:
@@ -78,7 +78,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: bruit
     app.kubernetes.io/name: bruit
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 spec:
   selector:
     app.kubernetes.io/name: "bruit"
@@ -93,7 +93,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: bruit
     app.kubernetes.io/name: bruit
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 spec:
   serviceName: "bruit"
   replicas: 3
@@ -133,7 +133,7 @@ spec:
               app.kubernetes.io/name: "bruit"
       initContainers:
         - name: prepare
-          image: "localhost/bruit:0.7.0"
+          image: "localhost/bruit:0.8.0"
           imagePullPolicy: IfNotPresent
           command:
             - sh
@@ -158,7 +158,7 @@ spec:
             - {name: data, mountPath: /data}
       containers:
         - name: bruit
-          image: "localhost/bruit:0.7.0"
+          image: "localhost/bruit:0.8.0"
           imagePullPolicy: IfNotPresent
           args:
             - agent

@@ -13,7 +13,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: bruit
     app.kubernetes.io/name: bruit
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 data:
   settings.json: |
     {
@@ -29,7 +29,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: bruit
     app.kubernetes.io/name: bruit
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 spec:
   # The name resolves to the addresses of all pods, which are the seeds.
   clusterIP: None
@@ -48,7 +48,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: bruit
     app.kubernetes.io/name: bruit
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 spec:
   # A service belongs to the agent that registered it, so a pod must always reach the same one.
   internalTrafficPolicy: Local
@@ -65,7 +65,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: bruit
     app.kubernetes.io/name: bruit
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 spec:
   selector:
     app.kubernetes.io/name: "bruit"
@@ -80,7 +80,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: bruit
     app.kubernetes.io/name: bruit
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 spec:
   selector:
     app.kubernetes.io/name: "bruit"
@@ -95,7 +95,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: bruit
     app.kubernetes.io/name: bruit
-    app.kubernetes.io/version: 0.7.0
+    app.kubernetes.io/version: 0.8.0
 spec:
   # A ready pod has the replicated state. Clients get this time to find it before the next pod stops.
   minReadySeconds: 10
@@ -126,7 +126,7 @@ spec:
         - operator: Exists
       initContainers:
         - name: prepare
-          image: "localhost/bruit:0.7.0"
+          image: "localhost/bruit:0.8.0"
           imagePullPolicy: IfNotPresent
           command:
             - sh
@@ -156,7 +156,7 @@ spec:
             - {name: data, mountPath: /data, subPathExpr: $(POD_NAMESPACE)/bruit}
       containers:
         - name: bruit
-          image: "localhost/bruit:0.7.0"
+          image: "localhost/bruit:0.8.0"
           imagePullPolicy: IfNotPresent
           args:
             - agent

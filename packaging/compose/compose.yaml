@@ -5,7 +5,7 @@
 #
 # The page is at http://localhost:8500/. The agents have no key and no tokens, so keep their network private.
 x-agent: &agent
-  image: bruit:0.7.0
+  image: bruit:0.8.0
   read_only: true
   cap_drop: [ALL]
   restart: unless-stopped
@@ -35,7 +35,7 @@ services:
 
   # Your program goes here. agent3 registers and checks it by its name, which lasts when an address changes.
   web:
-    image: bruit:0.7.0
+    image: bruit:0.8.0
     entrypoint: [sh, -c, "echo hello >/tmp/index.html && exec httpd -f -p 8080 -h /tmp"]
     init: true
     restart: unless-stopped

@@ -68,7 +68,7 @@ def test_a_member_is_found_by_keyboard_and_seen_to_fail(lab, browser):
         gamma.put("agent/check/warn/service:web?note=slow%20disk")
         expect(card(page, "Services")).to_contain_text("slow disk")
 
-        expect(card(page, "Member")).to_contain_text("Release0.7+")
+        expect(card(page, "Member")).to_contain_text("Release0.8+")
         expect(page.get_by_role("button", name="Start maintenance")).to_have_count(2)
 
         gamma.kill()

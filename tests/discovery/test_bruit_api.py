@@ -119,15 +119,15 @@ def test_owners_aggregates_and_keys(lab):
 
 
 @discovery({"swim": {"flags": []}, "unwatched": {"flags": ["-watch=off"]},
-            "heartbeat": {"flags": ["-detector=heartbeat"]}})
-def test_members_show_their_release(lab, flags):
+            "heartbeat": {"flags": ["-detector=heartbeat"], "release": "0.7+"}})
+def test_members_show_their_release(lab, flags, release="0.8+"):
     alpha, _ = cluster(lab, 2, flags=flags)
-    becomes(lambda: alpha.read("bruit/releases"), {"alpha": "0.7+", "beta": "0.7+"})
+    becomes(lambda: alpha.read("bruit/releases"), {"alpha": release, "beta": release})
 
     def members(*words):
         return lab.command("ours", "members", "-rpc-addr=" + alpha.rpc_text, "-name=beta", *words)[1]
-    assert members("-detailed").endswith("[2, 5]  Release: 0.7+\n")
-    same(json.loads(members("-detailed", "-format=json"))["members"][0]["release"], "0.7+")
+    assert members("-detailed").endswith(f"[2, 5]  Release: {release}\n")
+    same(json.loads(members("-detailed", "-format=json"))["members"][0]["release"], release)
     assert "elease" not in members() + members("-format=json")
 
 
@@ -143,7 +143,7 @@ def test_a_member_behind_a_blocked_line_shows_its_release(lab, watch):
                           namespace=network.sides[side - 1], client_address="127.0.0.%d" % host,
                           join=nodes[0] if nodes else None))
     becomes(lambda: [node.read("bruit/releases") for node in nodes],
-            [dict.fromkeys(("alpha", "beta", "gamma"), "0.7+")] * 3)
+            [dict.fromkeys(("alpha", "beta", "gamma"), "0.8+")] * 3)
 
 
 @discovery()

@@ -169,4 +169,4 @@ consul kv get colour      # prints green""")
 def show_releases(network: Lan) -> None:
     host = network.new_host()
     start_as_consul(host, "server = true")
-    host.run(inline_code("operating/upgrade.md", "bruit members -detailed") + "      # prints Release: 0.7+")
+    host.run(inline_code("operating/upgrade.md", "bruit members -detailed") + "      # prints Release: 0.8+")

@@ -228,7 +228,7 @@ def test_questions_are_answered_alike_by_all_four_pairs(lab):
         compare(pairs, "members " + case, ["members", *flags], 0, no_releases if "-detailed" in flags else any_rows)
     step("%d forms of members" % len(MEMBERS))
     ours = next(agent for agent in lab.agents if agent.name == "ours-1")
-    for name, release in (("ours-2", "0.7+"), ("real-2", "unknown")):
+    for name, release in (("ours-2", "0.8+"), ("real-2", "unknown")):
         words = ["members", "-detailed", "-rpc-addr=" + ours.rpc_text, "-name=" + name]
         until(lambda: run(lab, "ours", words)[1].endswith("Release: %s\n" % release), 30, "the release of " + name)
     for case, (words, says) in REFUSED.items():

@@ -4,7 +4,7 @@
 
 #include "agent/core/agent.h"
 
-/* Returns "0.7+", a lower bound, or "unknown": for Serf, and for a member whose traits have not reached us. */
+/* Returns a lower bound such as "0.8+", or "unknown": for Serf, and for a member whose traits have not reached us. */
 const char *br_release_of(const struct br_agent *agent, struct bruit_bytes name);
 
 #endif
