@@ -5,7 +5,7 @@ from pathlib import Path
 GUIDE = ("README.md", "docs/*.md", "docs/concepts/*.md", "docs/operating/*.md", "docs/library/*.md",
          "docs/simulator/*.md")
 PAGE_WORDS_MAX = 1800
-RELEASE_WORDS_MAX = 900
+RELEASE_WORDS_MAX = 600
 
 
 def length_warnings(root: Path) -> Iterator[str]:
@@ -16,7 +16,7 @@ def length_warnings(root: Path) -> Iterator[str]:
                    "Move a subject to docs/reference/ or to a page of its own.")
     for release in (root / "CHANGELOG.md").read_text().split("\n## ")[1:]:
         heading, _, text = release.partition("\n")
-        words = len(text.split())
+        words = sum(len(line.split()) for line in text.splitlines() if not line.startswith("|"))
         if words > RELEASE_WORDS_MAX:
-            yield (f"CHANGELOG.md: warning: {heading} has {words:,} words, more than {RELEASE_WORDS_MAX:,}. "
-                   "Keep only what a user could notice.")
+            yield (f"CHANGELOG.md: warning: {heading} has {words:,} words beside its table of upgrade steps, "
+                   f"more than {RELEASE_WORDS_MAX:,}. Keep only what a user could notice.")
