@@ -5,7 +5,6 @@ from typing import Any
 
 Cell = dict[str, Any]
 DNS_WAIT, DNS_WAIT_GOAL_MS = "DNS wait, ms", 10
-ENDS = 10   # cells at each end of the order that open the page
 
 
 def figure(value: float | None) -> str:
@@ -53,11 +52,11 @@ def listing(cells: list[Cell]) -> str:
     return table(["gap", "what", "interface", "size", "µs", "best peer, µs", "growth", DNS_WAIT], map(row, cells))
 
 
-def ends(cells: list[Cell]) -> str:
+def ends(cells: list[Cell], count: int = 10) -> str:
     """Each row appears once at each end, with its worst or best interface."""
     def distinct(ordered: list[Cell]) -> list[Cell]:
         firsts = {cell["what"]: cell for cell in reversed(ordered)}
-        return [cell for cell in ordered if firsts[cell["what"]] is cell][:ENDS]
+        return [cell for cell in ordered if firsts[cell["what"]] is cell][:count]
 
     def half(cell: Cell) -> list[str]:
         return [f"{what(cell)}; {cell['interface']}", f"{figure(gap(cell))} × {best_peer(cell)}"]

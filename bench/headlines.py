@@ -3,9 +3,12 @@ import re
 import statistics
 from typing import Any, NamedTuple
 
+import gaps
+
 Results = dict[str, Any]
 CONSUL = "Consul 1.7.3"     # what tools/clients installs; the results name only Debian's packages
 README_BLOCK = re.compile(r"(<!-- bench/render.py writes this table\. -->\n\n)(?:\|.*\n)+")
+README_ENDS = re.compile(r"(<!-- bench/render.py writes the ends of the matrix\. -->\n\n)(?:\|.*\n)+\n.*")
 
 
 class Headline(NamedTuple):
@@ -137,4 +140,6 @@ def with_headlines(readme: str, results: Results) -> str:
     text, count = README_BLOCK.subn(
         lambda block: "".join([block[1], "| median | bruit | peer |\n|---|---|---|\n", *rows]), readme)
     assert count == 1, "README.md has lost the comment that marks its table of figures"
+    text, count = README_ENDS.subn(lambda block: block[1] + gaps.ends(results["matrix"]["cells"], 3), text)
+    assert count == 1, "README.md has lost the comment that marks the ends of the matrix"
     return text

@@ -27,7 +27,8 @@ README_BLOCKS = ("./demo", "sh tools/needs build", "bruit_recv_datagram(", "sh t
                  "$ cat")
 README_COMMANDS = ("./demo --stay", "tools/amalgamate build/engine", "bruit help", "bruit sim page")
 # The README only gives the names of these commands.
-README_NAMES = ("bruit service run", "bruit agent", "bruit doctor", "bruit consul agent", "packaging/build release")
+README_NAMES = ("bruit service run", "bruit agent", "bruit doctor", "bruit consul agent", "packaging/build release",
+                "bruit history")
 
 
 def commands_of(block: str) -> list[str]:
