@@ -40,7 +40,7 @@ PAGES = ["start.md", "operating/configure.md", "concepts/events.md", "operating/
 LONG_PAGES = ["operating/backup.md", "reference/backups.md"]    # each leave of an agent takes seconds
 # These pages of the reference have the operator's rare procedures, which are tested like those of the guide.
 PROCEDURE_PAGES = ["reference/backups.md", "reference/certificates.md", "reference/chart.md",
-                   "reference/consul-agent.md", "reference/packages.md"]
+                   "reference/consul-agent.md", "reference/large-clusters.md", "reference/packages.md"]
 OPERATING_PAGES = sorted(str(path.relative_to(DOCS)) for path in DOCS.glob("operating/*.md")) + PROCEDURE_PAGES
 # This block shows a report about a real Consul, with which tests/discovery/test_move.py compares it.
 PREFLIGHT = ("operating/from-consul.md", "Is it for your cluster?")

@@ -94,7 +94,7 @@ def start_with_invitation(network: Lan, script: str) -> None:
     host.run(f"cd {host.folder}/own\nbruit info {token}      # prints name = web4")
 
 
-@follows("sizing.md", "10,000 members and a million instances")
+@follows("reference/large-clusters.md", "10,000 members and a million instances")
 def simulate(network: Lan, command: str) -> None:
     network.hosts[0].run(command)
 
