@@ -156,7 +156,7 @@ test("a scenario with endless work gives control back", () => {
 test("a link holds the state, and every cut or changed character is refused", () => {
   const state = { scenario: "# <b>Grüße 🙂\r\nnodes 5\n", time: 1234567891, lesson: 2, subject: 1, observer: 4 };
   const link = encodeLink(state);
-  assert.deepEqual(decodeLink(link), state);
+  assert.partialDeepStrictEqual(decodeLink(link), state);
   for (let i = 2; i < link.length; i++) {
     assertRefused(() => decodeLink(link.slice(0, i)), /damaged/);
     assertRefused(() => decodeLink(link.slice(0, i) + (link[i] === "A" ? "B" : "A") + link.slice(i + 1)), /damaged/);
@@ -167,4 +167,23 @@ test("a link holds the state, and every cut or changed character is refused", ()
   assertRefused(() => decodeLink(encodeLink({ ...state, time: 3601 * SECOND })), /first hour/);
   assertRefused(() => decodeLink(encodeLink({ ...state, scenario: "#".repeat(50000) })), /too long/);
   assertRefused(() => decodeLink(link.replace("v1", "v2")), /newer version/);
+});
+
+test("a link with the reader's work is refused if a field is out of bounds", () => {
+  const parameters = { fanout: 2, interval: 100, loss: 0, size: 100 };
+  const survey = { parameters, seeds: 100, least: 29, most: 35, rounds: 31.52, busiest: 197, messages: 2050 };
+  const curve = { shares: [0.25, 1], round: 1, messages: 3, busiest: 3, isWhole: true };
+  const run = { title: "k = 3", key: "abc", curve };
+  const state = { scenario: "nodes 5\n", time: 1, lesson: 15, subject: 1, observer: 4, message: 3, title: "k = 3",
+    speed: 0.002, horizon: 9, clicks: [4], step: 1, results: ["", "7 rounds"], answer: "5", isChecked: true,
+    runs: [run], runCount: 7, surveys: [survey], band: { low: [0.01, 1], high: [0.01, 1] } };
+  assert.deepEqual(decodeLink(encodeLink(state)), state);
+  const wrongs = [{ speed: 0 }, { step: 0.5 }, { results: ["x".repeat(41)] }, { runs: Array(6).fill(run) },
+    { runs: [null] }, { runs: [{ ...run, curve: { ...curve, shares: [] } }] }, { band: { low: [2], high: [1] } },
+    { runs: [{ ...run, curve: { ...curve, round: 0 } }] },
+    { surveys: [{ ...survey, parameters: { ...parameters, loss: 100 } }] },
+    ...Object.keys(state).map((name) => ({ [name]: {} }))];
+  for (const wrong of wrongs) {
+    assertRefused(() => decodeLink(encodeLink(Object.assign({ ...state }, wrong))), /damaged/);
+  }
 });

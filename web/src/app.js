@@ -1,4 +1,5 @@
 /* The state of the page, what the reader can do with it, and the drawing of a frame. controls.js calls this. */
+import { Address } from "./address.js";
 import { drawChart } from "./chart.js";
 import { withLine } from "./cluster.js";
 import { Course } from "./course.js";
@@ -22,6 +23,8 @@ import { showStatus } from "./status.js";
 const PANELS_EVERY_MS = 200;
 /** Of a frame, for the replay that opens a message, and for the seeds. */
 const BACKGROUND_MS = 50;
+/** While a run plays. At rest, and after each input, the address is written at once. */
+const ADDRESS_EVERY_MS = 1000;
 const reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
 
 /** @param {unknown} error */
@@ -35,6 +38,10 @@ export class App {
   focus = { observer: 0, subject: 0 };
   palette = readPalette();
   course = new Course((step) => this.perform(() => this.#playStep(step)));
+  #address = new Address();
+  /** False from a refused link or a crash until the next input: the address then holds something else. */
+  #isRunInAddress = true;
+  #addressTime = 0;
   #isFrameRequested = false;
   #frameTime = 0;
   #panelTime = 0;
@@ -42,7 +49,7 @@ export class App {
   #title = "";
   /** An experiment plays round by round, and so stops at the end of the one in which all know. -1: there is none. */
   #roundEnd = -1;
-  /** @type {string[]} */
+  /** The length of the scenario before each click. @type {number[]} */
   #beforeClicks = [];
 
   /** @param {Cluster} cluster on the stage @param {Cluster} forMessages @param {Cluster} forSeeds */
@@ -55,41 +62,76 @@ export class App {
 
   /** Runs a change and shows its result or its problem. A paused page draws nothing. @param {() => void} change */
   perform(change) {
+    this.#isRunInAddress = true;
     try {
       change();
     } catch (error) {
-      showProblem(error);
+      this.#fail(error);
     }
+    this.#writeAddress();
+    this.redraw();
+  }
+
+  redraw() {
     if (this.#isFrameRequested) return;
     this.#frameTime = performance.now();
     this.#requestFrame();
   }
 
-  /** A refused link leaves the playground on the page. @param {string} fragment */
-  openLink(fragment) {
+  /** A refused link leaves the playground on the page, and stays in the address, where the reader can mend it. */
+  openAddress() {
     try {
-      const link = decodeLink(fragment);
+      const link = decodeLink(this.#address.read());
       if (link.lesson > LESSONS.length) {
         throw new Refusal(`There is no lesson ${link.lesson}. Choose one from 1 to ${LESSONS.length}.`);
       }
-      if (!("scenario" in link)) return this.#openLesson(link.lesson);
-      this.#openCourse(link.lesson);
-      this.focus = { observer: link.observer, subject: link.subject };
-      this.openScenario(link.scenario, "The link's run");
-      this.player.jump(link.time);
-      if (link.message) this.opener.open(link.message, link.time);
-      setText("note", "This is the moment that the link holds. Press Play, or go back in time.");
+      if ("scenario" in link) this.#restore(link);
+      else this.#openLesson(link.lesson);
     } catch (error) {
+      this.#isRunInAddress = false;
       this.#openLesson(0);
       throw error;
     }
   }
 
+  /** The part after "#" that brings back what the page shows now. */
   link() {
-    const state = { scenario: this.cluster.scenario, time: this.player.time, lesson: this.course.number };
-    const { flight } = this.opener;
-    const message = flight && flight.sent <= state.time ? flight.serial : undefined;
-    return `#${encodeLink({ ...state, ...this.focus, message })}`;
+    const { time, speed, horizon } = this.player;
+    const { flight, serial } = this.opener;
+    const message = flight && flight.sent > time ? 0 : serial;
+    return encodeLink({ scenario: this.cluster.scenario, time, lesson: this.course.number, ...this.focus, message,
+      title: this.#title, speed, horizon, clicks: this.#beforeClicks, ...this.course.progress(), ...this.lab.results });
+  }
+
+  /** Chooses Inspect, so that a first click leaves the run alone. @param {import("./link.js").LinkState} link */
+  #restore(link) {
+    this.#openCourse(link.lesson);
+    this.focus = { observer: link.observer, subject: link.subject };
+    this.openScenario(link.scenario, link.title, link.horizon || undefined);
+    this.focus.observer = link.observer % this.cluster.size; // select() allows no member to observe itself
+    this.#beforeClicks = link.clicks;
+    this.course.restore(link, link.time);
+    this.lab.restore(link);
+    find("tool-inspect", HTMLInputElement).checked = true;
+    this.player.speed = link.speed;
+    this.player.jump(link.time);
+    if (link.message) this.opener.open(link.message, link.time);
+    setText("note", this.course.captionOf(link.scenario) ??
+      "This is the moment that the address holds. Press Play, or go back in time.");
+  }
+
+  #writeAddress() {
+    this.#addressTime = performance.now();
+    if (this.#isRunInAddress) this.#address.write(this.link());
+  }
+
+  /** @param {unknown} error */
+  #fail(error) {
+    showProblem(error);
+    if (error instanceof Refusal) return;
+    // The message asks for a reload, which would otherwise play the same run into the same crash.
+    this.#isRunInAddress = false;
+    this.#address.write(`lesson=${this.course.number}`);
   }
 
   /** @param {string} scenario @param {string} title @param {number} [horizon] */
@@ -138,7 +180,7 @@ export class App {
     const { scenario } = this.cluster;
     if (state !== "open" || dropLine === "" || flight?.arrival === null) return;
     this.player.rewrite(withLine(scenario, dropLine));
-    this.#beforeClicks.push(scenario);
+    this.#beforeClicks.push(scenario.length);
     setText("note", "This is the same moment without that message. Play on: does its loss matter?");
   }
 
@@ -190,9 +232,9 @@ export class App {
   }
 
   undo() {
-    const scenario = this.#beforeClicks.pop();
-    if (scenario === undefined) return;
-    this.player.rewrite(scenario);
+    const length = this.#beforeClicks.pop();
+    if (length === undefined) return;
+    this.player.rewrite(this.cluster.scenario.slice(0, length));
     setText("note", "This is the same moment without your last click.");
   }
 
@@ -206,7 +248,7 @@ export class App {
   #act(action, note) {
     const { scenario } = this.cluster;
     this.player.act(action);
-    this.#beforeClicks.push(scenario);
+    this.#beforeClicks.push(scenario.length);
     setText("note", note);
   }
 
@@ -226,7 +268,7 @@ export class App {
     this.player.speed = 0.5;
     if (!lesson) return this.openPlayground();
     this.#openStep(lesson.steps[0]);
-    setText("note", "Choose step 1 of the lesson.");
+    setText("note", this.course.captionOf(this.cluster.scenario) ?? "");
   }
 
   /** @param {import("./lessons.js").Step} step */
@@ -260,7 +302,7 @@ export class App {
       } catch (error) {
         this.player.pause();
         this.opener.close();
-        showProblem(error);
+        this.#fail(error);
       }
     });
   }
@@ -300,6 +342,8 @@ export class App {
       const look = { palette, subject: focus.subject, speed, isStill, opened: opener.flight, kernelSince };
       drawStage(find("stage", HTMLCanvasElement), cluster, look);
     }
-    if (player.state !== "paused" || isBusy) this.#requestFrame();
+    const isAtRest = player.state === "paused" && !isBusy;
+    if (isAtRest || time - this.#addressTime >= ADDRESS_EVERY_MS) this.#writeAddress();
+    if (!isAtRest) this.#requestFrame();
   }
 }

@@ -42,6 +42,7 @@ export function connectControls(app) {
     find("fanout", HTMLInputElement).valueAsNumber = fanout;
     find("interval", HTMLSelectElement).value = `${interval}`;
   });
+  for (const type of ["input", "submit"]) on("quiz", type, () => {}); // the address takes the answer
   on("lab-controls", "input", () => {}); // the frame shows the value
   on("lab-controls", "change", () => app.openExperiment(app.lab.parameters));
   on("seeds", "click", () => app.lab.toggleSurvey());
@@ -68,8 +69,11 @@ export function connectControls(app) {
   on("dismiss", "click", () => (byId("problem").hidden = true));
   connectStage(app);
   connectGuide(readText(cluster.engine, cluster.engine.realSystems()));
-  addEventListener("hashchange", () => app.perform(() => app.openLink(location.hash.slice(1))));
-  const repaint = () => app.perform(() => (app.palette = readPalette()));
+  addEventListener("hashchange", () => app.perform(() => app.openAddress()));
+  const repaint = () => {
+    app.palette = readPalette();
+    app.redraw();
+  };
   matchMedia("(prefers-color-scheme: dark)").addEventListener("change", repaint);
   new ResizeObserver(repaint).observe(byId("stage"));
 }
@@ -86,10 +90,9 @@ function connectGuide(markdown) {
 /** @param {App} app */
 async function shareLink(app) {
   app.player.pause();
-  history.replaceState(null, "", app.link());
   let note = "The link is copied. It opens this run at this moment.";
   try {
-    await navigator.clipboard.writeText(location.href);
+    await navigator.clipboard.writeText(new URL(`#${app.link()}`, location.href).href);
   } catch {
     note = "The link to this moment is in the address bar. Copy it from there.";
   }

@@ -3,6 +3,12 @@ import { byId, count, element, find, setChildren, setText, unbroken, wholeWords 
 import { SECOND } from "./engine.js";
 import { LESSONS } from "./lessons.js";
 
+/**
+ * The reader's work in a lesson. `results` has the text beside each step, or "".
+ * @typedef {{step: number, results: string[], answer: string, isChecked: boolean}} Progress
+ */
+
+const ANSWER_LENGTH_MAX = 20;
 const MARKS = /(\*[^*]+\*|`[^`]+`|[Ll]esson \d+)/;
 
 /** @param {string} part @param {number} index odd for what MARKS has found */
@@ -31,6 +37,7 @@ export class Course {
       event.preventDefault();
       this.#checkAnswer();
     });
+    byId("answer").addEventListener("input", () => setText("verdict", ""));
   }
 
   /** @returns {import("./lessons.js").Lesson | undefined} */
@@ -60,6 +67,37 @@ export class Course {
     byId("command").replaceChildren(...wholeWords(lesson.command));
     setText("next-lesson", `Next: ${LESSONS[number]?.title ?? "the playground"} →`);
     byId("next-lesson").setAttribute("href", `#lesson=${(number + 1) % (LESSONS.length + 1)}`);
+  }
+
+  /** @returns {Progress | undefined} */
+  progress() {
+    if (!this.lesson) return undefined;
+    return {
+      step: this.#step,
+      results: this.lesson.steps.map((_, index) => byId(`result-${index}`).textContent),
+      answer: find("answer", HTMLInputElement).value.slice(0, ANSWER_LENGTH_MAX),
+      isChecked: byId("verdict").textContent !== "",
+    };
+  }
+
+  /** Call it after open(). @param {Progress} progress @param {number} time of the run */
+  restore({ step, results, answer, isChecked }, time) {
+    if (!this.lesson) return;
+    const { steps } = this.lesson;
+    steps.forEach((_, index) => setText(`result-${index}`, results[index] ?? ""));
+    this.#markStep(step < steps.length ? step : -1);
+    // A step that has ended must not open its message again: the reader may have closed it, or chosen another.
+    this.#hasOpenedMessage = time >= Math.round((steps[step]?.until ?? 0) * SECOND);
+    const input = find("answer", HTMLInputElement);
+    input.value = Number.isFinite(Number(answer)) ? answer : "";
+    if (isChecked && input.value !== "") this.#checkAnswer();
+  }
+
+  /** The caption of a run that is one of the lesson's own. @param {string} scenario */
+  captionOf(scenario) {
+    const step = this.lesson?.steps[Math.max(this.#step, 0)];
+    if (step?.scenario !== scenario) return undefined;
+    return this.#step < 0 ? "Choose step 1 of the lesson." : step.note;
   }
 
   /**

@@ -10,6 +10,11 @@ import { SECOND } from "./engine.js";
  * `shares[r]` of the members know the rumour after r rounds of `round` seconds. It ends when all know.
  * `messages` were sent until then, `busiest` of them in one round.
  * @typedef {{shares: number[], round: number, messages: number, busiest: number, isWhole: boolean}} Curve
+ *
+ * Of many seeds: the `least` and the `most` rounds that one took, and the means of the other three.
+ * @typedef {{parameters: Parameters, seeds: number, least: number, most: number, rounds: number, busiest: number,
+ *   messages: number}} Summary
+ * @typedef {{low: number[], high: number[]}} Band
  */
 
 export const SEEDS = 100;
@@ -98,18 +103,20 @@ export class Survey {
     }
   }
 
-  /** After each round, the least and the greatest share of any seed. */
+  /** After each round, the least and the greatest share of any seed. @returns {Band} */
   band() {
     const length = Math.max(0, ...this.curves.map(({ shares }) => shares.length));
     const after = Array.from({ length }, (_, round) => this.curves.map(({ shares }) => shares[round] ?? 1));
     return { low: after.map((shares) => Math.min(...shares)), high: after.map((shares) => Math.max(...shares)) };
   }
 
-  /** It needs at least one curve. */
+  /** It needs at least one curve. @returns {Summary} */
   summary() {
     const rounds = this.curves.map(({ shares }) => shares.length - 1);
     const mean = (/** @type {number[]} */ numbers) => numbers.reduce((sum, number) => sum + number) / numbers.length;
     return {
+      parameters: this.parameters,
+      seeds: this.curves.length,
       least: Math.min(...rounds),
       most: Math.max(...rounds),
       rounds: mean(rounds),

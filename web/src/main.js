@@ -20,7 +20,7 @@ async function startPage() {
   const wasm = await WebAssembly.compile(await engineBytes());
   const app = new App(await Cluster.start(wasm), await Cluster.start(wasm), await Cluster.start(wasm));
   connectControls(app);
-  app.perform(() => app.openLink(location.hash.slice(1)));
+  app.perform(() => app.openAddress());
 }
 
 startPage().catch(showProblem);

@@ -5,13 +5,14 @@ import { formula } from "./experiment.js";
 
 /**
  * @param {HTMLCanvasElement} canvas @param {Record<string, string>} palette
- * @param {import("./lab.js").Run[]} runs @param {import("./experiment.js").Survey} [survey]
+ * @param {import("./lab.js").Run[]} runs
+ * @param {import("./experiment.js").Band & {parameters: import("./experiment.js").Parameters}} [survey]
  */
 export function drawPlot(canvas, palette, runs, survey) {
   const { pen, width, height } = freshCanvas(canvas);
   const box = { left: 42, right: width - 8, bottom: height - 18 };
   const top = 24;
-  const { low, high } = survey?.band() ?? { low: [], high: [] };
+  const { low, high } = survey ?? { low: [], high: [] };
   const expected = survey ? formula(survey.parameters) : [];
   const round = (survey?.parameters.interval ?? 0) / 1000;
   const ends = runs.map(({ curve }) => Math.max(curve.shares.length, 5) * curve.round);

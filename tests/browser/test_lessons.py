@@ -1,0 +1,195 @@
+"""The lessons in Chromium keep the reader's place, and their figures agree. Arguments choose tests by a word.
+
+Needs `sh tools/web`, and build/release or $BRUIT_SIM.
+"""
+import base64
+import json
+import re
+import sys
+
+from browser import chromium, expect, tab
+from test_simulator import FILE_URL, choose_tool, click_n0, go_to, opened_message, run_step
+
+WIDE = {"width": 1400, "height": 900}
+
+
+def address_of(**state):
+    """A link as the page makes it: JSON in base64url, and its FNV-1a in base 36."""
+    data = base64.urlsafe_b64encode(json.dumps(state).encode()).decode().rstrip("=")
+    checksum, digits = 0x811C9DC5, ""
+    for byte in data.encode():
+        checksum = (checksum ^ byte) * 0x01000193 % 2**32
+    while checksum:
+        checksum, digit = divmod(checksum, 36)
+        digits = "0123456789abcdefghijklmnopqrstuvwxyz"[digit] + digits
+    return f"{FILE_URL}#v1.{data}.{digits}"
+
+
+def wait_for_address(page, condition):
+    """`condition` is JavaScript about `state`. After many inputs in a row, the page delays its next write."""
+    page.wait_for_function("""() => {
+        const data = location.hash.split(".")[1]?.replaceAll("-", "+").replaceAll("_", "/");
+        const state = data && JSON.parse(atob(data));
+        return state && (%s);
+    }""" % condition)
+
+
+def copied_link(page):
+    page.context.grant_permissions(["clipboard-read", "clipboard-write"])
+    page.click("#share")
+    expect(page.locator("#note")).to_contain_text("The link is copied")
+    return page.evaluate("navigator.clipboard.readText()")
+
+
+def open_anew(page, url):
+    page.goto("about:blank")
+    page.goto(url)
+
+
+def assert_comes_back(page, *selectors):
+    """These elements are the same after Reload, after another lesson and Back, and after another site and Back."""
+    expect(page.locator("#hash")).to_have_text(re.compile("^[0-9a-f]{16}$"))
+    texts = {selector: page.text_content(selector) for selector in ("#hash", "#clock", *selectors)}
+
+    def visit_lesson():
+        page.locator("#lessons a").nth(3).click()
+        expect(page.locator("#lesson-number")).to_contain_text("Lesson 3 ")
+        page.go_back()
+
+    def visit_site():
+        page.goto("about:blank")
+        page.go_back()
+
+    for leave_and_return in (page.reload, visit_lesson, visit_site):
+        leave_and_return()
+        for selector, text in texts.items():
+            expect(page.locator(selector)).to_have_text(text)
+
+
+def slide(page, name, *keys):
+    for key in keys:
+        page.locator("#lab").get_by_label(name).press(key)
+
+
+def run_seeds(page):
+    page.click("#seeds")
+    expect(page.locator("#seeds-done")).to_have_text("100 of 100")
+
+
+def test_a_lesson_keeps_its_step_results_and_answer(page):
+    run_step(page, 1, 1)
+    page.locator("#steps button").nth(1).click()
+    expect(page.locator("#steps b")).to_have_text(["8 rounds", "4 rounds", ""])
+    page.fill("#answer", "4")
+    page.press("#answer", "Enter")
+    expect(page.locator("#verdict")).to_contain_text("Right")
+    assert_comes_back(page, "#steps", "#steps [aria-current=true]", "#verdict", "#runs", "#note")
+    expect(page.locator("#answer")).to_have_value("4")
+
+
+def test_a_guess_stays_unchecked_and_a_closed_message_closed(page):
+    run_step(page, 13, 2)
+    opened_message(page)
+    page.fill("#answer", "16")
+    assert_comes_back(page, "#merge-rows", "#verdict")
+    expect(page.locator("#answer")).to_have_value("16")
+    page.click("#message-close")
+    assert_comes_back(page)
+    expect(page.locator("#message")).to_be_hidden()
+
+
+def test_the_last_lesson_keeps_its_sliders_curves_and_seeds(page):
+    run_step(page, 15, 2)
+    slide(page, "Members N", "Home")
+    expect(page.locator("#runs")).to_contain_text(re.compile(r"N.=.10\d+ s"))
+    run_seeds(page)
+    wait_for_address(page, "state.surveys?.[0].seeds === 100")
+    plot = page.locator("#plot").evaluate("canvas => canvas.toDataURL()")
+    assert_comes_back(page, "#lab-controls", "#runs", "#surveys", "#seeds-done", "#steps")
+    assert page.locator("#plot").evaluate("canvas => canvas.toDataURL()") == plot
+
+
+def test_the_playground_keeps_its_clicks_and_can_undo_them(page):
+    page.goto(FILE_URL)
+    go_to(page, 1)
+    click_n0(page)
+    go_to(page, 18)
+    expect(page.locator("#belief")).to_have_text("dead")
+    assert_comes_back(page, "#up", "#evidence")
+    page.click("#undo")
+    expect(page.locator("#up")).to_have_text("12 of 12")
+
+
+def test_the_address_follows_a_run_that_plays(page):
+    page.emulate_media(reduced_motion="no-preference")
+    page.goto(FILE_URL)
+    wait_for_address(page, "state.time > 0")
+    expect(page.locator("#play")).to_have_text("Pause")
+
+
+def test_a_dragged_slider_stays_within_the_browsers_limit(page):
+    """Chromium ignores more than 200 changes of the address in 10 s, and says so on the console."""
+    run_step(page, 1, 2)
+    page.locator("#time").evaluate("""slider => {
+        for (let move = 0; move <= 300; move++) {
+            slider.value = move < 300 ? move % 2 : 3;
+            slider.dispatchEvent(new Event("input"));
+        }
+    }""")
+    wait_for_address(page, "state.time === 3e9")
+
+
+def test_a_reload_after_a_copied_link_shows_the_present(page):
+    run_step(page, 7, 1)
+    link = copied_link(page)
+    page.locator("#steps button").nth(2).click()
+    expect(page.locator("#steps b").nth(2)).to_have_text("4 s as suspect")
+    page.reload()
+    expect(page.locator("#clock")).to_have_text("7.00 s")
+    open_anew(page, link)
+    expect(page.locator("#clock")).to_have_text("2.00 s")
+
+
+def test_the_first_click_in_a_shared_run_only_inspects(page):
+    page.goto(FILE_URL)
+    go_to(page, 2)
+    page.select_option("#subject", "n4")
+    choose_tool(page, "Tell")
+    scenario = page.input_value("#scenario")
+    open_anew(page, copied_link(page))
+    expect(page.locator("#clock")).to_have_text("2.00 s")
+    click_n0(page)
+    expect(page.locator("#truth")).to_contain_text("n0 is running")
+    assert page.input_value("#scenario") == scenario
+    expect(page.locator("#tool-inspect")).to_be_checked()
+
+
+def test_a_link_needs_only_a_run_and_its_text_stays_text(page):
+    run = {"scenario": "nodes 5\nat 1s kill n3\n", "time": 2 * 10**9, "lesson": 1, "subject": 3, "observer": 0}
+    page.goto(address_of(**run))
+    expect(page.locator("#up")).to_have_text("4 of 5")
+    open_anew(page, address_of(**run, results=["<img src=x>"], step=9, answer="<b>", isChecked=True))
+    expect(page.locator("#steps b").first).to_have_text("<img src=x>")
+    expect(page.locator("#problem")).to_be_hidden()
+
+    damaged = address_of(**run, runs=[{}])
+    open_anew(page, damaged)
+    expect(page.locator("#problem")).to_contain_text("damaged")
+    expect(page.locator("#up")).to_have_text("12 of 12")
+    assert page.evaluate("location.href") == damaged
+    page.click("#next")
+    wait_for_address(page, "state.lesson === 0")
+
+
+def main():
+    tests = [test for name, test in globals().items()
+             if name.startswith("test_") and all(word in name for word in sys.argv[1:])]
+    with chromium() as browser:
+        for test in tests:
+            with tab(browser, viewport=WIDE, reduced_motion="reduce") as page:
+                test(page)
+            print(test.__name__, flush=True)
+
+
+if __name__ == "__main__":
+    main()
