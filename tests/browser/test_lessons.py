@@ -181,6 +181,16 @@ def test_a_link_needs_only_a_run_and_its_text_stays_text(page):
     wait_for_address(page, "state.lesson === 0")
 
 
+def test_next_leads_to_the_top_of_the_new_lesson(page):
+    page.set_viewport_size({"width": 400, "height": 800})
+    for lesson, title in ((1, "Push, pull, or both"), (15, "A cluster without a leader")):
+        open_anew(page, f"{FILE_URL}#lesson={lesson}")
+        page.get_by_role("link", name="Next:").press("Enter")
+        heading = page.get_by_role("heading", name=title)
+        expect(heading).to_be_focused()
+        expect(heading).to_be_in_viewport(ratio=1)
+
+
 def main():
     tests = [test for name, test in globals().items()
              if name.startswith("test_") and all(word in name for word in sys.argv[1:])]

@@ -85,8 +85,10 @@ export class App {
       if (link.lesson > LESSONS.length) {
         throw new Refusal(`There is no lesson ${link.lesson}. Choose one from 1 to ${LESSONS.length}.`);
       }
-      if ("scenario" in link) this.#restore(link);
-      else this.#openLesson(link.lesson);
+      if ("scenario" in link) return this.#restore(link);
+      const isFirst = this.cluster.scenario === "";
+      this.#openLesson(link.lesson);
+      if (!isFirst) this.course.showTop();
     } catch (error) {
       this.#isRunInAddress = false;
       this.#openLesson(0);

@@ -69,6 +69,12 @@ export class Course {
     byId("next-lesson").setAttribute("href", `#lesson=${(number + 1) % (LESSONS.length + 1)}`);
   }
 
+  /** A link to "#lesson=7" names no element, so the browser would leave the view and the focus on that link. */
+  showTop() {
+    byId(this.lesson ? "lesson-title" : "playground-title").focus({ preventScroll: true });
+    scrollTo(0, 0);
+  }
+
   /** @returns {Progress | undefined} */
   progress() {
     if (!this.lesson) return undefined;
