@@ -191,6 +191,25 @@ def test_next_leads_to_the_top_of_the_new_lesson(page):
         expect(heading).to_be_in_viewport(ratio=1)
 
 
+def settings_of(page):
+    return page.locator("#world").evaluate("form => Object.fromEntries(new FormData(form))")
+
+
+def test_a_link_of_the_playground_shows_its_settings_and_speed(page):
+    page.goto(FILE_URL)
+    page.select_option("#detector", "heartbeat")
+    for name, value in (("size", "6"), ("loss", "5"), ("fanout", "1"), ("seed", "42")):
+        page.fill(f"#world [name={name}]", value)
+    page.select_option("#interval", "2000")
+    page.get_by_text("New cluster").click()
+    page.select_option("#speed", "5")
+    settings = settings_of(page)
+    open_anew(page, copied_link(page))
+    expect(page.locator("#up")).to_have_text("6 of 6")
+    assert settings_of(page) == settings
+    expect(page.locator("#speed")).to_have_value("5")
+
+
 def main():
     tests = [test for name, test in globals().items()
              if name.startswith("test_") and all(word in name for word in sys.argv[1:])]

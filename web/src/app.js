@@ -14,6 +14,7 @@ import { decodeLink, encodeLink } from "./link.js";
 import { showMessage } from "./message.js";
 import { Opener } from "./opened.js";
 import { Player } from "./player.js";
+import { readSettings, showSettings } from "./settings.js";
 import { drawStage } from "./stage.js";
 import { showStatus } from "./status.js";
 
@@ -141,6 +142,7 @@ export class App {
     this.player.open(scenario, horizon);
     this.opener.close();
     this.lab.parameters = parametersOf(scenario);
+    if (!this.course.lesson) showSettings(this.cluster);
     this.#title = title;
     this.#roundEnd = -1;
     this.#beforeClicks = [];
@@ -151,14 +153,8 @@ export class App {
   }
 
   openPlayground() {
-    const form = find("world", HTMLFormElement);
-    if (!form.checkValidity()) form.reset();
-    const choice = new FormData(form);
-    const [size, loss, fanout, interval, seed] =
-      ["size", "loss", "fanout", "interval", "seed"].map((name) => Number(choice.get(name)));
-    const parameters = { size, loss, fanout, interval };
-    this.openScenario(playground({ ...parameters, seed, detector: String(choice.get("detector")) }),
-      describeParameters(parameters));
+    const settings = readSettings();
+    this.openScenario(playground(settings), describeParameters(settings));
     setText("note", "Click a member to kill it. How long until the others know?");
     this.autoplay();
   }
