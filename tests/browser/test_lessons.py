@@ -210,6 +210,16 @@ def test_a_link_of_the_playground_shows_its_settings_and_speed(page):
     expect(page.locator("#speed")).to_have_value("5")
 
 
+def test_another_detector_keeps_a_chosen_fanout(page):
+    page.goto(FILE_URL)
+    expect(page.locator("#up")).to_have_text("12 of 12")
+    page.fill("#world [name=fanout]", "5")
+    for detector, interval in (("heartbeat", "1000"), ("swim", "200")):
+        page.select_option("#detector", detector)
+        expect(page.locator("#interval")).to_have_value(interval)
+        assert settings_of(page)["fanout"] == "5"
+
+
 def main():
     tests = [test for name, test in globals().items()
              if name.startswith("test_") and all(word in name for word in sys.argv[1:])]

@@ -3,7 +3,7 @@ import { byId, element, find, readPalette, setText } from "./dom.js";
 import { readText, SECOND } from "./engine.js";
 import { renderGuide } from "./guide.js";
 import { layOut, memberAt, messageAt, trailsOf } from "./layout.js";
-import { USUAL } from "./lessons.js";
+import { followDetector } from "./settings.js";
 
 /** @typedef {import("./app.js").App} App */
 
@@ -37,11 +37,7 @@ export function connectControls(app) {
     event.preventDefault();
     app.openPlayground();
   });
-  on("detector", "change", () => {
-    const { fanout, interval } = USUAL[find("detector", HTMLSelectElement).value];
-    find("fanout", HTMLInputElement).valueAsNumber = fanout;
-    find("interval", HTMLSelectElement).value = `${interval}`;
-  });
+  on("detector", "change", followDetector);
   for (const type of ["input", "submit"]) on("quiz", type, () => {}); // the address takes the answer
   on("lab-controls", "input", () => {}); // the frame shows the value
   on("lab-controls", "change", () => app.openExperiment(app.lab.parameters));

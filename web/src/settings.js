@@ -1,6 +1,7 @@
 /* The playground's form: the settings for a new cluster. */
 import { find } from "./dom.js";
 import { MILLISECOND, Pace } from "./engine.js";
+import { USUAL } from "./lessons.js";
 
 /** @param {string} name */
 const field = (name) =>
@@ -22,5 +23,14 @@ export function showSettings({ scenario, size, fanout, round, pace }) {
   const detector = pace === Pace.CALLS ? "heartbeat" : "swim";
   for (const [name, value] of Object.entries({ size, loss, fanout, interval: round / MILLISECOND, seed, detector })) {
     field(name).value = `${value}`;
+  }
+}
+
+/** After a change of the detector, replaces the defaults of the other one. What the reader has chosen stays. */
+export function followDetector() {
+  const { value } = field("detector");
+  const former = USUAL[value === "swim" ? "heartbeat" : "swim"];
+  for (const name of /** @type {const} */ (["fanout", "interval"])) {
+    if (Number(field(name).value) === former[name]) field(name).value = `${USUAL[value][name]}`;
   }
 }
