@@ -220,6 +220,11 @@ def test_another_detector_keeps_a_chosen_fanout(page):
         assert settings_of(page)["fanout"] == "5"
 
 
+def test_the_partitioned_members_of_a_topic_wait_two_seconds(page):
+    run_step(page, 12, 4)
+    assert 1500 < int(page.locator("#steps b").nth(3).text_content().split()[0].replace(",", "")) < 2500
+
+
 def main():
     tests = [test for name, test in globals().items()
              if name.startswith("test_") and all(word in name for word in sys.argv[1:])]

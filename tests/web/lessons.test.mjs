@@ -78,8 +78,8 @@ const CLAIMS = [
   (values) => values.join() === "1,1,2,1",
   ([late]) => late === 1,
   ([probes, crash, frozen, proxy]) => 50 * crash < probes && frozen > 2000 && frozen < probes && Number.isNaN(proxy),
-  ([first, second, stopped, healed]) => first > second && stopped > 250 && stopped < 1000 && healed < 1000 &&
-    cluster.engine.head(19) === 5,
+  ([first, second, stopped, healed]) => first > second && stopped > 250 && stopped < 1000 &&
+    Math.round(healed / 1000) === 2 && cluster.engine.head(19) === 5,
   (results) => results.join() === "32,17,17,4",
   (counters) => counters.join() === "32,2,4",
   (rounds) => rounds.join() === "12,7,5,7",
@@ -157,6 +157,17 @@ test("in lesson 11 a crashed member's kernel closes and refuses, and a frozen on
       .map(({ sign }) => SIGNS[sign].word))];
   });
   assert.deepEqual(signs, [["closed", "refused", "no port"], []]);
+});
+
+test("the last step of lesson 12 measures until the partitioned members have the third message", () => {
+  const { scenario, until, gauge } = LESSONS[11].steps[3];
+  cluster.load(scenario);
+  cluster.seek(until * SECOND);
+  const wait = Number(gauge?.read(cluster));
+  // #3 is published at 2 s, and reaches n15 together with #4 and #5.
+  for (const [time, what] of [[2000 + wait - 1, "2 at n15"], [2000 + wait + 1, "5"]]) {
+    assert.equal(runNative(`${scenario}for ${time}ms\nat ${time}ms expect messages ${what}\n`).status, 0, `${what}`);
+  }
 });
 
 test("a tree has each child below its parent, and members on a loop at the bottom", () => {

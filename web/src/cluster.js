@@ -54,6 +54,10 @@ class Observation {
     this.messagesInRound = 0;
     /** The latest rumour, with the time at which each member heard it. */
     this.rumour = { since: -1, heard: /** @type {Map<number, number>} */ (new Map()) };
+    /** For each member, the start of the oldest rumour since it last had the latest one. Infinity: it has that. */
+    this.behindSince = new Float64Array(size).fill(Infinity);
+    /** The longest time that any member took to catch up. */
+    this.longestWait = 0;
     this.evidence = new Evidence();
     /** @type {string[]} */
     this.findings = [];
@@ -72,6 +76,18 @@ class Observation {
   /** @param {number} observer @param {number} belief */
   setAllBeliefs(observer, belief) {
     for (let subject = 0; subject < this.size; subject++) this.setBelief(observer, subject, belief);
+  }
+
+  /** @param {number} time @param {number} member @param {number} since the start of the rumour */
+  hear(time, member, since) {
+    if (since !== this.rumour.since) {
+      this.rumour = { since, heard: new Map() };
+      this.behindSince = this.behindSince.map((earlier) => Math.min(earlier, since));
+    }
+    if (this.rumour.heard.has(member)) return;
+    this.rumour.heard.set(member, time);
+    this.longestWait = Math.max(this.longestWait, time - this.behindSince[member]);
+    this.behindSince[member] = Infinity;
   }
 
   /** @param {Flight} flight */
@@ -217,10 +233,7 @@ export class Cluster {
         if (state >= 0 && state !== this.belief(member, about)) this.seen.changed[about] = time;
         this.seen.setBelief(member, about, state < 0 ? Belief.UNKNOWN : state);
       },
-      heard: (time, member, since) => {
-        if (since !== this.seen.rumour.since) this.seen.rumour = { since, heard: new Map() };
-        if (!this.seen.rumour.heard.has(member)) this.seen.rumour.heard.set(member, time);
-      },
+      heard: (time, member, since) => this.seen.hear(time, member, since),
       datagram: (sent, from, to, purpose, cargo) => {
         this.seen.addFlight({ serial: ++this.seen.flightCount, sent, arrival: null, from, to, purpose, cargo });
       },

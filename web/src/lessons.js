@@ -419,7 +419,9 @@ export const LESSONS = [
       { label: "Stop a parent", scenario: feed("at 1.9s pause n13"), from: 1.88, until: 2.9, speed: 0.1,
         note: "Its children hear of #3 from others, wait a quarter of a second, and change their parent." },
       { label: "Partition five members, and heal", scenario: feed("at 1.5s partition n15..n19 for 2s"), from: 1.4,
-        until: 4.95, speed: 0.5, note: "They stay at #2, and then catch up in order. Nothing is lost." },
+        until: 4.95, speed: 0.5,
+        gauge: { unit: "ms for #3", read: ({ seen }) => Math.round(seen.longestWait / MILLISECOND) },
+        note: "They stay at #2, and wait about 2 s for #3. Then they catch up in order. Nothing is lost." },
     ],
     gauge: { unit: "ms until all have it", read: (cluster) => {
       const { heard, since } = cluster.seen.rumour;
