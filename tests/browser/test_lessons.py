@@ -225,6 +225,12 @@ def test_the_partitioned_members_of_a_topic_wait_two_seconds(page):
     assert 1500 < int(page.locator("#steps b").nth(3).text_content().split()[0].replace(",", "")) < 2500
 
 
+def test_a_member_that_is_alive_again_has_evidence_for_it(page):
+    run_step(page, 6, 3)
+    expect(page.locator("#belief")).to_have_text("alive")
+    expect(page.locator("#evidence li")).to_contain_text(["It declares n3 dead", "believes it alive again"])
+
+
 def main():
     tests = [test for name, test in globals().items()
              if name.startswith("test_") and all(word in name for word in sys.argv[1:])]

@@ -230,6 +230,10 @@ export class Cluster {
         for (let member = 0; member < this.size; member++) this.seen.setAllBeliefs(member, Belief.ALIVE);
       },
       belief: (time, member, about, state) => {
+        // The engine writes no record when a heartbeat revives a member, so its verdict would stay the last evidence.
+        if (this.pace === Pace.CALLS && state === Belief.ALIVE && this.belief(member, about) === Belief.DEAD) {
+          this.seen.evidence.add({ time, kind: "revived", member, about, source: about, number: 0 });
+        }
         if (state >= 0 && state !== this.belief(member, about)) this.seen.changed[about] = time;
         this.seen.setBelief(member, about, state < 0 ? Belief.UNKNOWN : state);
       },

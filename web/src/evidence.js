@@ -96,6 +96,8 @@ export function describeClue(clue) {
       return `The timer of ${member} ends without a refutation. It declares ${about} dead.`;
     case "heart_silent":
       return `${member} has seen no new heartbeat of ${about} for ${seconds(clue.number)}. It declares ${about} dead.`;
+    case "revived":
+      return `${member} gets a newer heartbeat of ${about}, and believes it alive again.`;
     default:
       return `${member} hears that ${source === about ? `${about} has left` : `${source} has declared ${about} dead`}.`;
   }

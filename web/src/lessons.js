@@ -272,7 +272,7 @@ export const LESSONS = [
         note: "Now the deviation that n7 has measured counts, and n7 gives up sooner." },
     ],
     gauge: { unit: "s of silence", read: (cluster) => {
-      const verdict = cluster.seen.evidence.explain(7, 3).at(-1);
+      const verdict = cluster.seen.evidence.explain(7, 3).find(({ kind }) => kind === "heart_silent");
       return verdict ? Math.round(verdict.number / SECOND) : acquittal(cluster);
     } },
     question: { text: "After how many seconds of silence does n7 give up on n3? Round it.", step: 1, answer: 8,
