@@ -231,6 +231,14 @@ def test_a_member_that_is_alive_again_has_evidence_for_it(page):
     expect(page.locator("#evidence li")).to_contain_text(["It declares n3 dead", "believes it alive again"])
 
 
+def test_the_table_of_rounds_says_when_it_is_cut(page):
+    run_step(page, 15, 1)
+    expect(page.locator("#spread tr")).to_have_count(12)
+    expect(page.locator("#spread-card")).not_to_contain_text("only the first")
+    slide(page, "Interval", "Home")
+    expect(page.locator("#spread-card")).to_contain_text("only the first 12 rounds")
+
+
 def main():
     tests = [test for name, test in globals().items()
              if name.startswith("test_") and all(word in name for word in sys.argv[1:])]

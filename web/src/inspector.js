@@ -78,12 +78,14 @@ function showSpread({ seen: { rumour, rounds }, round, fanout, pace, engine }) {
   /** @type {string[][]} */
   const rows = [];
   let before = 1;
-  for (const { heard, up, messages } of rounds.slice(first, first + TABLE_SIZE)) {
+  for (const { heard, up, messages } of rounds.slice(first, first + TABLE_SIZE + 1)) {
     rows.push([count(first + rows.length + 1), count(messages), count(heard), `× ${(heard / before).toFixed(1)}`]);
     if (heard >= up) break;
     before = Math.max(heard, 1);
   }
-  setChildren("spread", rows, renderRow);
+  setChildren("spread", rows.slice(0, TABLE_SIZE), renderRow);
+  setText("spread-cut", rows.length <= TABLE_SIZE ? ""
+    : `These are only the first ${TABLE_SIZE} rounds. The chart below the picture has the later ones.`);
 }
 
 /** @param {string[]} row */
