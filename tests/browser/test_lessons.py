@@ -239,6 +239,16 @@ def test_the_table_of_rounds_says_when_it_is_cut(page):
     expect(page.locator("#spread-card")).to_contain_text("only the first 12 rounds")
 
 
+def test_the_cells_of_the_heartbeat_table_hold_their_text_on_a_small_phone(page):
+    run_step(page, 6, 1)
+    expect(page.locator("#counters tr")).to_have_count(8)
+    for width in (320, 400, 480):
+        page.set_viewport_size({"width": width, "height": 640})
+        spills = page.locator("#counters td").evaluate_all("cells => cells.map((c) => c.scrollWidth - c.clientWidth)")
+        assert max(spills) == 0, width
+        assert page.evaluate("document.documentElement.scrollWidth") <= width
+
+
 def main():
     tests = [test for name, test in globals().items()
              if name.startswith("test_") and all(word in name for word in sys.argv[1:])]
