@@ -5,10 +5,11 @@ Needs `sh tools/web`, and build/release or $BRUIT_SIM.
 import base64
 import json
 import re
+import subprocess
 import sys
 
 from browser import chromium, expect, tab
-from test_simulator import FILE_URL, choose_tool, click_n0, go_to, opened_message, run_step
+from test_simulator import BRUIT_SIM, FILE_URL, choose_tool, click_n0, go_to, opened_message, run_step
 
 WIDE = {"width": 1400, "height": 900}
 
@@ -247,6 +248,25 @@ def test_the_cells_of_the_heartbeat_table_hold_their_text_on_a_small_phone(page)
         spills = page.locator("#counters td").evaluate_all("cells => cells.map((c) => c.scrollWidth - c.clientWidth)")
         assert max(spills) == 0, width
         assert page.evaluate("document.documentElement.scrollWidth") <= width
+
+
+def test_the_last_lesson_names_each_figure_that_differs_and_why(page):
+    run_step(page, 15, 2)
+    text = " ".join(page.text_content("#lesson-text").split())
+    run_seeds(page)
+    words = page.text_content("#command").split()[2:]
+    output = subprocess.run([BRUIT_SIM, *words], capture_output=True, text=True, check=True).stdout
+    theory, totals = (line.split() for line in output.splitlines() if re.match(r" *push k=2 +\d", line))
+    messages = page.locator("#surveys td").last.text_content()
+    assert f"bruit averages {messages} messages, and the command {totals[-3]}." in text
+    expect(page.locator("#surveys")).to_contain_text(f"the mean field says {theory[-3]}.")
+
+    slide(page, "Interval", "Home")
+    run_seeds(page)
+    figures = re.search(r"took (\d+ to \d+) rounds; the mean field says (\d+)",
+                        page.locator("#surveys th").last.text_content())
+    assert f"bruit needs {figures[1]} rounds, and the mean field {figures[2]}." in text
+    expect(page.locator("#lab").get_by_text("fixed neighbour")).to_be_visible()
 
 
 def main():

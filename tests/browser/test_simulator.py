@@ -237,7 +237,7 @@ def test_each_control_adds_a_curve_and_the_seeds_run(page):
     without_band = page.locator("#plot").screenshot()
     page.locator("#seeds").press("Enter")
     expect(page.locator("#seeds-done")).to_have_text("100 of 100")
-    expect(page.locator("#surveys")).to_contain_text(re.compile(r"mean of 100 seeds.* formula says \d"))
+    expect(page.locator("#surveys")).to_contain_text(re.compile(r"mean of 100 seeds.* mean field says \d"))
     assert page.locator("#plot").screenshot() != without_band
 
     page.locator("#lab").get_by_label("Members N").press("End")

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { SECOND } from "../../web/src/engine.js";
-import { curveOf, experiment, formula, SEEDS, Survey } from "../../web/src/experiment.js";
+import { curveOf, experiment, meanField, SEEDS, Survey } from "../../web/src/experiment.js";
 import { SIGNS } from "../../web/src/kernel.js";
 import { LESSONS, playground } from "../../web/src/lessons.js";
 import { placeTree } from "../../web/src/tree.js";
@@ -195,24 +195,41 @@ test("the interval leaves the latency alone, and buys what lesson 15 says", () =
     cluster.seek(40 * cluster.round);
     const rounds = curveOf(cluster).shares.length - 1;
     assert.match(cluster.scenario, /^latency 700ms$/m);
-    assert.ok(Math.abs((formula(parameters).length - 1) / rounds - 1) < 0.2, `${rounds} rounds of ${interval} ms`);
+    assert.ok(Math.abs((meanField(parameters).length - 1) / rounds - 1) < 0.2, `${rounds} rounds of ${interval} ms`);
     return rounds * interval;
   });
   assert.ok(one === two / 2 && tenth > 0.85 * fifth, `${[two, one, fifth, tenth]}`);
 });
 
-test("100 seeds differ, lie around the formula, and are the runs of bruit-sim", () => {
+test("100 seeds differ, lie around the mean field, and are the runs of bruit-sim", () => {
   const parameters = { fanout: 2, interval: 500, loss: 20, size: 50 };
   const survey = new Survey(cluster, parameters);
   survey.work(Infinity);
   const { least, most, rounds } = survey.summary();
   const { low, high } = survey.band();
-  const expected = formula(parameters);
+  const expected = meanField(parameters);
   assert.equal(survey.curves.length, SEEDS);
   assert.ok(least < most && Math.abs(rounds - (expected.length - 1)) < 1, `${rounds} rounds`);
   assert.ok(expected.every((share, round) => low[round] <= share && share <= high[round]));
   const { output } = runNative(`${experiment(parameters, 37)}for ${(survey.curves[36].shares.length - 1) / 2}s`);
   assert.equal(survey.curves[36].messages, datagrams(output, ""));
+});
+
+test("lesson 15 gives the true reason why the engine lags behind the mean field", () => {
+  const isInBand = (/** @type {number} */ fanout) => {
+    const parameters = { fanout, interval: 100, loss: 0, size: 50 };
+    const survey = new Survey(cluster, parameters);
+    survey.work(Infinity);
+    const { high } = survey.band();
+    return meanField(parameters).every((share, round) => share <= high[round]);
+  };
+  assert.deepEqual([1, 2].map(isInBand), [true, false]);
+  for (const fanout of [2, 4]) {
+    cluster.load(experiment({ fanout, interval: 100, loss: 0, size: 100 }));
+    cluster.seek(0.6 * SECOND); // no message has arrived, so n0 alone sends
+    const firsts = cluster.seen.flights.filter((_, index) => index % fanout === 0).map(({ to }) => to);
+    assert.deepEqual(firsts, [0, 1, 0, 1, 0, 1].map((round) => firsts[round]));
+  }
 });
 
 test("the scenario and the commands of docs/simulator/start.md work", () => {

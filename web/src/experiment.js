@@ -1,4 +1,4 @@
-/* One rumour under chosen parameters: its scenario, its curve, the formula, and many seeds. This file knows no DOM. */
+/* One rumour under chosen parameters: its scenario, its curve, the mean field, and many seeds. This file knows no DOM. */
 import { SECOND } from "./engine.js";
 
 /**
@@ -25,7 +25,7 @@ const USUAL_SEED = 14;
 /** In milliseconds, whatever the interval is. index.html and lesson 15 name it. */
 const LATENCY = 700;
 
-/** Nobody stops telling, as the formula assumes. @param {Parameters} parameters */
+/** Nobody stops telling, as the mean field assumes. @param {Parameters} parameters */
 export const experiment = ({ fanout, interval, loss, size }, seed = USUAL_SEED) =>
   [`seed ${seed}`, `nodes ${size}`, `gossip_nodes ${fanout}`, `gossip_interval ${interval}ms`, `loss ${loss}%`,
     `latency ${LATENCY}ms`, "in_rounds yes", "retransmit_mult 1000", "modules event", "probe_interval 0",
@@ -60,11 +60,11 @@ export function curveOf({ seen: { rumour, rounds }, round, size }) {
 
 /**
  * A member gets k (1 - loss) x messages a round on average, and so none with the probability e^-that. x is the share
- * that knew when these were sent. The curve ends when less than half a member is left. `bruit sim spread` calls this
- * the mean field.
+ * that knew when these were sent. The curve ends when less than half a member is left. The column "mean field" of
+ * `bruit sim spread` has the same number of rounds; its column "formula" is a closed form from the literature.
  * @param {Parameters} parameters
  */
-export function formula({ fanout, interval, loss, size }) {
+export function meanField({ fanout, interval, loss, size }) {
   const roundsLate = Math.floor(LATENCY / interval);
   const shares = [1 / size];
   for (let share = shares[0]; (1 - share) * size >= 0.5;) {

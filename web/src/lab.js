@@ -1,6 +1,6 @@
 /* The card of curves: the last few rumours side by side, the controls of the parameters, and the run of 100 seeds. */
 import { byId, count, element, find, setChildren, setText, unbroken } from "./dom.js";
-import { curveOf, describeParameters, formula, SEEDS, Survey } from "./experiment.js";
+import { curveOf, describeParameters, meanField, SEEDS, Survey } from "./experiment.js";
 import { checksum } from "./link.js";
 import { drawPlot } from "./plot.js";
 
@@ -137,10 +137,11 @@ export class Lab {
     Object.assign(find("seeds-progress", HTMLProgressElement), { max: SEEDS, value: done, hidden: !hasBegun });
     setText("seeds-done", hasBegun ? `${done} of ${SEEDS}` : "One run is partly luck.");
     byId("seeds-legend").hidden = !hasBegun;
+    byId("seeds-ring").hidden = !band || surveys[surveys.length - 1].parameters.fanout === 1;
     const rows = surveys.map(({ parameters, seeds, least, most, rounds, busiest, messages }) => {
       const range = least === most ? `Each took ${most}` : `They took ${least} to ${most}`;
       return [`${describeParameters(parameters)}: mean of ${seeds} seeds. ${range} ` +
-        `rounds; the formula says ${formula(parameters).length - 1}.`, rounds.toFixed(1),
+        `rounds; the mean field says ${meanField(parameters).length - 1}.`, rounds.toFixed(1),
       `${((rounds * parameters.interval) / 1000).toFixed(1)} s`, count(Math.round(busiest)),
       count(Math.round(messages))];
     });

@@ -500,6 +500,10 @@ export const LESSONS = [
       "Halving the interval doubles the load too. It halves the time only while a message needs less than a round. " +
         "Here a message always needs 0.7 s: an interval of 1 s takes half the time of 2 s, but 0.1 s is hardly " +
         "faster than 0.2 s.",
+      "Textbooks choose all k peers at random, as do the *mean field* formula and the command below. From k = 2 on, " +
+        "bruit sends one of the k messages to a fixed neighbour, so that nobody is missed. That slows the start. " +
+        "With k = 2 and rounds of 0.1 s, bruit needs 29 to 35 rounds, and the mean field 28. With rounds of 1 s " +
+        "both need about 7, but fewer members send early: bruit averages 558 messages, and the command 615.",
     ],
     steps: [
       { label: "k = 1", ...tried(1), until: 12, note: "At most 100 messages a round, but the last members wait long." },

@@ -50,7 +50,7 @@ const record = (checks) => (value) => Object.entries(checks).every(([name, check
 const COUNT = integer(0, Number.MAX_SAFE_INTEGER);
 const AMOUNT = number(0, Number.MAX_SAFE_INTEGER);
 const SHARES = list(1, ROUNDS_MAX + 1, number(0, 1));
-/** The formula would never end without a fan-out, or with all messages lost. */
+/** The mean field would never end without a fan-out, or with all messages lost. */
 const PARAMETERS =
   record({ fanout: integer(1, 8), interval: integer(100, 2000), loss: integer(0, 70), size: integer(10, 1000) });
 const isLinkState = record({

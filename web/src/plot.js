@@ -1,7 +1,7 @@
-/* Draws the curves of several rumours over each other, with the band of many seeds and the formula. */
+/* Draws the curves of several rumours over each other, with the band of many seeds and the mean field. */
 import { drawTimeAxis } from "./axes.js";
 import { freshCanvas } from "./dom.js";
-import { formula } from "./experiment.js";
+import { meanField } from "./experiment.js";
 
 /**
  * @param {HTMLCanvasElement} canvas @param {Record<string, string>} palette
@@ -13,7 +13,7 @@ export function drawPlot(canvas, palette, runs, survey) {
   const box = { left: 42, right: width - 8, bottom: height - 18 };
   const top = 24;
   const { low, high } = survey ?? { low: [], high: [] };
-  const expected = survey ? formula(survey.parameters) : [];
+  const expected = survey ? meanField(survey.parameters) : [];
   const round = (survey?.parameters.interval ?? 0) / 1000;
   const ends = runs.map(({ curve }) => Math.max(curve.shares.length, 5) * curve.round);
   const seconds = Math.max(...ends, low.length * round, expected.length * round) || 10;
