@@ -269,6 +269,23 @@ def test_the_last_lesson_names_each_figure_that_differs_and_why(page):
     expect(page.locator("#lab").get_by_text("fixed neighbour")).to_be_visible()
 
 
+def choose_message(page, name):
+    option = page.locator("#message-choice option").filter(has_text=re.compile(name)).first
+    page.select_option("#message-choice", option.get_attribute("value"))
+    expect(page.locator("#message-fate")).to_contain_text(re.compile(f"sends it at {option.text_content()[:5]}"))
+    expect(page.locator("#message")).to_have_attribute("aria-busy", "false")
+
+
+def test_rows_that_the_receiver_does_not_merge_have_a_rule(page):
+    for lesson, step, seconds, name, rule in ((14, 2, 33.95, "n4 → n3, over TCP", "only a check"),
+                                              (2, 1, 2.5, r"^2\.010 s: n25 → n14", "other checksum")):
+        run_step(page, lesson, step)
+        go_to(page, seconds)
+        choose_message(page, name)
+        expect(page.locator("#merge-rules")).to_contain_text(f"{rule}: The")
+        expect(page.locator("#merge-rules")).not_to_contain_text("does not tell why")
+
+
 def main():
     tests = [test for name, test in globals().items()
              if name.startswith("test_") and all(word in name for word in sys.argv[1:])]

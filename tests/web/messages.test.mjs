@@ -57,6 +57,9 @@ const OF_UNCHANGED_MEMBERS = {
   "unknown member": (before, said) => before.state < 0 && said.state > ALIVE,
   "not mentioned": (_, said) => said.state < 0,
   "only a question": () => opener.contents.parts.some(({ name }) => name === "pull"),
+  "only a check": () => opener.flight?.purpose === Purpose.STREAM,
+  "other checksum": (before, said) => (!level(before, said) || said.counter > before.counter) &&
+    opener.contents.parts.some(({ name }) => name === "digest" || name === "higher counters"),
   "row stays": () => true,
 };
 
@@ -121,7 +124,17 @@ test("each message can be read, and each rule says what the receiver's engine di
       for (const { rule } of [...memberRows, ...dataRows]) seen.add(rule);
     }
   }
-  assert.deepEqual(Object.keys(RULES).filter((rule) => !seen.has(rule) && rule !== "row changes"), []);
+  assert.deepEqual(Object.keys(RULES).filter((rule) => !seen.has(rule) && !rule.startsWith("row ")), []);
+});
+
+test("each row of a message in the lessons on heartbeats has its rule", () => {
+  for (const [lesson, step] of [[2, 1], [2, 2], [2, 3], [13, 4], [14, 3]]) {
+    const { scenario, from = 0, until } = LESSONS[lesson - 1].steps[step - 1];
+    for (const flight of flightsOf(scenario, from - 1, until, 60)) {
+      const unexplained = openMessage(flight).memberRows.filter(({ rule }) => rule.startsWith("row "));
+      assert.deepEqual(unexplained, [], `message ${flight.serial} of lesson ${lesson}, step ${step}`);
+    }
+  }
 });
 
 test("the page explains exactly the rules that the bridge names", () => {

@@ -90,8 +90,7 @@ function showMerge({ memberRows, dataRows, areRowsCut, takenAt }, receiver) {
   const notes = [
     takenAt >= 0 && rows.length === 0 ? `It changes no row of n${receiver}.` : "",
     hasCounters ? "“g1 · 17” is generation 1, counter 17. A digest saves bytes: it has the last byte of each " +
-      "counter, and names and generations only in its checksum. A receiver with another checksum takes no counter " +
-      "from it, and the two exchange whole rows." : "",
+      "counter, and names and generations only in its checksum." : "",
     !hasCounters && memberRows.length > 0 ? "The number behind a state is the incarnation." : "",
     rows.length < all.length ? `${count(all.length - rows.length)} more rows are not shown.` : "",
     areRowsCut ? "The message has more keys, events or topics than this table has rows." : "",

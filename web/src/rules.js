@@ -12,6 +12,8 @@ export const RULES = {
   "older generation": "The member has begun a newer generation since. The old one loses even with a higher counter.",
   "newer metadata": "The message has a later version of the member's metadata, and that wins.",
   "only a question": "A pull changes nothing. It only tells the receiver what to answer.",
+  "other checksum": "The counter is in a digest, which names no members. The checksums show that the two tables " +
+    "differ in a member, a generation or metadata, so the receiver takes no counter from it. Whole rows mend that.",
   // SWIM
   "higher incarnation": "Only a member itself raises its incarnation. So the higher one is the later news, and wins.",
   "older incarnation": "The member has raised its incarnation since, so this claim is stale.",
@@ -23,6 +25,8 @@ export const RULES = {
     "that of the message, and gossips that.",
   "new member": "The receiver did not know this member, and adds it.",
   "unknown member": "The receiver does not know this member, and adds only members that are alive.",
+  "only a check": "The receiver has asked for this table only to see who is at that address, which another cluster " +
+    "may have by now. It merges nothing. If the answer fits, it may connect again, and merge then.",
   "not mentioned": "The message says nothing of this member, so the row stays.",
   // Any row
   "known already": "The receiver has just what the message says.",

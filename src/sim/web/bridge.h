@@ -93,7 +93,8 @@ void br_web_open_delivered(uint32_t node, struct bruit_bytes name, uint64_t ltim
 
 void br_web_member_rows_begin(void);
 void br_web_member_rows_say(const struct br_news *news);
-void br_web_member_rows_remember(uint32_t receiver);
+/* `is_look`: the receiver has asked for this member list only to see who is there (engine/identity.h). */
+void br_web_member_rows_remember(uint32_t receiver, bool is_look);
 void br_web_member_rows_tell(uint32_t receiver);
 
 void br_web_data_rows_begin(void);

@@ -11,6 +11,7 @@
 struct cell {
     bool is_there;
     bool is_question;
+    bool is_in_digest;
     enum bruit_state state;
     uint32_t incarnation; /* or the generation */
     uint64_t counter;
@@ -18,6 +19,7 @@ struct cell {
 };
 
 static struct cell said[BR_WEB_NODES_MAX], before[BR_WEB_NODES_MAX];
+static bool is_only_looked_at;
 
 void br_web_member_rows_begin(void)
 {
@@ -31,7 +33,12 @@ void br_web_member_rows_say(const struct br_news *news)
     bool is_newer = news->incarnation != cell->incarnation ? news->incarnation > cell->incarnation
                                                            : news->number > cell->counter || news->state > cell->state;
     if (!cell->is_there || is_newer)
-        *cell = (struct cell){true, news->is_question, news->state, news->incarnation, news->number, {{0}}};
+        *cell = (struct cell){.is_there = true,
+                              .is_question = news->is_question,
+                              .is_in_digest = news->is_in_digest,
+                              .state = news->state,
+                              .incarnation = news->incarnation,
+                              .counter = news->number};
     if (news->incarnation == cell->incarnation && news->value.size > 0)
         cell->meta = br_shown(news->value);
 }
@@ -52,8 +59,9 @@ static struct cell cell_of(uint32_t node, uint32_t about)
                          .meta = br_shown(member.meta)};
 }
 
-void br_web_member_rows_remember(uint32_t receiver)
+void br_web_member_rows_remember(uint32_t receiver, bool is_look)
 {
+    is_only_looked_at = is_look;
     for (uint32_t about = 0; about < br_web.run->count; about++)
         before[about] = cell_of(receiver, about);
 }
@@ -89,6 +97,13 @@ static const char *rule_of_change(const struct cell *old, const struct cell *new
     return "row changes";
 }
 
+/* Of an unchanged row. With the same checksum, the receiver would have this generation, and take a higher counter. */
+static bool is_unread(const struct cell *old, const struct cell *news)
+{
+    return !old->is_there || news->incarnation != old->incarnation ||
+           (old->state == BRUIT_ALIVE && news->counter > old->counter);
+}
+
 static const char *rule_of_rest(const struct cell *old, const struct cell *news)
 {
     bool has_counter = news->counter > 0;
@@ -97,6 +112,10 @@ static const char *rule_of_rest(const struct cell *old, const struct cell *news)
         return "not mentioned";
     if (news->is_question)
         return "only a question";
+    if (is_only_looked_at)
+        return "only a check";
+    if (news->is_in_digest && is_unread(old, news))
+        return "other checksum";
     if (!old->is_there)
         return news->state != BRUIT_ALIVE ? "unknown member" : "row stays";
     if (news->incarnation < old->incarnation)

@@ -1,10 +1,12 @@
 /*
  * Opens one message for the page: its contents when it is sent, and the receiver's tables just before and just after
- * its engine takes it. The engine says nothing of its reasons, so the rule of a row follows from these three.
+ * its engine takes it. The engine says nothing of its reasons, so the rule of a row follows from these three,
+ * and from what the receiver has opened the connection for.
  */
 #include "sim/web/bridge.h"
 
 #include "base/bytes.h"
+#include "engine/engine.h"
 #include "sim/scenario/contents/contents.h"
 #include "sim/world/core.h"
 
@@ -60,6 +62,14 @@ void br_web_open_sent(uint32_t sender, struct bruit_bytes bytes, bool is_datagra
     (is_datagram ? br_contents_of_datagram : br_contents_of_chunk)(br_web.run->sim, sender, bytes, &sink);
 }
 
+static bool is_answer_to_look(const struct bruit_engine *engine, const struct bruit_sim_input *input)
+{
+    if (input->type != BRUIT_SIM_IN_BYTES)
+        return false;
+    const struct br_stream *stream = br_streams_find(&engine->streams, input->stream);
+    return stream != NULL && stream->purpose == BR_STREAM_LOOK;
+}
+
 static void watch_input(void *context, struct bruit_sim *sim, uint32_t node, const struct bruit_sim_input *input)
 {
     (void)context;
@@ -81,7 +91,7 @@ static void watch_input(void *context, struct bruit_sim *sim, uint32_t node, con
         opened.messages_read = 0;
     if (opened.stage == FLYING && input->bytes.data == opened.address &&
         br_bytes_equal(input->bytes, br_bytes(opened.bytes, opened.size))) {
-        br_web_member_rows_remember(node);
+        br_web_member_rows_remember(node, is_answer_to_look(bruit_sim_engine(sim, node), input));
         br_web_data_rows_remember(node);
         opened.stage = TAKEN;
     }

@@ -21,6 +21,7 @@ struct br_news {
     uint64_t source;          /* WRITE: the number of the writer's store; TOPIC: that of the feed */
     bool is_delete;           /* WRITE: it removes the key, and has no value */
     bool is_question;         /* it is in a pull: the receiver merges nothing, and answers with what it knows better */
+    bool is_in_digest;        /* the receiver can read it only if its table has the same checksum */
     struct bruit_bytes name;  /* EVENT: the event's name; WRITE: the key */
     struct bruit_bytes value; /* MEMBER: its metadata; WRITE: the key's value */
 };

@@ -53,7 +53,8 @@ static void read_bucket(const struct br_reading *reading, const char *name, cons
         br_reading_news(reading, (struct br_news){.about = bruit_sim_named(reading->sim, member),
                                                   .incarnation = core->view.incarnation[run.slots[i]],
                                                   .number = run.counters[i],
-                                                  .is_question = is_question});
+                                                  .is_question = is_question,
+                                                  .is_in_digest = true});
     }
     br_reading_part(reading, name, "%schecksum %08x", text, (unsigned)bucket->checksum);
 }
