@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 from browser import chromium, expect, tab
-from test_simulator import BRUIT_SIM, FILE_URL, choose_tool, click_n0, go_to, opened_message, run_step
+from test_simulator import BRUIT_SIM, FILE_URL, choose_tool, click_n0, copied_link, go_to, opened_message, run_step
 
 WIDE = {"width": 1400, "height": 900}
 
@@ -33,13 +33,6 @@ def wait_for_address(page, condition):
         const state = data && JSON.parse(atob(data));
         return state && (%s);
     }""" % condition)
-
-
-def copied_link(page):
-    page.context.grant_permissions(["clipboard-read", "clipboard-write"])
-    page.click("#share")
-    expect(page.locator("#note")).to_contain_text("The link is copied")
-    return page.evaluate("navigator.clipboard.readText()")
 
 
 def open_anew(page, url):

@@ -47,6 +47,13 @@ def click_n0(page):
     stage.click(position={"x": stage.bounding_box()["width"] / 2, "y": 50})
 
 
+def copied_link(page):
+    page.context.grant_permissions(["clipboard-read", "clipboard-write"])
+    page.click("#share")
+    expect(page.locator("#note")).to_contain_text("The link is copied")
+    return page.evaluate("navigator.clipboard.readText()")
+
+
 def test_a_story_has_the_hash_of_bruit_sim(page, url):
     """Start, kill, detect, cut, heal. The victim and the moment of its death differ from run to run."""
     victim = random.choice([1, 2, 3, 4, 5, 6, 8, 9, 10, 11])
@@ -78,13 +85,12 @@ def test_a_story_has_the_hash_of_bruit_sim(page, url):
     native_hash = re.search(r"Trace hash (\w+)", output.stdout)[1]
     expect(page.locator("#hash")).to_have_text(native_hash)
 
-    page.click("#share")
-    expect(page).to_have_url(re.compile("#v1"))
+    link = copied_link(page)
     page.click("#undo")
     expect(page.locator("#truth")).to_contain_text("partitioned")
     go_to(page, 0)
     expect(page.locator("#up")).to_have_text("12 of 12")
-    page.goto(FILE_URL + "#" + page.url.split("#")[1])
+    page.goto(FILE_URL + "#" + link.split("#")[1])
     expect(page.locator("#hash")).to_have_text(native_hash)
 
 
@@ -184,9 +190,7 @@ def test_a_clicked_message_is_opened_and_dropped(page):
     assert drop_and_run_natively(page) == (datagram, parts)
     expect(page.locator("#heard")).to_have_text("1")
 
-    page.click("#share")
-    expect(page).to_have_url(re.compile("#v1"))
-    link = page.url
+    link = copied_link(page)
     page.click("#undo")
     expect(page.locator("#heard")).to_have_text("2")
     expect(page.locator("#merge-rows")).to_contain_text("new rumour")
@@ -276,9 +280,7 @@ def test_the_lessons_show_the_guide_on_real_systems(page):
 
 def test_the_controls_show_the_run_of_a_link(page):
     run_step(page, 15, 4)
-    page.click("#share")
-    expect(page).to_have_url(re.compile("#v1"))
-    link, values = page.url, page.locator("#lab-controls b")
+    link, values = copied_link(page), page.locator("#lab-controls b")
     page.goto("about:blank")
     page.goto(link)
     expect(values).to_have_text(["4", "1 s", "50 %", "100"])
