@@ -1,6 +1,7 @@
 /* Runs one command: its flags, its words, its help and its connection; see command.h. */
 #include "cli/command.h"
 
+#include "agent/config/arguments.h"
 #include "agent/config/options.h"
 
 #include <fcntl.h>
@@ -125,6 +126,29 @@ static int take_late_flags(struct br_cli *cli, const struct br_flags_syntax *syn
     return code;
 }
 
+/* Moves the agent's flags from the start of `cli->words` to `cli->agent_flags`. Returns false without memory. */
+static bool take_agent_flags(struct br_cli *cli)
+{
+    char **words = cli->words = cli->own_words = br_arguments_hide_secrets(cli->word_count, cli->words), name[64];
+    int kept = 0, at = 0;
+    if (words == NULL)
+        return false;
+    while (at < cli->word_count && words[at][0] == '-' && words[at][strspn(words[at], "-")] != 0) {
+        const char *word = words[at] + strspn(words[at], "-");
+        (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(word, "="), word);
+        const struct br_option *option = br_option_of_flag(name);
+        bool has_value = option != NULL ? option->flag.kind != BR_FLAG_SWITCH : strcmp(name, "format") == 0;
+        for (int end = at + 1 + (has_value && strchr(word, '=') == NULL); at < end && at < cli->word_count; at++)
+            if (option == NULL || strcmp(name, "node") == 0)
+                words[kept++] = words[at];
+            else if (!br_values_add(&cli->agent_flags, words[at]))
+                return false;
+    }
+    memmove(words + kept, words + at, (size_t)(cli->word_count - at) * sizeof *words);
+    cli->word_count -= at - kept;
+    return true;
+}
+
 /* Removes the first word and returns the subcommand that it names. Otherwise prints the error and returns NULL. */
 static const struct br_subcommand *take_subcommand(struct br_cli *cli)
 {
@@ -172,6 +196,8 @@ static int check_and_run(struct br_cli *cli, const struct br_subcommand *subcomm
 static int parse_and_run(struct br_cli *cli, const struct br_flags_syntax *syntax)
 {
     const struct br_subcommand *subcommand = NULL;
+    if (cli->command->traits & BR_COMMAND_AGENT_FLAGS && !take_agent_flags(cli))
+        return br_cli_error(cli, "out of memory");
     char **start = cli->words, why[BR_WHY_MAX];
     int code = take_flags(cli, syntax);
     bool flags_ended = cli->words > start && strcmp(cli->words[-1], "--") == 0;
@@ -267,6 +293,8 @@ int br_command_run(const struct br_command *command, int argc, char **argv)
     br_blob_release(&cli->request);
     br_blob_release(&cli->json.out);
     br_flags_release(flags, syntax.count, cli);
+    free(cli->agent_flags.items);
+    free(cli->own_words);
     free(cli);
     return code;
 }

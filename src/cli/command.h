@@ -35,6 +35,8 @@ struct br_cli {
     const void *options;
     char **words; /* the arguments behind the flags */
     int word_count;
+    struct br_values agent_flags; /* with BR_COMMAND_AGENT_FLAGS: those flags and their values, as words */
+    char **own_words;             /* then a copy of the command line, because `ps` must not show its secrets */
 
     struct br_session session;
     bruit_time deadline;    /* for connecting and for all replies; at first BRUIT_NEVER */
@@ -52,13 +54,14 @@ enum br_command_trait {
     BR_COMMAND_RPC = 2,    /* has -format, -rpc-addr, -rpc-auth and -token-file */
     /* Handles the user's data: a word like -v is a value, and errors go to stderr. Serf prints errors on stdout. */
     BR_COMMAND_DATA = 4,
-    BR_COMMAND_CHECKS_FORMAT = 8, /* refuses a wrong -format itself, when and how Serf does */
-    BR_COMMAND_CLUSTER = 16,      /* its success suggests that other members took part */
-    BR_COMMAND_LATE_FLAGS = 32,   /* flags may also follow its words */
-    BR_COMMAND_NO_FORMAT = 64,    /* with BR_COMMAND_RPC: has no -format, since it prints no result of its own */
-    BR_COMMAND_RUNS_WORDS = 128,  /* its words are the command line of another program, with that one's flags */
-    BR_COMMAND_ADVISES = 256,     /* its result names commands and has no data of the user, so br_spell() sees it */
-    BR_COMMAND_MAY_MISS = 512,    /* exits with 1 only if `run` returns BR_EXIT_MISSING; any other failure gives 2 */
+    BR_COMMAND_CHECKS_FORMAT = 8,  /* refuses a wrong -format itself, when and how Serf does */
+    BR_COMMAND_CLUSTER = 16,       /* its success suggests that other members took part */
+    BR_COMMAND_LATE_FLAGS = 32,    /* flags may also follow its words */
+    BR_COMMAND_NO_FORMAT = 64,     /* with BR_COMMAND_RPC: has no -format, since it prints no result of its own */
+    BR_COMMAND_RUNS_WORDS = 128,   /* its words are the command line of another program, with that one's flags */
+    BR_COMMAND_ADVISES = 256,      /* its result names commands and has no data of the user, so br_spell() sees it */
+    BR_COMMAND_MAY_MISS = 512,     /* exits with 1 only if `run` returns BR_EXIT_MISSING; any other failure gives 2 */
+    BR_COMMAND_AGENT_FLAGS = 1024, /* also takes the flags of `bruit agent`, which it gets unparsed */
 };
 
 /* What the user has asked for does not exist. A script may act on that, but not on "cannot say". */

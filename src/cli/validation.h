@@ -4,7 +4,10 @@
 
 #include "agent/config/options.h"
 
-/* Reads the files of parsed options, and checks all. Returns 0, or an error with a sentence in `why`. */
+/*
+ * Reads the files of parsed options, and checks all. Returns 0, or an error. The sentences are then in
+ * `options->rehearsal`, or without one, the first is in `why`.
+ */
 int br_validate_options(struct br_options *options, br_options_note_fn note, void *context, char why[BR_WHY_MAX]);
 
 /*

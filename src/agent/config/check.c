@@ -56,6 +56,18 @@ int br_options_cite(const struct br_options *options, const void *what, int erro
                   origin->path);
 }
 
+int br_options_go_on(const struct br_options *options, int error, const char why[BR_WHY_MAX])
+{
+    if (error == 0 || options->rehearsal == NULL)
+        return error;
+    struct br_blob *refusals = &options->rehearsal->refusals;
+    if (strstr(br_blob_string(refusals), why) == NULL) /* two checks may meet the same mistake */
+        br_blob_printf(refusals, "%s%s", refusals->size > 0 ? "\n" : "", why);
+    return 0;
+}
+
+#define GO_ON(error) br_options_go_on(options, error, why)
+
 /* ------------------------------------------------------------------ at the start and at each reload */
 
 static int check_interface_names(const struct br_options *options, char *why)
@@ -144,7 +156,16 @@ static bool is_dns_name(const char *text)
     return strlen(text) <= 128;
 }
 
-static int check_discovery(const struct br_options *options, char *why)
+/* As in Consul, whose clients compare the name with their own in lower case. */
+static void lower_datacenter(struct br_options *options)
+{
+    BR_ASSERT(strlen(options->datacenter) < sizeof options->lower_datacenter);
+    for (size_t i = 0; options->datacenter[i] != 0; i++)
+        options->lower_datacenter[i] = (char)tolower((unsigned char)options->datacenter[i]);
+    options->datacenter = options->lower_datacenter;
+}
+
+static int check_discovery(struct br_options *options, char *why)
 {
     const char *domains[] = {options->domain, options->alt_domain};
     const int64_t *numbers[] = {&options->dns_a_record_limit, &options->dns_udp_answer_limit, &options->dns_soa_min_ttl,
@@ -169,16 +190,8 @@ static int check_discovery(const struct br_options *options, char *why)
         if (br_duration_parse(&ttl, pair + strcspn(pair, "=") + 1, why) != 0)
             return REFUSE(pair, BRUIT_EINVAL, "%s: write a duration such as \"10s\"", why);
     }
+    lower_datacenter(options);
     return 0;
-}
-
-/* As in Consul, whose clients compare the name with their own in lower case. */
-static void lower_datacenter(struct br_options *options)
-{
-    BR_ASSERT(strlen(options->datacenter) < sizeof options->lower_datacenter);
-    for (size_t i = 0; options->datacenter[i] != 0; i++)
-        options->lower_datacenter[i] = (char)tolower((unsigned char)options->datacenter[i]);
-    options->datacenter = options->lower_datacenter;
 }
 
 int br_options_read(struct br_options *options, br_options_note_fn note, void *context, char why[BR_WHY_MAX])
@@ -196,39 +209,44 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
     int error = br_options_check_words(options, why);
     if (error == 0)
         error = (options->dialect != NULL ? options->dialect->merge : br_options_merge)(options, why);
+    if (error != 0)
+        return error;
     bool is_switched_on = false;
     options->in_memory |= br_switch_parse(br_getenv_or("BRUIT_IN_MEMORY", ""), &is_switched_on) && is_switched_on;
+    error = GO_ON(read_size(options, "kv-memory", options->kv_memory, &options->kv_memory_bytes, why));
     if (error == 0)
-        error = read_size(options, "kv-memory", options->kv_memory, &options->kv_memory_bytes, why);
+        error = GO_ON(read_size(options, "kv-rate", options->kv_rate, &options->kv_rate_bytes, why));
     if (error == 0)
-        error = read_size(options, "kv-rate", options->kv_rate, &options->kv_rate_bytes, why);
-    if (error == 0)
-        error = read_size(options, "topic-memory", options->topic_memory, &options->topic_memory_bytes, why);
+        error = GO_ON(read_size(options, "topic-memory", options->topic_memory, &options->topic_memory_bytes, why));
     for (size_t i = 0; i < options->event_handlers.count && error == 0; i++) {
         const char *handler = options->event_handlers.items[i];
-        error = br_options_cite(options, handler, br_scripts_add(&options->scripts, handler, why), why);
+        error = GO_ON(br_options_cite(options, handler, br_scripts_add(&options->scripts, handler, why), why));
     }
     if (error == 0)
-        error = check_interface_names(options, why);
+        error = GO_ON(check_interface_names(options, why));
     if (error == 0)
-        error = check_discovery(options, why);
+        error = GO_ON(check_discovery(options, why));
     if (error == 0)
-        error = check_http_writers(options, why);
+        error = GO_ON(check_http_writers(options, why));
     if (error == 0)
-        error = br_options_check_open_to(options, why);
-    if (error == 0)
-        error = br_options_check_trust(options, why);
+        error = GO_ON(br_options_check_open_to(options, why));
+    if (error == 0 && (error = br_options_check_trust(options, why)) != 0) {
+        br_options_assume_trust(options);
+        error = GO_ON(error);
+    }
     br_ignored_note_join_token(options);
     if (error == 0)
         error = br_ignored_judge(options, why);
+    if (error != 0 && options->files.has_ignored_flag) /* a later sentence could quote that secret */
+        return error;
+    error = GO_ON(error);
     if (error == 0 && options->stray != NULL) /* second, because the error above names a secret that was dropped */
         error = br_why(why, BRUIT_EINVAL,
                        "'%.100s' is not a flag, and would end the flags: repeat a flag for each value, and write "
                        "switches as -name=true",
                        options->stray);
-    if (error != 0)
+    if (GO_ON(error) != 0)
         return error;
-    lower_datacenter(options);
     warn_about_options(options, note, context);
     if (options->dialect == NULL)
         br_options_note_lost_values(options, note, context);
@@ -381,7 +399,11 @@ static int decode_key(struct br_options *options, char *why)
 {
     options->key_size = sizeof options->key;
     int error = br_base64_decode(options->encrypt, options->key, &options->key_size, why);
-    return error == 0 ? 0 : REFUSE(options->encrypt, error, "Invalid encryption key: %s" KEY_ADVICE, why);
+    if (error == 0)
+        return 0;
+    options->key_size = sizeof options->key; /* a rehearsal goes on with some key, or it would miss a secret too */
+    memset(options->key, 1, sizeof options->key);
+    return REFUSE(options->encrypt, error, "Invalid encryption key: %s" KEY_ADVICE, why);
 }
 
 /* Fills `config` from -profile, -detector, -packet-size and -heartbeat. */
@@ -432,6 +454,14 @@ static int read_timings(const struct br_options *options, struct bruit_config *c
     return error;
 }
 
+/* The later checks of a rehearsal need an address in the place of a refused one. */
+static int go_on_at_loopback(const struct br_options *options, int error, struct bruit_addr *addr, char *why)
+{
+    if (error != 0)
+        *addr = (struct bruit_addr){.size = 4, .ip = {127, 0, 0, 1}, .port = BR_GOSSIP_PORT};
+    return GO_ON(error);
+}
+
 int br_options_check(struct br_options *options, br_options_note_fn note, void *context, struct br_syslog *syslog,
                      char why[BR_WHY_MAX])
 {
@@ -440,16 +470,17 @@ int br_options_check(struct br_options *options, br_options_note_fn note, void *
     if (error != 0)
         return error;
     options->level = br_options_level(options, why);
-    if (options->level < 0)
-        return options->level;
-    if (options->syslog && syslog != NULL && br_syslog_open(syslog, options->syslog_facility, NULL, why) != 0)
-        return REFUSE(options->syslog_facility, BRUIT_EIO, "Syslog setup failed: %s", why);
-    error = check_bind(options, note, context, why);
+    error = GO_ON(options->level < 0 ? options->level : 0);
+    if (error == 0 && options->syslog && syslog != NULL &&
+        br_syslog_open(syslog, options->syslog_facility, NULL, why) != 0)
+        error = GO_ON(REFUSE(options->syslog_facility, BRUIT_EIO, "Syslog setup failed: %s", why));
+    if (error == 0)
+        error = go_on_at_loopback(options, check_bind(options, note, context, why), &options->bind_addr, why);
     if (error == 0 && options->advertise != NULL)
-        error = check_advertise(options, note, context, why);
+        error = go_on_at_loopback(options, check_advertise(options, note, context, why), &options->advertise_addr, why);
     if (error == 0 && options->encrypt != NULL)
-        error = decode_key(options, why);
-    return error != 0 ? error : read_timings(options, &config, why);
+        error = GO_ON(decode_key(options, why));
+    return error != 0 ? error : GO_ON(read_timings(options, &config, why));
 }
 
 static int choose_name(struct br_options *options, char *why)
@@ -518,7 +549,6 @@ int br_options_check_start(struct br_options *options, char why[BR_WHY_MAX])
 void br_options_config(const struct br_options *options, struct bruit_config *config,
                        struct bruit_bytes keys[BR_KEYRING_KEYS_MAX])
 {
-    const struct br_keyring_file *keyring = options->keyring;
     char why[BR_WHY_MAX];
     int error = read_timings(options, config, why);
     BR_ASSERT(error == 0); /* br_options_check has read the same */
@@ -537,6 +567,13 @@ void br_options_config(const struct br_options *options, struct bruit_config *co
         config->datacenter = br_bytes_string(options->datacenter);
     if (options->label != NULL)
         config->label = br_bytes_string(options->label);
+    br_options_config_keys(options, config, keys);
+}
+
+void br_options_config_keys(const struct br_options *options, struct bruit_config *config,
+                            struct bruit_bytes keys[BR_KEYRING_KEYS_MAX])
+{
+    const struct br_keyring_file *keyring = options->keyring;
     if (options->key_size == 0)
         return;
     config->keys = keys;

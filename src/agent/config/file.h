@@ -48,6 +48,7 @@ struct br_config_files {
     struct timespec read_at; /* by the wall clock, just before the first file */
     struct json_t *inputs;   /* {path: whether it existed}, of each file and folder that was read or tried */
     struct json_t *ignored;  /* {name: sentence}, of each secret in text that is ignored (ignored.h) */
+    bool has_ignored_flag;   /* one of those is on the command line, perhaps as the value of another flag */
     bool has_lost_ignored;   /* memory ran out for one of those */
 };
 

@@ -194,6 +194,7 @@ static void note_word(struct br_config_files *files, const char *word, const cha
     if (option != NULL) {
         (void)snprintf(text, sizeof text, "-%s is ignored, because %s", option->flag.name, cause);
         keep_secret(files, option->flag.name, json_string_nocheck(text));
+        files->has_ignored_flag = true;
     } else if (br_word_is_one_of(name, "configfile|configdir|datadir")) {
         char own_cause[BR_WHY_MAX];
         (void)snprintf(own_cause, sizeof own_cause, "the flag that names the file is ignored: %s", cause);

@@ -1,8 +1,8 @@
 /* See open_to.h. */
 #include "agent/config/open_to.h"
 
-#include "base/check.h"
 #include "codec/network/ranges.h"
+#include "driver/uv/lookup.h"
 #include "driver/uv/own.h"
 
 void br_options_join_open_to(const struct br_options *options, struct br_blob *out)
@@ -33,13 +33,16 @@ int br_options_check_open_to(const struct br_options *options, char why[BR_WHY_M
     return count < 0 ? count : 0;
 }
 
-int br_options_check_advertised(const struct br_options *options, char why[BR_WHY_MAX])
+size_t br_options_literal_seeds(const struct br_options *options, struct bruit_addr out[BR_JOIN_ADDRESSES_MAX])
+{
+    const struct br_values *join = &options->join, *retry = &options->retry_join;
+    size_t count = br_uv_literal_seeds(join->items, join->count, out, BR_JOIN_ADDRESSES_MAX);
+    return count + br_uv_literal_seeds(retry->items, retry->count, out + count, BR_JOIN_ADDRESSES_MAX - count);
+}
+
+int br_options_check_advertised(const struct br_options *options, const struct bruit_addr *addr, char why[BR_WHY_MAX])
 {
     struct bruit_cidr opened[BRUIT_OPEN_TO_MAX];
-    if (br_options_is_encrypted(options) || options->keyring_file != NULL)
-        return 0;
-    int count = read_opened_ranges(options, opened, why);
-    BR_ASSERT(count >= 0);
-    const struct bruit_addr *addr = options->advertise_addr.size != 0 ? &options->advertise_addr : &options->bind_addr;
-    return br_ranges_check_advertised(opened, (size_t)count, addr, why, BR_WHY_MAX);
+    int count = read_opened_ranges(options, opened, why); /* br_options_check_open_to() tells of a wrong range */
+    return count < 0 ? 0 : br_ranges_check_advertised(opened, (size_t)count, addr, why, BR_WHY_MAX);
 }

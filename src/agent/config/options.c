@@ -216,7 +216,7 @@ static int merge_directory(struct br_options *options, const char *path, char *w
         struct br_blob file = BR_BLOB_EMPTY;
         br_blob_printf(&file, "%s%s%s", path, path[strlen(path) - 1] == '/' ? "" : "/", entries[i]->d_name);
         if (error == 0)
-            error = merge_entry(options, br_blob_string(&file), why);
+            error = br_options_go_on(options, merge_entry(options, br_blob_string(&file), why), why);
         br_blob_release(&file);
         free(entries[i]);
     }
@@ -277,6 +277,7 @@ bool br_options_is_from_invitation(const struct br_options *options, const char 
 int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
 {
     struct br_options flags = *options;
+    size_t told_size = flags.rehearsal == NULL ? 0 : flags.rehearsal->refusals.size;
     int error = 0;
     BR_ASSERT(options->files.values == NULL); /* a second merge would free the texts of the first */
     *options =
@@ -286,6 +287,7 @@ int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
                             .word_count = flags.word_count,
                             .joined_addrs = {flags.joined_addrs[0], flags.joined_addrs[1], flags.joined_addrs[2]},
                             .is_strict = flags.is_strict,
+                            .rehearsal = flags.rehearsal,
                             .files = flags.files};
     flags.joined_addrs[0] = flags.joined_addrs[1] = flags.joined_addrs[2] = BR_BLOB_EMPTY;
     flags.files = (struct br_config_files){.values = NULL};
@@ -295,7 +297,11 @@ int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
         const char *path = flags.config_paths.items[i];
         br_config_note_input(&options->files, path);
         error = br_is_folder(path) ? merge_directory(options, path, why) : merge_file(options, path, why);
+        error = br_options_go_on(options, error, why);
     }
+    /* What a refused file would have set is not known, so a rehearsal cannot judge the other settings. */
+    if (flags.rehearsal != NULL && flags.rehearsal->refusals.size > told_size)
+        error = br_why(why, BRUIT_EINVAL, "%s", "");
     if (error == 0)
         error = merge_invitation(options, &flags, why);
     if (error == 0)

@@ -53,6 +53,12 @@ struct br_options_dialect {
     void (*reword)(char why[BR_WHY_MAX]); /* replaces the flags of `bruit agent` in a sentence */
 };
 
+/* `validate` makes the checks of a start, but goes on after a refusal, and writes no file. */
+struct br_rehearsal {
+    bool is_here;            /* the agent would start on this host as this user; otherwise only its files are judged */
+    struct br_blob refusals; /* their sentences, with a newline between two */
+};
+
 enum br_rpc_use { BR_RPC_AS_GIVEN, BR_RPC_ANY_PORT /* if the given one is taken */, BR_RPC_OFF };
 
 struct br_options {
@@ -104,6 +110,7 @@ struct br_options {
     int flag_count, word_count;     /* `word_count` includes `stray` and the words behind it */
     struct br_blob joined_addrs[3]; /* the texts of a repeated -http-addr, -dns-addr and -https-addr */
     bool is_strict;                 /* a file with any of our keys is never taken for another program's */
+    struct br_rehearsal *rehearsal; /* NULL in an agent */
 
     /* Only `bruit consul agent` sets these. */
     const struct br_options_dialect *dialect;
@@ -169,6 +176,9 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
 /* Returns `error`. If that is one and `what` is from a file (see br_config_origin), adds its place to `why`. */
 int br_options_cite(const struct br_options *options, const void *what, int error, char why[BR_WHY_MAX]);
 
+/* Returns `error`, which ends a start. A rehearsal keeps the sentence instead, and gets 0 to go on with its checks. */
+int br_options_go_on(const struct br_options *options, int error, const char why[BR_WHY_MAX]);
+
 /* Returns -log-level as enum bruit_trace_level, or an error with a sentence in `why`. */
 int br_options_level(const struct br_options *options, char why[BR_WHY_MAX]);
 
@@ -193,6 +203,13 @@ bool br_options_has_data(const struct br_options *options);
 /* Sets `tls_step`. Unless that is off, the three files and the pattern are given. Part of br_options_read. */
 int br_options_check_trust(struct br_options *options, char why[BR_WHY_MAX]);
 
+/* Lets a rehearsal go on as if it had good certificates, whose files it must not try: `tls_name` becomes NULL. */
+static inline void br_options_assume_trust(struct br_options *options)
+{
+    options->tls_step = BRUIT_TLS_REQUIRE;
+    options->tls_name = NULL;
+}
+
 /* The word of -tls-mode. */
 const char *br_tls_mode_word(enum bruit_tls_mode mode);
 
@@ -211,9 +228,11 @@ bool br_options_guards_rpc(const struct br_options *options);
 /* Encodes the tags into `meta`, unless a tags file provides them. Part of br_options_check_start. */
 int br_options_encode_tags(struct br_options *options, char why[BR_WHY_MAX]);
 
-/* Fills the engine's configuration. It borrows from `options` and `keys`. */
+/* Fills the engine's configuration, or only its keys. It borrows from `options` and `keys`. */
 void br_options_config(const struct br_options *options, struct bruit_config *config,
                        struct bruit_bytes keys[BR_KEYRING_KEYS_MAX]);
+void br_options_config_keys(const struct br_options *options, struct bruit_config *config,
+                            struct bruit_bytes keys[BR_KEYRING_KEYS_MAX]);
 
 struct br_blob;
 void br_options_help(struct br_blob *out);

@@ -61,7 +61,7 @@ int br_options_check_words(struct br_options *options, char why[BR_WHY_MAX])
     struct given given;
     int error = 0;
     for (int at = 0; error == 0 && (given = next_given(options, &at)).option != NULL;)
-        error = br_ignored_check_flag(&options->files, given.option, given.value, why);
+        error = br_options_go_on(options, br_ignored_check_flag(&options->files, given.option, given.value, why), why);
     if (options->stray != NULL)
         br_ignored_note_words(&options->files, options->flags + options->flag_count,
                               options->word_count - options->flag_count);

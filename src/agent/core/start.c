@@ -66,10 +66,8 @@ static void on_engine_event(struct bruit_uv *uv, void *context, const struct bru
 static int open_driver(struct br_agent *agent, struct bruit_uv_options *options, struct bruit_uv **out)
 {
     struct br_blob open_to = BR_BLOB_EMPTY;
-    const struct br_values *join = &agent->options.join, *retry = &agent->options.retry_join;
     struct bruit_addr seeds[BR_JOIN_ADDRESSES_MAX];
-    size_t count = br_uv_literal_seeds(join->items, join->count, seeds, BR_JOIN_ADDRESSES_MAX);
-    count += br_uv_literal_seeds(retry->items, retry->count, seeds + count, BR_JOIN_ADDRESSES_MAX - count);
+    size_t count = br_options_literal_seeds(&agent->options, seeds);
     br_options_join_open_to(&agent->options, &open_to);
     options->open_to = br_blob_string(&open_to);
     options->expects_tls = agent->options.tls_step == BRUIT_TLS_REQUIRE;

@@ -55,7 +55,7 @@ static void set_count(const json_t *settings, const char *name, uint32_t *out)
         *out = count < UINT32_MAX ? (uint32_t)count : UINT32_MAX;
 }
 
-static void read_gossip(const struct br_options *options, struct bruit_config *config)
+void br_dropin_read_gossip(const struct br_options *options, struct bruit_config *config)
 {
     const json_t *settings = options->consul;
     set_duration(options, "gossip_lan.gossip_interval", &config->gossip_interval);
@@ -74,7 +74,7 @@ static void read_gossip(const struct br_options *options, struct bruit_config *c
 static int prepare_gossip(struct br_agent *agent, struct br_engine_setup *setup)
 {
     if (agent->options.consul != NULL)
-        read_gossip(&agent->options, &setup->config);
+        br_dropin_read_gossip(&agent->options, &setup->config);
     return 0;
 }
 
@@ -84,7 +84,7 @@ static void warn_of_gossip(const struct br_options *options)
     bruit_config_lan(&config);
     config.name = br_bytes_text("any"); /* these two are known only at a start */
     config.advertise = (struct bruit_addr){.size = 4, .ip = {127, 0, 0, 1}, .port = 1};
-    read_gossip(options, &config);
+    br_dropin_read_gossip(options, &config);
     const char *mistake = bruit_config_check(&config);
     if (mistake == NULL)
         return;

@@ -17,6 +17,12 @@ extern const struct br_feature br_feature_dropin, br_feature_http_socket, br_fea
  */
 int br_dropin_prepare_folder(struct br_agent *agent);
 
+/* folder.c: the first step of that. A rehearsal gets the same errors, and creates nothing. */
+int br_dropin_create_folders(const struct br_options *options, char why[BR_WHY_MAX]);
+
+/* Applies gossip_lan and the switches encrypt_verify_* to the engine's configuration. */
+void br_dropin_read_gossip(const struct br_options *options, struct bruit_config *config);
+
 /* folder.c: writes the path of a name in Consul's data_dir, and returns `out`. */
 char *br_dropin_path(const struct br_agent *agent, const char *name, char out[PATH_MAX]);
 

@@ -1,7 +1,6 @@
 /* Our folder in Consul's data_dir. Consul's own files there are only read, so that Consul can return to them. */
 #include "agent/dropin/feature.h"
 
-#include "agent/core/place.h"
 #include "agent/disk/file.h"
 #include "agent/dropin/settings.h"
 #include "agent/dropin/takeover.h"
@@ -23,12 +22,15 @@ char *br_dropin_path(const struct br_agent *agent, const char *name, char out[PA
 }
 
 /* Creates the folders of a path that the setting `name` gave, up to its last slash. */
-static int create_folders(struct br_agent *agent, const char *name, char *path)
+static int create_folders(const struct br_options *options, const char *name, char *path, char *why)
 {
     for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
         *slash = 0;
-        if (access(path, F_OK) != 0 && mkdir(path, slash[1] == 0 ? 0700 : 0755) != 0 && errno != EEXIST)
-            return br_setting_fail(agent->options.consul, name, agent->why,
+        bool is_missing = access(path, F_OK) != 0;
+        if (is_missing && options->rehearsal != NULL && br_file_can_create(path))
+            return 0;
+        if (is_missing && mkdir(path, slash[1] == 0 ? 0700 : 0755) != 0 && errno != EEXIST)
+            return br_setting_fail(options->consul, name, why,
                                    ": cannot create %.300s: %s: give this user a directory that it may write", path,
                                    strerror(errno));
         *slash = '/';
@@ -67,21 +69,27 @@ static int create_keyring(struct br_agent *agent)
     return error;
 }
 
-int br_dropin_prepare_folder(struct br_agent *agent)
+int br_dropin_create_folders(const struct br_options *options, char why[BR_WHY_MAX])
 {
     char path[PATH_MAX];
-    BR_ASSERT(agent->options.consul != NULL);
-    if (!br_agent_takes_registrations(agent))
-        return br_why(agent->why, BRUIT_EINVAL, NEEDS_DATA_DIR);
-    if (agent->options.log_file != NULL) {
-        (void)snprintf(path, sizeof path, "%s", agent->options.log_file);
-        if (create_folders(agent, "log_file", path) != 0)
+    BR_ASSERT(options->consul != NULL);
+    if (!br_options_has_data(options) && !options->in_memory)
+        return br_why(why, BRUIT_EINVAL, NEEDS_DATA_DIR);
+    if (options->log_file != NULL) {
+        (void)snprintf(path, sizeof path, "%s", options->log_file);
+        if (create_folders(options, "log_file", path, why) != 0)
             return BRUIT_EIO;
     }
-    if (agent->options.data_dir == NULL)
+    if (options->data_dir == NULL)
         return 0;
-    int error = create_folders(agent, "data_dir", br_dropin_path(agent, BR_DROPIN_FOLDER "/", path));
-    if (error == 0)
+    (void)snprintf(path, sizeof path, "%s/", options->data_dir);
+    return create_folders(options, "data_dir", path, why);
+}
+
+int br_dropin_prepare_folder(struct br_agent *agent)
+{
+    int error = br_dropin_create_folders(&agent->options, agent->why);
+    if (error == 0 && agent->options.data_dir != NULL)
         error = br_takeover_plan(agent);
     return error != 0 || agent->options.keyring_file == NULL ? error : create_keyring(agent);
 }

@@ -461,6 +461,8 @@ static int unpack_into_data_dir(struct br_invitation *invitation, const struct b
         return br_why(why, BRUIT_EINVAL, "the invitation is for %.*s, but this agent is named %.128s",
                       BR_PRINT_BYTES(invitation->name), options->node);
     int result = is_new ? br_invitation_check_options(options, why) : 0;
+    if (result == 0 && is_new && options->rehearsal != NULL)
+        return BR_INVITATION_IS_NEW;
     if (result == 0 && mkdir(options->data_dir, 0700) != 0 && errno != EEXIST)
         return br_why_errno(why, "mkdir", options->data_dir);
     if (result == 0)
@@ -487,10 +489,11 @@ int br_invitation_take_join_token(const struct br_options *flags, char why[BR_WH
         (void)br_options_parse(&options, flags->flag_count, flags->flags, why); /* the caller has parsed the same */
         options.files = (struct br_config_files){.warn = br_ignore_warning};
         error = br_options_merge(&options, why);
+        options.rehearsal = flags->rehearsal;
         if (error == 0)
             error = unpack_into_data_dir(&invitation, &options, why);
         br_options_release(&options);
     }
     br_invitation_release(&invitation);
-    return error == 0 ? 0 : br_why(why, error, "%s: %s", has_flag ? "-join-token" : "$" JOIN_TOKEN_VARIABLE, why);
+    return error >= 0 ? error : br_why(why, error, "%s: %s", has_flag ? "-join-token" : "$" JOIN_TOKEN_VARIABLE, why);
 }

@@ -40,7 +40,9 @@ int br_invitation_try(const struct br_invitation *invitation, struct bruit_tls_p
 /*
  * Unpacks the invitation of -join-token or $BRUIT_JOIN_TOKEN, if there is one, into the data directory, where
  * br_options_merge() finds it. It removes the variable, which handlers would inherit. `flags` are only parsed.
+ * A rehearsal writes nothing, and returns BR_INVITATION_IS_NEW where a start would unpack.
  */
+#define BR_INVITATION_IS_NEW 1
 int br_invitation_take_join_token(const struct br_options *flags, char why[BR_WHY_MAX]);
 
 /* Makes a file that must not exist, with exactly this mode. Returns false with errno set, and then leaves no file. */

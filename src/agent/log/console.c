@@ -54,8 +54,7 @@ bool br_log_open_files(struct br_log *log, const char *path, const struct br_log
         return true;
     log->file = br_log_file_new(path, -1, *rotation);
     if (log->file == NULL)
-        br_log_note(log, "Failed to open the log file '%s': %s: its folder must exist and be writable", path,
-                    strerror(errno));
+        br_log_note(log, BR_LOG_FILE_REFUSED, path, strerror(errno));
     return log->file != NULL;
 }
 

@@ -69,6 +69,7 @@ void br_log_fini(struct br_log *log);
  * output is also appended there. Returns false after it has printed why `path` cannot be opened.
  */
 bool br_log_open_files(struct br_log *log, const char *path, const struct br_log_rotation *rotation);
+#define BR_LOG_FILE_REFUSED "Failed to open the log file '%s': %s: its folder must exist and be writable"
 
 void br_log(struct br_log *log, int level, const char *component, const char *format, ...)
     __attribute__((format(printf, 4, 5)));

@@ -78,21 +78,32 @@ static int check_implied_step(const struct br_agent *agent, enum bruit_tls_mode 
     return 0;
 }
 
+/* Returns whether the agent last ran with a mode above `accept`. */
+static bool find_in_use_file(const struct br_options *options, char path[PATH_MAX])
+{
+    (void)snprintf(path, PATH_MAX, "%s/" IN_USE_FILE, options->data_dir);
+    return access(path, F_OK) == 0;
+}
+
 /* The same rule holds for a start, which must know how the agent ran before. */
-static int remember_mode(struct br_agent *agent, enum bruit_tls_mode mode, bool is_given, char *why)
+int br_trust_check_last_run(const struct br_options *options, char why[BR_WHY_MAX])
 {
     char path[PATH_MAX];
-    if (!br_options_has_data(&agent->options))
+    if (options->tls_step != BRUIT_TLS_OFF || options->tls_mode != NULL || !br_options_has_data(options) ||
+        !find_in_use_file(options, path))
         return 0;
-    (void)snprintf(path, sizeof path, "%s/" IN_USE_FILE, agent->options.data_dir);
-    bool was_in_use = access(path, F_OK) == 0, is_in_use = mode > BRUIT_TLS_ACCEPT;
-    if (was_in_use && mode == BRUIT_TLS_OFF && !is_given)
-        return br_why(why, BRUIT_EINVAL,
-                      "this agent last ran with it, and the configuration no longer has it. Restore the settings. To "
-                      "run without, and admit revoked members again, start once with -tls-mode=off");
-    if (was_in_use != is_in_use && !(is_in_use ? br_file_commit(path, br_bytes(NULL, 0), 0600) : unlink(path) == 0))
+    return br_why(why, BRUIT_EINVAL,
+                  "this agent last ran with it, and the configuration no longer has it. Restore the settings. To "
+                  "run without, and admit revoked members again, start once with -tls-mode=off");
+}
+
+static void remember_mode(struct br_agent *agent, enum bruit_tls_mode mode)
+{
+    char path[PATH_MAX];
+    bool is_in_use = mode > BRUIT_TLS_ACCEPT;
+    if (br_options_has_data(&agent->options) && find_in_use_file(&agent->options, path) != is_in_use &&
+        !(is_in_use ? br_file_commit(path, br_bytes(NULL, 0), 0600) : unlink(path) == 0))
         BR_LOG(agent, WARN, "Cannot record the mode of TLS in %s: %s", path, strerror(errno));
-    return 0;
 }
 
 /* br_trust_files_try() cannot do this, because it runs on a thread without the engine. */
@@ -197,7 +208,7 @@ int br_trust_apply(struct br_agent *agent, const struct br_trust_files *files, c
     if ((old_mode + 1 < fresh->mode || fresh->mode + 1 < old_mode) && bruit_member_alive_count(agent->engine) > 1)
         BR_LOG(agent, WARN, "tls_mode has skipped a step: this agent loses the members that are still at %s",
                br_tls_mode_word(old_mode));
-    (void)remember_mode(agent, fresh->mode, true, why); /* it refuses only a mode that is not given */
+    remember_mode(agent, fresh->mode);
     *trust->settings = *fresh;
     br_trust_listen_for_tokens(agent, trust->on_tokens);
     if (has_changed && trust->on_tokens != NULL)
@@ -248,8 +259,12 @@ void br_trust_write_stats(const struct br_agent *agent, struct br_blob *out)
 /* The stored notes are loaded by now, so no connection is made without them. */
 static int open_trust(struct br_agent *agent)
 {
-    if (agent->options.tls_step == BRUIT_TLS_OFF)
-        return remember_mode(agent, BRUIT_TLS_OFF, agent->options.tls_mode != NULL, agent->why);
+    if (br_trust_check_last_run(&agent->options, agent->why) != 0)
+        return BRUIT_EINVAL;
+    if (agent->options.tls_step == BRUIT_TLS_OFF) {
+        remember_mode(agent, BRUIT_TLS_OFF);
+        return 0;
+    }
     struct br_trust_files *files = calloc(1, sizeof *files);
     if (files == NULL)
         return BRUIT_ENOMEM;

@@ -7,6 +7,9 @@
 
 extern const struct br_feature br_feature_trust;
 
+/* Refuses a start that has lost the TLS of the last run. The sentence in `why` follows the feature's prefix. */
+int br_trust_check_last_run(const struct br_options *options, char why[BR_WHY_MAX]);
+
 /* The settings in force. NULL while TLS is off. */
 const struct br_trust_settings *br_trust_settings_of(const struct br_agent *agent);
 

@@ -1,6 +1,7 @@
 /* Consul's short commands about an agent and its cluster. */
 #include "cli/consul/invocation.h"
 
+#include "agent/config/arguments.h"
 #include "agent/config/changes.h"
 #include "agent/dropin/feature.h"
 #include "agent/dropin/settings.h"
@@ -188,11 +189,13 @@ bool br_invocation_validate(struct br_invocation *call, struct br_trial_start st
                     (start.hcl == NULL || (br_values_add(&words, "-hcl") && br_values_add(&words, start.hcl)));
     for (size_t i = 0; i < start.paths.count; i++)
         is_valid = is_valid && br_values_add(&words, "-config-file") && br_values_add(&words, start.paths.items[i]);
+    for (size_t i = 0; i < start.flags.count; i++)
+        is_valid = is_valid && br_values_add(&words, start.flags.items[i]);
     (void)br_why(call->why, BRUIT_ENOMEM, "out of memory");
     if (is_valid) {
-        is_valid = br_dropin_parse(&options, (int)words.count, (char **)words.items, call->why) == BR_FLAGS_OK &&
-                   br_validate_options(&options, start.note, start.context, call->why) == 0 &&
-                   br_http_socket_validate(&options, call->why) == 0 && br_watches_validate(&options, call->why) == 0;
+        is_valid = br_dropin_parse(&options, (int)words.count, (char **)words.items, call->why) == BR_FLAGS_OK;
+        options.rehearsal = start.rehearsal;
+        is_valid = is_valid && br_validate_options(&options, start.note, start.context, call->why) == 0;
         if (is_valid)
             br_dropin_warn_like_start(&options);
         if (is_valid && start.inspect != NULL)
@@ -207,13 +210,22 @@ bool br_invocation_validate(struct br_invocation *call, struct br_trial_start st
 
 int br_invoke_validate(struct br_invocation *call)
 {
-    struct br_trial_start start = {.paths = {(const char **)call->words, (size_t)call->word_count},
-                                   .note = print_validation_note,
-                                   .context = call};
-    if (call->word_count == 0)
+    struct br_rehearsal rehearsal = {.is_here = call->start};
+    struct br_trial_start start = {.note = print_validation_note, .context = call, .rehearsal = &rehearsal};
+    if (call->word_count == 0 && !call->start)
         return br_invocation_fail("Must specify at least one config file or directory");
-    if (!br_invocation_validate(call, start))
-        return br_invocation_fail("Config validation failed: %s", call->why);
+    char **words = br_arguments_hide_secrets(call->word_count, call->words);
+    if (words == NULL)
+        return br_invocation_fail("out of memory");
+    *(call->start ? &start.flags : &start.paths) = (struct br_values){(const char **)words, (size_t)call->word_count};
+    bool is_valid = br_invocation_validate(call, start);
+    if (!is_valid)
+        (void)br_invocation_fail("Config validation failed: %s",
+                                 rehearsal.refusals.size > 0 ? br_blob_string(&rehearsal.refusals) : call->why);
+    br_blob_release(&rehearsal.refusals);
+    free(words);
+    if (!is_valid)
+        return 1;
     if (!call->quiet)
         (void)puts("Configuration is valid!");
     /* Scripts get only Consul's sentence. A person may take it to mean that the cluster can move. */

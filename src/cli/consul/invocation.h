@@ -31,7 +31,7 @@ struct br_invocation {
     struct br_values node_meta, tag, meta, tagged_address, constraints, dns_names, addresses;
     int64_t port, days;
     bool stale, detailed, wan, tags, base64, keys, recurse, cas, acquire, release, enable, disable, prune, quiet, list,
-        passingonly, shell, name_constraint, server, client, cli, local_only, log_json;
+        start, passingonly, shell, name_constraint, server, client, cli, local_only, log_json;
 
     /* The next request. */
     struct br_blob target, body;
@@ -106,6 +106,8 @@ struct br_trial_start {
     br_options_note_fn note;                                          /* gets the warnings */
     void (*inspect)(void *context, const struct br_options *options); /* gets valid options; may be NULL */
     void *context;
+    struct br_values flags;         /* further words of the agent's command line */
+    struct br_rehearsal *rehearsal; /* gets all refusals; or NULL */
     json_t **settings; /* gets a reference to Consul's settings as they were read, also if they are refused; or NULL */
 };
 

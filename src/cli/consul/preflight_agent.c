@@ -361,7 +361,11 @@ static void try_takeover(struct rehearsal *rehearsal, const json_t *self, struct
     struct br_invocation *call = rehearsal->preflight->call;
     struct br_blob hcl = BR_BLOB_EMPTY;
     print_running_settings(&hcl, self, true, NULL);
-    struct br_trial_start start = {paths, br_blob_string(&hcl), br_ignore_warning, rehearse_takeover, rehearsal, NULL};
+    struct br_trial_start start = {.paths = paths,
+                                   .hcl = br_blob_string(&hcl),
+                                   .note = br_ignore_warning,
+                                   .inspect = rehearse_takeover,
+                                   .context = rehearsal};
     bool is_done = br_invocation_validate(call, start);
     start.paths.count = 0;
     if (!is_done && !br_invocation_validate(call, start))
@@ -429,12 +433,11 @@ void br_preflight_read_limits(struct br_preflight *preflight, const json_t *self
     bruit_kv_options_default(&defaults);
     preflight->kv_memory = defaults.bytes_max;
     print_running_settings(&hcl, self, true, NULL);
-    struct br_trial_start start = {find_config_paths(preflight->call, &folder),
-                                   br_blob_string(&hcl),
-                                   br_ignore_warning,
-                                   keep_limits,
-                                   preflight,
-                                   NULL};
+    struct br_trial_start start = {.paths = find_config_paths(preflight->call, &folder),
+                                   .hcl = br_blob_string(&hcl),
+                                   .note = br_ignore_warning,
+                                   .inspect = keep_limits,
+                                   .context = preflight};
     (void)br_invocation_validate(preflight->call, start); /* check_files() reports a refusal */
     br_blob_release(&hcl);
 }
