@@ -68,6 +68,29 @@ dig +short @127.0.0.1 web1.node.consul      # prints 10.0.0.1
 bruit event -coalesce=false deploy
 ls /etc/haproxy                             # prints new
 """
+# Both releases start with these settings. Only the unit shows all of them, and its other commands must not run.
+OWN_UNIT = r"""
+mkdir -p /etc/systemd/system/bruit.service.d
+cat >/etc/systemd/system/bruit.service.d/own.conf <<'END'
+[Unit]
+OnFailure=alarm.service
+[Service]
+EnvironmentFile=/etc/default/%N
+RuntimeDirectory=bruit
+ExecStartPre=touch /var/lib/bruit/prepared
+ExecStart=
+ExecStart=/usr/bin/bruit \
+    agent -config-dir=/etc/bruit -config-file=relative.json $OPTIONS
+END
+printf '[Service]\nType=oneshot\nExecStart=touch /run/alarm\n' >/etc/systemd/system/alarm.service
+echo '{}' >/var/lib/bruit/relative.json
+printf 'OPTIONS=-rpc-auth=\nBRUIT_KV_ACK=many\n' >/etc/default/bruit
+systemctl daemon-reload
+systemctl restart bruit
+rm /var/lib/bruit/prepared
+"""
+RUNS = "cmp /proc/$(systemctl show -P MainPID bruit)/exe /share/{}/source/debian/bruit/usr/bin/bruit"
+MAIN_PID = "systemctl show -P MainPID bruit"
 
 
 def follow(hosts: list[Host], blocks: list[str]) -> None:
@@ -83,7 +106,7 @@ def replace_package(hosts: list[Host], questions: list[Question], heading: str, 
     def replace_on(host: Host) -> None:
         for block in section_blocks("operating/upgrade.md", heading):
             host.run(block, "/share/" + release)
-        host.run(f"cmp /proc/$(systemctl show -P MainPID bruit)/exe /share/{release}/source/debian/bruit/usr/bin/bruit")
+        host.run(RUNS.format(release))
     with asking(f"systemd, {heading.lower()}: the other hosts", hosts[0], questions):
         for host in hosts[1:]:
             replace_on(host)
@@ -102,6 +125,41 @@ def start_cluster(hosts: list[Host]) -> None:
     put_keys(hosts[0], "sh")
     for host in hosts:
         host.run(f"bruit service register -name=on-{host.name} {HEALTHY}")
+
+
+def expect_refusal(host: Host, command: str, *phrases: str) -> None:
+    pid = host.run(MAIN_PID)
+    output = host.run(f"if {command} 2>&1; then exit 1; fi")
+    assert all(phrase in output for phrase in (*phrases, "dpkg --configure -a")), output
+    host.expect(MAIN_PID, pid)
+
+
+def try_refused_upgrade(host: Host) -> None:
+    """The host runs the last release before and afterwards."""
+    upgrade, finish = "apt install ./new/bruit_*.deb", inline_code("operating/upgrade.md", "sudo dpkg --configure")
+    roll_back = "apt install --allow-downgrades ./old/bruit_*.deb"
+    nothing_stays = "! find /run /usr/lib/systemd /usr/libexec | grep -e bruit-validate -e 'bruit.*/previous'"
+    host.run(OWN_UNIT)
+    expect_refusal(host, upgrade, "-rpc-auth is empty", "BRUIT_KV_ACK")
+    host.run("test -d /run/bruit; test ! -e /var/lib/bruit/prepared; test ! -e /run/alarm; systemctl reload bruit")
+    host.run(f"{roll_back}; {RUNS.format('old')}; {nothing_stays}")
+    say("a refused upgrade leaves the old agent alone, and the old package can return")
+
+    expect_refusal(host, upgrade, "-rpc-auth is empty")
+    host.run(f"kill -9 $({MAIN_PID}); sleep 2")
+    host.wait_for("systemctl is-active bruit && " + RUNS.format("old"), 30)
+    host.run("systemctl enable bruit; sync")
+    host.crash()
+    host.boot()
+    host.wait_for("systemctl is-active bruit && " + RUNS.format("old"), 30)
+    say("until the upgrade is finished, a crash and a reboot bring the old agent back")
+
+    host.run("echo >/etc/default/bruit; install -m 600 /dev/null /etc/bruit/closed.hcl")
+    expect_refusal(host, finish, "closed.hcl", "permission denied")
+    host.run(f"rm /etc/bruit/closed.hcl; {finish}; {RUNS.format('new')}; {nothing_stays}")
+    host.expect("systemctl --failed --no-legend | grep -c bruit || true", "0")
+    host.run(f"rm /etc/systemd/system/bruit.service.d/own.conf; {roll_back}; bruit wait -synced -members=3")
+    say("the rehearsal runs as the unit's user, and dpkg finishes the upgrade once the settings are mended")
 
 
 def try_unit(host: Host) -> None:
@@ -189,6 +247,7 @@ def try_stopped_agent(host: Host, other: Host) -> None:
 def run(lab: Lab) -> None:
     hosts = [lab.new_host(number) for number in (1, 2, 3)]
     start_cluster(hosts)
+    try_refused_upgrade(hosts[1])
     questions = [by_http("127.0.0.1", f"health/service/on-{host.name}?passing") for host in hosts]
     questions.append(by_http("127.0.0.1", "kv/colour"))
     replace_package(hosts, questions, "Upgrade", "new")
