@@ -271,7 +271,7 @@ static int check_data_dir(struct br_options *options, char *why)
     const char *path = options->data_dir;
     int error = is_here(options) && options->consul != NULL ? br_dropin_create_folders(options, why) : 0;
     if (error != 0 || !is_here(options) || path == NULL ||
-        (access(path, F_OK) != 0 && (options->consul != NULL || br_file_can_create(path))))
+        (lstat(path, &(struct stat){0}) != 0 && (options->consul != NULL || br_file_can_create(path))))
         return error;
     return br_folder_prepare(path, "-data-dir", why);
 }

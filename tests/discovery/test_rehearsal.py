@@ -47,6 +47,10 @@ STARTS = {
     "empty_secret": Start("-encrypt is empty", "-encrypt="),
     "swallowed_secret": Start("would run unprotected", "-bind -encrypt=" + KEY),
     "secret_as_a_word": Start("would run unprotected", "-rejoin encrypt=" + KEY),
+    "secret_behind_an_empty_one": Start("-rpc-auth is empty", "-rpc-auth -encrypt " + KEY),
+    "secret_behind_a_blank": Start("-encrypt is empty", "-encrypt= " + KEY),
+    "secret_as_a_path": Start("-token-file is empty", "-token-file -encrypt=" + KEY),
+    "swallowed_secret_and_a_mistake": Start("-tls-mode", f"-profile -encrypt={KEY} -tls-mode=bad"),
     "ignored_secret": Start("key.conf", "-config-dir=conf", f"mkdir conf; echo 'encrypt = \"{KEY}\"' >conf/key.conf"),
     "unreadable_file": Start("key.hcl", "-config-dir=conf", "mkdir conf; install -m 0 /dev/null conf/key.hcl"),
     "unused_word": Start("is not a flag", "-config-file conf/a.json conf/a.json", settings()),
@@ -66,6 +70,7 @@ STARTS = {
     "missing_tokens": Start("tokens", "-token-file=tokens"),
     "damaged_tags": Start("tags file", "-tags-file=tags", "echo x >tags"),
     "closed_folder": Start("cannot be written", "-data-dir=data", "mkdir -m 500 data"),
+    "link_to_a_missing_disk": Start("cannot be written", "-data-dir=data", "ln -s /no/disk data"),
     "folder_without_parent": Start("cannot be created", "-data-dir=no/data"),
     "log_without_folder": Start("log file", "-log-file=no/log"),
     "snapshot_without_folder": Start("snapshot", "-snapshot=no/members"),
@@ -135,7 +140,7 @@ class Host:
         return process.returncode, output
 
     def files(self) -> dict[Path, int]:
-        return {path: path.stat().st_mtime_ns for path in (self.folder, *self.folder.rglob("*"))}
+        return {path: path.lstat().st_mtime_ns for path in (self.folder, *self.folder.rglob("*"))}
 
 
 def refusals_in(report: str) -> list[str]:

@@ -63,7 +63,8 @@ int br_options_go_on(const struct br_options *options, int error, const char why
     struct br_blob *refusals = &options->rehearsal->refusals;
     if (strstr(br_blob_string(refusals), why) == NULL) /* two checks may meet the same mistake */
         br_blob_printf(refusals, "%s%s", refusals->size > 0 ? "\n" : "", why);
-    return 0;
+    /* Once a word has slipped to the wrong flag, any value may be a secret, and a further sentence could quote it. */
+    return options->stray != NULL || options->files.has_ignored_flag ? error : 0;
 }
 
 #define GO_ON(error) br_options_go_on(options, error, why)
@@ -236,10 +237,7 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
     }
     br_ignored_note_join_token(options);
     if (error == 0)
-        error = br_ignored_judge(options, why);
-    if (error != 0 && options->files.has_ignored_flag) /* a later sentence could quote that secret */
-        return error;
-    error = GO_ON(error);
+        error = GO_ON(br_ignored_judge(options, why));
     if (error == 0 && options->stray != NULL) /* second, because the error above names a secret that was dropped */
         error = br_why(why, BRUIT_EINVAL,
                        "'%.100s' is not a flag, and would end the flags: repeat a flag for each value, and write "
@@ -401,7 +399,8 @@ static int decode_key(struct br_options *options, char *why)
     int error = br_base64_decode(options->encrypt, options->key, &options->key_size, why);
     if (error == 0)
         return 0;
-    options->key_size = sizeof options->key; /* a rehearsal goes on with some key, or it would miss a secret too */
+    /* A rehearsal goes on with a dummy key. Without one, it would also report that the agent has no secret. */
+    options->key_size = sizeof options->key;
     memset(options->key, 1, sizeof options->key);
     return REFUSE(options->encrypt, error, "Invalid encryption key: %s" KEY_ADVICE, why);
 }

@@ -225,12 +225,12 @@ static bool is_flag_word(const char *word)
 int br_ignored_check_flag(struct br_config_files *files, const struct br_option *option, const char *value,
                           char why[BR_WHY_MAX])
 {
+    if (value[0] == '-')
+        note_word(files, value, "", "it is taken as the value of the flag before it: give that flag a value");
     /* With "-rpc-auth $UNSET -node=a", the token would be "-node=a". */
     if (option != NULL && option->guard != BR_GUARD_NONE && (is_blank(value) || is_flag_word(value)))
         return br_why(why, BRUIT_EINVAL, "-%s is empty, as after an unset variable: give it a value, or leave it out",
                       option->flag.name);
-    if (value[0] == '-')
-        note_word(files, value, "", "it is taken as the value of the flag before it: give that flag a value");
     /* A handler's command may give a token to a client, but no client has the flags that guard gossip. */
     for (const char *at = value; (at = strstr(at, " -")) != NULL; at++) {
         const struct br_option *inner = find_secret(at + 1, strcspn(at + 1, "=" BLANKS));

@@ -176,7 +176,7 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
 /* Returns `error`. If that is one and `what` is from a file (see br_config_origin), adds its place to `why`. */
 int br_options_cite(const struct br_options *options, const void *what, int error, char why[BR_WHY_MAX]);
 
-/* Returns `error`, which ends a start. A rehearsal keeps the sentence instead, and gets 0 to go on with its checks. */
+/* Returns `error`, which ends a start. A rehearsal keeps the sentence, and gets 0 if it may go on with its checks. */
 int br_options_go_on(const struct br_options *options, int error, const char why[BR_WHY_MAX]);
 
 /* Returns -log-level as enum bruit_trace_level, or an error with a sentence in `why`. */
