@@ -68,7 +68,7 @@ export class Lab {
     this.results.band = null;
   }
 
-  /** Call it after the run is open. @param {Results} results */
+  /** Call it after the run is open, because opening a run clears the band of seeds. @param {Results} results */
   restore({ runs, runCount, surveys, band }) {
     this.results = { runs, runCount: Math.max(runCount, runs.length), surveys, band: surveys.length > 0 ? band : null };
   }
