@@ -279,6 +279,16 @@ def test_rows_that_the_receiver_does_not_merge_have_a_rule(page):
         expect(page.locator("#merge-rules")).not_to_contain_text("does not tell why")
 
 
+def test_a_window_without_room_keeps_the_run(page):
+    run_step(page, 15, 3)
+    page.set_viewport_size({"width": 1, "height": 1})
+    page.wait_for_function("document.getElementById('stage').width === 0")
+    page.set_viewport_size(WIDE)
+    page.wait_for_function("document.getElementById('stage').width > 0")
+    expect(page.locator("#problem")).to_be_hidden()
+    wait_for_address(page, "state.step === 2")
+
+
 def main():
     tests = [test for name, test in globals().items()
              if name.startswith("test_") and all(word in name for word in sys.argv[1:])]

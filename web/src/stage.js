@@ -37,6 +37,7 @@ const dots = {
 /** @param {HTMLCanvasElement} canvas @param {Cluster} cluster @param {Look} look */
 export function drawStage(canvas, cluster, look) {
   const { pen, width, height } = freshCanvas(canvas);
+  if (width === 0 || height === 0) return; // drawImage() throws for an empty canvas, which would end the run
   const scene = { ...look, ...layOut(cluster, width, height, !look.isStill), pen, cluster };
   pen.textAlign = "center";
   pen.textBaseline = "middle";
