@@ -242,7 +242,7 @@ int br_options_read(struct br_options *options, br_options_note_fn note, void *c
         error = br_why(why, BRUIT_EINVAL,
                        "'%.100s' is not a flag, and would end the flags: repeat a flag for each value, and write "
                        "switches as -name=true",
-                       options->stray);
+                       br_options_show_stray(br_options_last_given(options), options->stray));
     if (GO_ON(error) != 0)
         return error;
     warn_about_options(options, note, context);

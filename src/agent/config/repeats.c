@@ -68,6 +68,19 @@ int br_options_check_words(struct br_options *options, char why[BR_WHY_MAX])
     return error;
 }
 
+const struct br_option *br_options_last_given(const struct br_options *options)
+{
+    const struct br_option *last = NULL, *next;
+    for (int at = 0; (next = next_given(options, &at).option) != NULL;)
+        last = next;
+    return last;
+}
+
+const char *br_options_show_stray(const struct br_option *before, const char *word)
+{
+    return before != NULL && before->guard != BR_GUARD_NONE ? "<the word behind the secret>" : word;
+}
+
 static bool is_on(const struct br_options *options, const struct br_option *option)
 {
     return option->flag.kind == BR_FLAG_SWITCH && option->flag.offset != offsetof(struct br_options, ignored) &&

@@ -16,4 +16,10 @@ void br_options_note_lost_values(const struct br_options *options, br_options_no
 /* Shows each word of the command line to ignored.h. Returns 0, or an error with a sentence in `why`. */
 int br_options_check_words(struct br_options *options, char why[BR_WHY_MAX]);
 
+/* The last flag of the command line, or the last before a word that is none. NULL if there is no flag. */
+const struct br_option *br_options_last_given(const struct br_options *options);
+
+/* What an error may print for a word that is no flag. Behind the flag of a secret, it may be a part of that secret. */
+const char *br_options_show_stray(const struct br_option *before, const char *word);
+
 #endif

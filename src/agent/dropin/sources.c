@@ -2,6 +2,7 @@
 #include "agent/dropin/settings.h"
 
 #include "agent/config/ignored.h"
+#include "agent/config/repeats.h"
 #include "agent/syntax/hcl.h"
 #include "base/check.h"
 
@@ -67,7 +68,7 @@ static int merge_consul_sources(struct br_options *options, char why[BR_WHY_MAX]
 enum br_flags_result br_dropin_parse(struct br_options *options, int argc, char **argv, char why[BR_WHY_MAX])
 {
     static const struct br_options_dialect dialect = {merge_consul_sources, br_dropin_cite, br_dropin_reword};
-    struct consul_flag flag;
+    struct consul_flag flag = {.row = NULL};
     int at = 0;
     *options = (struct br_options){.dialect = &dialect};
     while (next_consul_flag(argv, argc, &at, &flag)) {
@@ -82,7 +83,7 @@ enum br_flags_result br_dropin_parse(struct br_options *options, int argc, char 
         return br_why(why, BR_FLAGS_BAD_USAGE,
                       "Unknown extra arguments: [%.100s]: repeat a flag for each value, and quote a value "
                       "with blanks",
-                      argv[at]);
+                      br_options_show_stray(br_option_of_flag(flag.name), argv[at]));
     options->consul_flags = argv;
     options->consul_flag_count = at;
     return BR_FLAGS_OK;
