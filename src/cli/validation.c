@@ -234,6 +234,22 @@ static int check_keys(struct br_options *options, char *why)
     return error != 0 ? error : refuse_here(options, br_why_spell(why, check_key_record(options, why)), why);
 }
 
+/* Without a secret, the agent dials no public seed. It does not start if all seeds of -join are such. */
+static int check_seeds(const struct br_options *options, char *why)
+{
+    struct bruit_addr seeds[BR_JOIN_ADDRESSES_MAX];
+    size_t count = br_options_literal_seeds(options, seeds), refused = 0;
+    for (size_t i = 0; i < count; i++)
+        refused += br_options_check_advertised(options, &seeds[i], why) != 0;
+    if (refused == 0)
+        return 0;
+    const char *cause = bruit_drop_text(BRUIT_DROP_PUBLIC_ADDRESS);
+    if (options->join.count > 0 && refused == options->join.count + options->retry_join.count)
+        return refuse_here(options, br_why(why, BRUIT_EINVAL, "%s", cause), why);
+    BR_CONFIG_WARN(options->files, "Warning: a seed has a public address, but %s", cause);
+    return 0;
+}
+
 /* The driver chooses an address of this host, unless the options name one. */
 static int check_advertised(struct br_options *options, char *why)
 {
@@ -247,7 +263,8 @@ static int check_advertised(struct br_options *options, char *why)
                                                       br_options_literal_seeds(options, seeds), &addr, why, BR_WHY_MAX);
     if (error != 0 || is_sealed)
         return error;
-    return refuse_here(options, br_options_check_advertised(options, &addr, why), why);
+    error = refuse_here(options, br_options_check_advertised(options, &addr, why), why);
+    return error != 0 ? error : check_seeds(options, why);
 }
 
 /* The engine judges the settings together, which needs each of them to be valid. */
@@ -284,6 +301,18 @@ static bool can_write(const char *path, int mode)
         return false;
     }
     return access(path, mode) == 0 || (errno == ENOENT && br_file_can_create(path));
+}
+
+/* An agent that root has once started by hand leaves files that its own user cannot write. */
+static int check_state_file(struct br_options *options, char *why)
+{
+    char path[PATH_MAX];
+    if (!is_here(options) || options->data_dir == NULL)
+        return 0;
+    (void)snprintf(path, sizeof path, "%s/state.db", options->data_dir); /* a cut path does not exist */
+    return access(path, F_OK) != 0 || can_write(path, R_OK | W_OK)
+               ? 0
+               : br_why(why, BRUIT_EIO, BR_STATE_UNWRITABLE, path, "-data-dir");
 }
 
 /* Consul's agent creates the folder of its log, and adds the time to the file's name. */
@@ -373,10 +402,10 @@ static int read_like_start(struct br_options *options, br_options_note_fn note, 
 int br_validate_options(struct br_options *options, br_options_note_fn note, void *context, char why[BR_WHY_MAX])
 {
     static int (*const checks[])(struct br_options *, char *) = {
-        br_options_check_start, check_rpc_options, check_http_options,  check_https_options,
-        check_trust_files,      check_dns_options, check_late_mistakes, check_paths,
-        check_token_file,       check_keys,        check_advertised,    check_data_dir,
-        check_log_file,         check_snapshot,    check_definitions,   check_engine};
+        br_options_check_start, check_rpc_options,   check_http_options, check_https_options, check_trust_files,
+        check_dns_options,      check_late_mistakes, check_paths,        check_token_file,    check_keys,
+        check_advertised,       check_data_dir,      check_state_file,   check_log_file,      check_snapshot,
+        check_definitions,      check_engine};
     BR_ASSERT(options->rehearsal == NULL || options->rehearsal->refusals.size == 0);
     int error = read_like_start(options, note, context, why);
     (void)br_options_go_on(options, error, why); /* only to keep the sentence */

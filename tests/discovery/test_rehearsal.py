@@ -38,6 +38,7 @@ STARTS = {
     "foreign_file": Start("", "-config-dir=conf", "mkdir conf; echo 'job \"web\" {}' >conf/nomad.hcl"),
     "public_address": Start("is a public address", "-advertise=203.0.113.1"),
     "public_host": Start("no private address", "-data-dir=data", address="8.8.8.8"),
+    "public_seed": Start("only with private addresses", "-join=203.0.113.1"),
     "opened_range": Start("", "BRUIT_OPEN_TO=203.0.113.0/24 -advertise=203.0.113.1"),
     "public_host_with_key": Start("", "-encrypt=" + KEY, address="8.8.8.8"),
     "wrong_range": Start("BRUIT_OPEN_TO", "BRUIT_OPEN_TO=all"),
@@ -51,6 +52,8 @@ STARTS = {
     "secret_behind_a_blank": Start("-encrypt is empty", "-encrypt= " + KEY),
     "secret_as_a_path": Start("-token-file is empty", "-token-file -encrypt=" + KEY),
     "swallowed_secret_and_a_mistake": Start("-tls-mode", f"-profile -encrypt={KEY} -tls-mode=bad"),
+    "two_keys": Start("behind the secret", f"-encrypt {OTHER_KEY} {KEY}"),
+    "consul_two_keys": Start("behind the secret", f"consul -dev -encrypt {OTHER_KEY} {KEY}"),
     "ignored_secret": Start("key.conf", "-config-dir=conf", f"mkdir conf; echo 'encrypt = \"{KEY}\"' >conf/key.conf"),
     "unreadable_file": Start("key.hcl", "-config-dir=conf", "mkdir conf; install -m 0 /dev/null conf/key.hcl"),
     "unused_word": Start("is not a flag", "-config-file conf/a.json conf/a.json", settings()),
@@ -70,6 +73,9 @@ STARTS = {
     "missing_tokens": Start("tokens", "-token-file=tokens"),
     "damaged_tags": Start("tags file", "-tags-file=tags", "echo x >tags"),
     "closed_folder": Start("cannot be written", "-data-dir=data", "mkdir -m 500 data"),
+    "closed_state": Start("state.db cannot be written", "-data-dir=.", "install -m 400 /dev/null state.db"),
+    "consul_closed_state": Start("state.db cannot be written", "consul -data-dir=.",
+                                 "install -D -m 400 /dev/null bruit/state.db"),
     "link_to_a_missing_disk": Start("cannot be written", "-data-dir=data", "ln -s /no/disk data"),
     "folder_without_parent": Start("cannot be created", "-data-dir=no/data"),
     "log_without_folder": Start("log file", "-log-file=no/log"),
@@ -127,7 +133,7 @@ class Host:
             assert agent.stdout is not None
             for text in agent.stdout:
                 output += text
-                if "agent running!" in text:
+                if "agent running!" in text and "-join=" not in line:   # the join follows that message
                     return 0, output
             return agent.wait(), output
 
@@ -174,6 +180,14 @@ def test_validate_names_each_refusal(lab: Any) -> None:
 
 
 @discovery()
+def test_validate_takes_a_word_as_the_agent_does_and_warns_of_a_public_seed(lab: Any) -> None:
+    code, _, error = lab.command("ours", "validate", "-bind=127.0.0.1", write_file(lab, "a.json", {}))
+    assert code == 1 and "is not a flag" in error, error
+    code, _, error = lab.command("ours", "validate", "-bind=127.0.0.1", "-retry-join=203.0.113.1")
+    assert code == 0 and "a seed has a public address" in error, error
+
+
+@discovery()
 def test_validate_names_each_file_with_a_mistake(lab: Any) -> None:
     paths = [write_file(lab, name, "{") for name in ("a.json", "b.json")]
     code, _, error = lab.command("ours", "validate", *paths)
@@ -184,10 +198,11 @@ def test_validate_names_each_file_with_a_mistake(lab: Any) -> None:
 def test_validate_works_beside_the_agent_and_judges_files_for_another_host(lab: Any) -> None:
     path = write_file(lab, "a.json", {"data_dir": folder(lab)})
     node = Node(lab, flags=["-config-file=" + path, "-encrypt=" + KEY])
-    same(lab.command("ours", "validate", "-encrypt", KEY, "-bind=" + node.address, "-format=json", path)[0], 0)
+    same(lab.command("ours", "validate", "-encrypt", KEY, "-bind=" + node.address, "-format=json", "-config-file",
+                     path)[0], 0)
     code, _, error = lab.command("ours", "validate", path, "-encrypt=" + KEY)
     assert code == 1 and KEY not in error, error
-    for flags, wanted in ((), 0), (("-node=a",), 0), (("-rejoin",), 1):
+    for flags, wanted in ((), 0), (("-node=a",), 0), (("-config-file",), 1):
         code, _, error = lab.command("ours", "validate", *flags, path)
         assert code == wanted and "key-in-use" in error, error
     elsewhere = {"data_dir": "/no/data", "bind": "10.9.9.9", "log_file": "/no/log", "keyring_file": "/no/ring"}

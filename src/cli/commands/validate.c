@@ -15,7 +15,7 @@ static const struct br_flag flags[] = {
     {"node", BR_FLAG_TEXT, offsetof(struct options, node), "name", NULL,
      "The name that the agent will have, as with its own -node. A certificate for another member is then a mistake."},
     {"start", BR_FLAG_SWITCH, offsetof(struct options, start), NULL, NULL,
-     "Rehearse the start with exactly these flags, even with none. Paths then need -config-file or -config-dir."},
+     "Rehearse the start also if it has no flag of the agent, or only -node."},
 };
 
 static void keep_warning(void *context, const char *sentence)
@@ -26,17 +26,13 @@ static void keep_warning(void *context, const char *sentence)
         br_cli_warn(cli, "%s", sentence);
 }
 
-/* Appends the agent's command line. Behind "-config-file a.json", the agent refuses b.json, so that is no path here. */
-static bool spell_start(const struct br_cli *cli, struct br_values *out)
+/* Appends the agent's command line. In a rehearsal the words are no paths, because the agent would refuse them. */
+static bool spell_start(const struct br_cli *cli, bool are_paths, struct br_values *out)
 {
     const struct options *given = cli->options;
-    bool are_paths = !given->start;
     bool is_good = given->node == NULL || (br_values_add(out, "-node") && br_values_add(out, given->node));
-    for (size_t i = 0; i < cli->agent_flags.count; i++) {
-        const char *word = cli->agent_flags.items[i];
-        are_paths &= strncmp(word + (strncmp(word, "--", 2) == 0), "-config-", strlen("-config-")) != 0;
-        is_good &= br_values_add(out, word);
-    }
+    for (size_t i = 0; i < cli->agent_flags.count; i++)
+        is_good &= br_values_add(out, cli->agent_flags.items[i]);
     for (int i = 0; i < cli->word_count; i++)
         is_good &= (!are_paths || br_values_add(out, "-config-file")) && br_values_add(out, cli->words[i]);
     return is_good;
@@ -54,10 +50,10 @@ static int validate_files(struct br_cli *cli)
     if (!rehearsal.is_here && cli->word_count == 0)
         return br_cli_usage_error(cli, "At least one file or directory must be specified.");
     /* The value of such a flag may be a secret, so no error may quote it. */
-    if (!given->start && br_flags_find_late(&syntax, cli->word_count, cli->words, why))
-        return br_cli_error(cli, "%.*s stands too late: write the flags before the paths", (int)strcspn(why, "= "),
-                            why);
-    bool is_valid = spell_start(cli, &words) &&
+    if (!rehearsal.is_here && br_flags_find_late(&syntax, cli->word_count, cli->words, why))
+        return br_cli_error(cli, "%.*s follows a path: give only flags, and name each path with -config-file",
+                            (int)strcspn(why, "= "), why);
+    bool is_valid = spell_start(cli, !rehearsal.is_here, &words) &&
                     br_options_parse(&options, (int)words.count, (char **)words.items, why) == BR_FLAGS_OK;
     options.is_strict = !rehearsal.is_here;
     options.rehearsal = &rehearsal;
@@ -85,7 +81,7 @@ const struct br_command br_command_validate = {
     .name = "validate",
     .synopsis = "Checks files or flags without starting an agent",
     .usage = "Usage: bruit validate [options] path...\n"
-             "       bruit validate [options] AGENT-FLAGS [path...]\n\n"
+             "       bruit validate [options] AGENT-FLAGS\n\n"
              "  Reads files and directories as -config-file does, and names the mistakes.\n"
              "  They may be meant for another host, so it reads the keyring and the\n"
              "  certificates and tokens only if they exist here. Exits with 1 for a mistake.\n\n"

@@ -4,6 +4,10 @@
 
 #include "text/value.h"
 
+/* Takes the path of the database, and the setting that names its directory. */
+#define BR_STATE_UNWRITABLE \
+    "%.300s cannot be written: give it and its directory to this user, or name another directory with %s"
+
 /* Syncs a file or a directory. Returns 0, or -1 with errno. */
 int br_folder_sync(const char *path);
 

@@ -140,12 +140,7 @@ static int explain_error(const struct br_sqlite *store, int code, char *why)
         return BRUIT_EFULL;
     case SQLITE_PERM:
     case SQLITE_READONLY:
-    case SQLITE_CANTOPEN:
-        (void)snprintf(
-            why, BR_WHY_MAX,
-            "%.300s cannot be written: give it and its directory to this user, or name another directory with %s", path,
-            option);
-        return BRUIT_EIO;
+    case SQLITE_CANTOPEN: (void)snprintf(why, BR_WHY_MAX, BR_STATE_UNWRITABLE, path, option); return BRUIT_EIO;
     default:
         (void)snprintf(why, BR_WHY_MAX, "%.300s: %.100s: look at its disk", path, store->errstr(code));
         return code == SQLITE_NOMEM ? BRUIT_ENOMEM : BRUIT_EIO;
