@@ -77,10 +77,13 @@ OnFailure=alarm.service
 [Service]
 EnvironmentFile=/etc/default/%N
 RuntimeDirectory=bruit
+LoadCredential=secret.json:/var/lib/bruit/relative.json
 ExecStartPre=touch /var/lib/bruit/prepared
+ExecStartPre=cp relative.json /tmp/private.json
 ExecStart=
 ExecStart=/usr/bin/bruit \
-    agent -config-dir=/etc/bruit -config-file=relative.json $OPTIONS
+    agent -config-dir=/etc/bruit -config-file=relative.json -config-file=/tmp/private.json \
+    -config-file=/run/credentials/bruit.service/secret.json $OPTIONS
 END
 printf '[Service]\nType=oneshot\nExecStart=touch /run/alarm\n' >/etc/systemd/system/alarm.service
 echo '{}' >/var/lib/bruit/relative.json
@@ -88,6 +91,15 @@ printf 'OPTIONS=-rpc-auth=\nBRUIT_KV_ACK=many\n' >/etc/default/bruit
 systemctl daemon-reload
 systemctl restart bruit
 rm /var/lib/bruit/prepared
+"""
+WRAPPED_UNIT = r"""
+cat >/etc/systemd/system/bruit.service.d/own.conf <<'END'
+[Service]
+ExecStart=
+ExecStart=sh -c 'echo >>starts; exec bruit agent -config-dir=/etc/bruit'
+END
+systemctl daemon-reload
+systemctl restart bruit
 """
 RUNS = "cmp /proc/$(systemctl show -P MainPID bruit)/exe /share/{}/source/debian/bruit/usr/bin/bruit"
 MAIN_PID = "systemctl show -P MainPID bruit"
@@ -141,7 +153,7 @@ def try_refused_upgrade(host: Host) -> None:
     nothing_stays = "! find /run /usr/lib/systemd /usr/libexec | grep -e bruit-validate -e 'bruit.*/previous'"
     host.run(OWN_UNIT)
     expect_refusal(host, upgrade, "-rpc-auth is empty", "BRUIT_KV_ACK")
-    host.run("test -d /run/bruit; test ! -e /var/lib/bruit/prepared; test ! -e /run/alarm; systemctl reload bruit")
+    host.run("test -d /run/bruit; test ! -e /var/lib/bruit/prepared; test ! -e /run/alarm; bruit reload")
     host.run(f"{roll_back}; {RUNS.format('old')}; {nothing_stays}")
     say("a refused upgrade leaves the old agent alone, and the old package can return")
 
@@ -158,8 +170,13 @@ def try_refused_upgrade(host: Host) -> None:
     expect_refusal(host, finish, "closed.hcl", "permission denied")
     host.run(f"rm /etc/bruit/closed.hcl; {finish}; {RUNS.format('new')}; {nothing_stays}")
     host.expect("systemctl --failed --no-legend | grep -c bruit || true", "0")
-    host.run(f"rm /etc/systemd/system/bruit.service.d/own.conf; {roll_back}; bruit wait -synced -members=3")
     say("the rehearsal runs as the unit's user, and dpkg finishes the upgrade once the settings are mended")
+
+    host.run(WRAPPED_UNIT)
+    assert "not rehearsed" in host.run("apt install --reinstall ./new/bruit_*.deb 2>&1")
+    host.expect("wc -l </var/lib/bruit/starts", "2")
+    host.run(f"rm /etc/systemd/system/bruit.service.d/own.conf; {roll_back}; bruit wait -synced -members=3")
+    say("a shell in ExecStart= runs only for the restart")
 
 
 def try_unit(host: Host) -> None:
