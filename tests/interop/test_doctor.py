@@ -145,9 +145,10 @@ def test_a_site_of_a_hub(lab, network):
 # Who: an office in a tree of three levels. Later a path between two of its sites loses UDP in one direction.
 @interop(ours_only=True, needs_serf=False, long=True)
 def test_an_office_in_a_tree(lab, network):
-    agents = sparse_cluster(lab, network, 9, [(0, 1), (0, 2), (0, 3), (0, 4), (1, 5), (1, 6), (2, 7), (2, 8), (5, 6)])
+    hub = [(0, office) for office in (1, 2, 3, 4, 9)]   # with fewer paths, an office that is the root first stays it
+    agents = sparse_cluster(lab, network, 10, [*hub, (1, 5), (1, 6), (2, 7), (2, 8), (5, 6)])
     until(lambda: uplink_of(agents[8]).get("level") == "3", 90, "the tree has formed")
-    expect_note(lab, agents[1], "a tree of 3 levels", "5 members only through")
+    expect_note(lab, agents[1], "a tree of 3 levels", "6 members only through")
     expect_note(lab, agents[0], "4 members only through")
     drop(network, [(agents[5], agents[6])], "meta l4proto udp")
     expect(lab, agents[5], "one-way-out", agents[6].name, seconds=30)
