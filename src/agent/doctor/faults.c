@@ -225,7 +225,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          LET_UDP_THROUGH},
     [BR_FAULT_SILENT] = {"silent", "listed as alive, but does not answer at all",
                          "Its process is stopped or starved, its host is off, or its advertised address cannot be "
-                         "reached. If only others reach it, a firewall or a route blocks this pair.",
+                         "reached. If only others reach it, a firewall or a route blocks this pair, which is "
+                         "normal between the sites of a hub.",
                          "Check on its host that the agent runs, and that others can reach this address."},
     [BR_FAULT_NO_PATH] =
         {"no-path", "other members reach it, but this agent does not, although it reaches all the rest",
