@@ -31,7 +31,7 @@ class Site:
         os.symlink(os.path.abspath(consul), self.root + "/bin/consul")
         os.symlink(os.path.abspath(lab.binaries["ours"]), self.root + "/bin/bruit")
         self.environment = {"PATH": self.root + "/bin:" + os.environ["PATH"], "CHECKPOINT_DISABLE": "1",
-                            "BRUIT_IN_MEMORY": "1"}
+                            "BRUIT_IN_MEMORY": "1", "TMPDIR": self.root}
         for name in ("curl", "dig", "mount"):
             program(name)
 

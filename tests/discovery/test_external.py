@@ -65,7 +65,7 @@ def test_external_service_is_found_changed_and_removed_at_any_agent(lab: Any) ->
     same((checks(beta), beta.read("catalog/services")), ([], {"cache": []}))
     beta.put("catalog/deregister", {"Node": "rds"})
     becomes(lambda: alpha.read("catalog/node/rds"), None)
-    same(beta.read("bruit/keys")["Entries"], [])
+    becomes(lambda: beta.read("bruit/keys")["Entries"], [])
 
 
 @discovery()

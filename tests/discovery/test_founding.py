@@ -29,7 +29,7 @@ b$ bruit doctor | grep -c 'reached only this agent'
 
 @discovery()
 def test_a_server_that_restarts_in_a_minority_names_no_leader(lab: Any) -> None:
-    """Only its disk says that the other two are servers."""
+    """Only its disk says that the other two are servers. It waits 30 s for them, which is longer than one step may."""
     server = ("sh -c 'echo $$ > pid; exec consul agent -server -data-dir=d -retry-interval=1s "
               "-retry-join=10.82.0.1 -retry-join=10.82.0.2 -retry-join=10.82.0.3'")
     ask = "curl -s -o /dev/null -w '%{http_code}\\n' localhost:8500/v1/kv/db"
@@ -46,6 +46,7 @@ a$ curl -s localhost:8500/v1/status/leader && echo && {ask}?consistent && {ask}
 200
 a$ kill -9 $(cat pid) && rm pid
 a& {server}
+a$ bruit wait -synced -timeout=20s > /dev/null 2>&1 || true
 a$ consul members | grep -c failed && curl -s localhost:8500/v1/bruit/ready && echo
 2
 {{"CutOff":true,"Synced":true}}
@@ -102,7 +103,8 @@ a$ bruit kv get color 2>&1 | grep -o 'is no seed itself'
 is no seed itself
 a$ echo 10.82.0.1 >> seeds && bruit wait -synced > /dev/null
 b$ ! bruit wait -synced -timeout=1s > /dev/null 2>&1 && : > seeds
-b$ bruit wait -synced -timeout=55s > /dev/null
+b$ bruit wait -synced -timeout=25s > /dev/null 2>&1 || true
+b$ bruit wait -synced -timeout=25s > /dev/null
 """)
 
 

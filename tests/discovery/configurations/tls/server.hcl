@@ -3,13 +3,12 @@ bootstrap_expect = 1
 data_dir         = "data"
 encrypt          = "c2l4dGVlbiBieXRlcyBvaw=="
 
-verify_incoming        = true
+verify_incoming_https  = true
 verify_outgoing        = true
 verify_server_hostname = true
 ca_file                = "cert.pem"
 cert_file              = "cert.pem"
 key_file               = "key.pem"
-tls_mode               = "off"
 tls_min_version        = "tls12"
 
 addresses {
