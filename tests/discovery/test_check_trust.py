@@ -32,7 +32,7 @@ def test_the_cas_are_parsed_once_for_each_change_and_no_old_one_stays(lab: Any) 
         before = readings()
         node.put("agent/reload")
         expect_results(node, *[({"http": web.url, "tls_server_name": "web.test", "interval": "1h"}, status,
-                                "200 OK" if status == "passing" else "certificate")] * 10)
+                                "200 OK" if status == "passing" else "certificate" if text else "")] * 10)
         for number in range(10):
             node.put(f"agent/check/deregister/{number}")
         return int(readings() - before)

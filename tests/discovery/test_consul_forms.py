@@ -1,5 +1,4 @@
 """Parameters, headers and settings that Consul's HTTP handlers read, and that its clients rely on."""
-import ctypes
 import os
 import sys
 from typing import Any
@@ -76,11 +75,9 @@ def test_a_request_for_the_wan_pool_or_the_mesh_is_not_served_from_here(lab: Any
     same((node.read("agent/members?wan=1"), len(node.read("agent/members?wan="))), (None, 1))
 
 
-def cookies(size: int) -> dict[str, str]:
-    """Newer releases of libmicrohttpd copy all cookies, so they get another header."""
-    version = ctypes.CFUNCTYPE(ctypes.c_char_p)(("MHD_get_version", ctypes.CDLL("libmicrohttpd.so.12")))()
-    return {"Cookie" if version.startswith(b"0.") else "X-Session":
-            "; ".join(f"sso{i:04}=" + "x" * 90 for i in range(size // 100))}
+def cookies(size: int, header: str = "X-Session") -> dict[str, str]:
+    """Newer releases of libmicrohttpd copy all cookies, so the header Cookie may have only half of the limit."""
+    return {header: "; ".join(f"sso{i:04}=" + "x" * 90 for i in range(size // 100))}
 
 
 @discovery()
@@ -88,6 +85,7 @@ def test_long_heads_are_served(lab: Any) -> None:
     secure = Secure(lab)
     node = secure.node
     node.put("agent/check/register", {"Name": "job", "TTL": "1h"})
+    node.get("catalog/services", cookies(30_000, "Cookie")).expect(200)
     node.get("catalog/services", cookies(65_000)).expect(200)
     for client in (node.connect(), secure.connect()):
         ask(client, "GET", "/v1/kv/absent").expect(404)

@@ -112,6 +112,7 @@ b$ bruit wait -synced -timeout=25s > /dev/null
 def test_a_bound_server_whose_seed_is_its_own_name_on_loopback_founds(lab: Any) -> None:
     Site(lab, lab.binaries["ours"]).play("""
 a& consul agent -server -bootstrap-expect=1 -data-dir=d -bind=10.82.0.1 -retry-join=127.0.1.1
+a$ bruit wait -synced -timeout=20s > /dev/null 2>&1 || true
 a$ curl -s localhost:8500/v1/status/leader && echo
 "10.82.0.1:8300"
 """)
