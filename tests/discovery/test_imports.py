@@ -12,7 +12,7 @@ ENTRY = {"key": "a", "Node": "a", "Address": "10.0.0.1"}
 
 
 def run_import(lab: Any, node: Node, kind: str, feed: str, data: bytes = b"", mib: int | None = None) -> str:
-    """Returns the exit code and the errors. `feed` is a shell command that prints the input. Libraries are not limited."""
+    """Returns the exit code and the errors. `feed` is a shell command that prints the input."""
     limit = f"ulimit -d {mib * 1024}; " if mib else ""
     bruit = os.path.abspath(lab.binaries["ours"])
     if mib and subprocess.run(["sh", "-c", limit + '"$0" version', bruit], capture_output=True, check=False).returncode:
