@@ -328,6 +328,18 @@ static enum br_flags_result set_gnu_flag(const struct br_flag *flag, void *targe
     return BR_FLAGS_OK;
 }
 
+/* A text may look like a flag, but a number cannot. The error of a number would quote that flag's secret. */
+static bool is_value_of(const struct br_flags_syntax *syntax, const struct br_flag *flag, const char *word)
+{
+    char name[NAME_SIZE_MAX];
+    if (flag->kind == BR_FLAG_SWITCH)
+        return false;
+    if (!is_flag(word) || flag->kind == BR_FLAG_TEXT || flag->kind == BR_FLAG_LIST)
+        return true;
+    (void)split_flag(word, name);
+    return find_flag(syntax, name) == NULL;
+}
+
 /* Parses the flag at argv[*at], and moves `*at` past the flag and its value. */
 static enum br_flags_result parse_flag(const struct br_flags_syntax *syntax, void *target, int argc, char **argv,
                                        int *at, char *why)
@@ -341,7 +353,7 @@ static enum br_flags_result parse_flag(const struct br_flags_syntax *syntax, voi
     const struct br_flag *flag = find_flag(syntax, name);
     if (flag == NULL)
         return refuse_name(syntax, name, why);
-    if (value == NULL && flag->kind != BR_FLAG_SWITCH && *at < argc)
+    if (value == NULL && *at < argc && is_value_of(syntax, flag, argv[*at]))
         value = argv[(*at)++];
     return (syntax->style == BR_FLAGS_GO ? set_go_flag : set_gnu_flag)(flag, target, value, why);
 }

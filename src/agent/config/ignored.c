@@ -222,6 +222,19 @@ static bool is_flag_word(const char *word)
     return start > word && br_option_of_flag(name) != NULL;
 }
 
+bool br_ignored_swallows_secret(const char *name, const char *value, char why[BR_WHY_MAX])
+{
+    char inner[NAME_SIZE_MAX];
+    size_t size = strcspn(value, "=" BLANKS);
+    if (value[0] != '-' || (find_secret(value, size) == NULL && strcmp(squeeze_name(value, size, inner), "hcl") != 0))
+        return false;
+    (void)snprintf(why, BR_WHY_MAX,
+                   "-%s has no value, as after an unset variable, and would take %.*s for one: give it a value, or "
+                   "leave it out",
+                   name, (int)size, value);
+    return true;
+}
+
 int br_ignored_check_flag(struct br_config_files *files, const struct br_option *option, const char *value,
                           char why[BR_WHY_MAX])
 {

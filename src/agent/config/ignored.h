@@ -13,6 +13,12 @@
 #include "agent/syntax/json.h"
 
 /*
+ * Whether the value of the flag `name` is the flag of a secret, as in "-node $UNSET -encrypt=KEY"; `why` then says so.
+ * The parser must stop there: a later error would quote the key, or the agent would gossip it as its name.
+ */
+bool br_ignored_swallows_secret(const char *name, const char *value, char why[BR_WHY_MAX]);
+
+/*
  * Looks at a flag that the parser has taken. Returns BRUIT_EINVAL with a sentence if it is a secret's and has no value.
  * `option` is NULL for a flag that only Consul has.
  */

@@ -73,6 +73,8 @@ enum br_flags_result br_options_parse(struct br_options *options, int argc, char
     options->flags = argv;
     options->flag_count = rest;
     options->word_count = argc;
+    if (br_options_swallow_secret(options, why))
+        return BR_FLAGS_BAD_VALUE;
     return br_options_join_repeats(options) ? BR_FLAGS_OK : br_why(why, BR_FLAGS_BAD_VALUE, "out of memory");
 }
 

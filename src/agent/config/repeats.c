@@ -56,6 +56,15 @@ bool br_options_join_repeats(struct br_options *options)
            join_values(options, "https-addr", &options->https_addr, &options->joined_addrs[2]);
 }
 
+bool br_options_swallow_secret(const struct br_options *options, char why[BR_WHY_MAX])
+{
+    struct given given;
+    for (int at = 0; (given = next_given(options, &at)).option != NULL;)
+        if (br_ignored_swallows_secret(given.option->flag.name, given.value, why))
+            return true;
+    return false;
+}
+
 int br_options_check_words(struct br_options *options, char why[BR_WHY_MAX])
 {
     struct given given;

@@ -13,6 +13,9 @@ bool br_options_join_repeats(struct br_options *options);
 /* Warns about each value that the merged options do not have, although it was the last word on its setting. */
 void br_options_note_lost_values(const struct br_options *options, br_options_note_fn note, void *context);
 
+/* Asks br_ignored_swallows_secret() about each flag of the command line. */
+bool br_options_swallow_secret(const struct br_options *options, char why[BR_WHY_MAX]);
+
 /* Shows each word of the command line to ignored.h. Returns 0, or an error with a sentence in `why`. */
 int br_options_check_words(struct br_options *options, char why[BR_WHY_MAX]);
 

@@ -78,6 +78,8 @@ enum br_flags_result br_dropin_parse(struct br_options *options, int argc, char 
             return refuse_unknown_flag(flag.name, why);
         if (flag.value == NULL)
             return br_why(why, BR_FLAGS_BAD_USAGE, "flag needs an argument: -%s", flag.name);
+        if (br_ignored_swallows_secret(flag.name, flag.value, why))
+            return BR_FLAGS_BAD_VALUE;
     }
     if (at < argc && !(at + 1 == argc && strcmp(argv[at], "--") == 0))
         return br_why(why, BR_FLAGS_BAD_USAGE,

@@ -23,10 +23,10 @@ static const char *read_words(br_options_parse_fn *parse, char **words)
     int count = 0;
     while (words[count] != NULL)
         count++;
-    assert_int_equal(parse(&options, count, words, why), BR_FLAGS_OK);
-    int error = br_options_read(&options, br_ignore_warning, NULL, why);
+    bool is_good = parse(&options, count, words, why) == BR_FLAGS_OK &&
+                   br_options_read(&options, br_ignore_warning, NULL, why) == 0;
     br_options_release(&options);
-    return error == 0 ? "" : why;
+    return is_good ? "" : why;
 }
 #define OWN(...) read_words(br_options_parse, (char *[]){__VA_ARGS__, NULL})
 #define CONSUL(...) read_words(br_dropin_parse, (char *[]){__VA_ARGS__, NULL})
@@ -107,9 +107,6 @@ static void test_a_flag_that_is_not_taken_drops_no_secret(void **state)
                    "encrypt=" KEY),
                "-encrypt is ignored");
     assert_has(OWN("encrypt=" KEY), "-encrypt is ignored");
-    assert_has(OWN("-node", "-encrypt=" KEY), "the value of the flag before it");
-    assert_has(CONSUL("-node", "-encrypt=" KEY), "the value of the flag before it");
-    assert_has(CONSUL("-node", "-hcl=encrypt=\"" KEY "\""), "the value of the flag before it");
     assert_has(OWN("-node=a -encrypt=" KEY), "quote each flag by itself");
     assert_has(CONSUL("-node=a -encrypt=" KEY), "quote each flag by itself");
     put_file("key.json", "{`encrypt_key`: `" KEY "`}");
@@ -117,6 +114,30 @@ static void test_a_flag_that_is_not_taken_drops_no_secret(void **state)
     assert_has(OWN("-replay", "true", "-config-dir=."), "the flag that names the file is ignored");
     assert_has(OWN("-retry-join", "a", "encrypt", "-node=a"), "'encrypt' is not a flag");
     assert_string_equal(OWN("-tag", "encrypt=yes", "-event-handler=user=bruit members -rpc-auth=other"), "");
+}
+
+static void test_a_flag_without_its_value_shows_no_key(void **state)
+{
+    char name[BR_CONSUL_NAME_MAX], flag[BR_CONSUL_NAME_MAX + 1];
+    const struct br_consul_key *row;
+    (void)state;
+    for (const struct br_option *option = br_option_table; option < br_option_table + br_option_count; option++) {
+        if (option->flag.name == NULL || option->flag.kind == BR_FLAG_SWITCH)
+            continue;
+        (void)snprintf(flag, sizeof flag, "-%s", option->flag.name);
+        assert_has(OWN(flag, "-encrypt=" KEY), flag);
+        assert_has(OWN(flag, "-encrypt", KEY), flag);
+    }
+    for (size_t i = 0; (row = br_consul_key_at(i)) != NULL; i++) {
+        for (const char *names = row->flags; row->type != BR_CONSUL_SWITCH && br_consul_next_name(&names, name);) {
+            (void)snprintf(flag, sizeof flag, "-%s", name);
+            assert_has(CONSUL(flag, "-encrypt=" KEY), flag);
+            assert_has(CONSUL(flag, "-encrypt", KEY), flag);
+            assert_has(CONSUL(flag, "-hcl=encrypt=\"" KEY "\""), flag);
+        }
+    }
+    assert_has(OWN("-keyring-file=keys", "-role", "-encrypt=" KEY), "-role has no value");
+    assert_string_equal(OWN("-node", "-a", "-retry-max", "-1"), "");
 }
 
 static void test_text_that_is_not_read_drops_no_key(void **state)
@@ -222,6 +243,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_no_flag_of_a_secret_may_be_empty_or_ignored),
         cmocka_unit_test(test_a_flag_that_is_not_taken_drops_no_secret),
+        cmocka_unit_test(test_a_flag_without_its_value_shows_no_key),
         cmocka_unit_test(test_text_that_is_not_read_drops_no_key),
         cmocka_unit_test(test_a_repeated_or_mistyped_key_drops_no_secret),
         cmocka_unit_test(test_a_secret_stands_in_only_for_one_that_guards_the_same),
