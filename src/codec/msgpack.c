@@ -564,7 +564,8 @@ int br_mp_scanner_feed(struct br_mp_scanner *scanner, struct bruit_bytes bytes, 
         if (children != 0) {
             if (scanner->depth == BR_MP_DEPTH_MAX)
                 return BRUIT_EFORMAT;
-            scanner->pending[scanner->depth++] = children;
+            /* A map may claim more values than fit here. No input is that long, so it never ends either way. */
+            scanner->pending[scanner->depth++] = children < UINT32_MAX ? (uint32_t)children : UINT32_MAX;
             continue;
         }
         /* A value is complete, and with it each container whose last value it was. */
@@ -575,9 +576,9 @@ int br_mp_scanner_feed(struct br_mp_scanner *scanner, struct bruit_bytes bytes, 
             return 0;
         }
         /* Serf's ring of events is hundreds of nils. The last value is left to the code above. */
-        uint64_t *pending = &scanner->pending[scanner->depth - 1];
+        uint32_t *pending = &scanner->pending[scanner->depth - 1];
         size_t nils = br_mp_skip_nils(&r, *pending - 1);
-        *pending -= nils;
+        *pending -= (uint32_t)nils;
         scanner->offset += nils;
     }
 }

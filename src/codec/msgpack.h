@@ -168,7 +168,7 @@ void br_mp_write_struct(struct br_writer *w, const struct br_mp_field *fields, s
 struct br_mp_scanner {
     size_t offset;                     /* of the first byte not looked at */
     uint32_t depth;                    /* open containers */
-    uint64_t pending[BR_MP_DEPTH_MAX]; /* values each of them still needs */
+    uint32_t pending[BR_MP_DEPTH_MAX]; /* values each of them still needs */
 };
 
 void br_mp_scanner_init(struct br_mp_scanner *scanner);

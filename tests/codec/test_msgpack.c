@@ -415,6 +415,14 @@ static void test_scanner_counts_runs_of_nils(void **state)
     }
 }
 
+/* Twice this count is 2 in 32 bits. */
+static void test_scanner_ends_no_huge_map_early(void **state)
+{
+    (void)state;
+    size_t size = 0;
+    assert_int_equal(br_mp_scan(hex("df80000001 0102 0304"), &size), BR_MP_MORE);
+}
+
 static void test_scanner_stops_at_the_end_of_the_first_value(void **state)
 {
     (void)state;
@@ -542,6 +550,7 @@ int main(void)
         cmocka_unit_test(test_refuses_nesting_beyond_the_limit),
         cmocka_unit_test(test_scanner_says_more_until_the_last_byte),
         cmocka_unit_test(test_scanner_counts_runs_of_nils),
+        cmocka_unit_test(test_scanner_ends_no_huge_map_early),
         cmocka_unit_test(test_scanner_stops_at_the_end_of_the_first_value),
         cmocka_unit_test(test_reads_a_struct_given_as_an_array),
         cmocka_unit_test(test_reads_a_struct_with_keys_in_any_order),
