@@ -9,9 +9,9 @@ from chart_values import render
 from supplies import ROOT
 
 CONVERTED = {
-    "kv_memory: 256Mi": "256MiB",
+    "kv_memory: 256Mi": "256Mi",
     "kv_memory: 268435456": "268435456",
-    "topic_memory: 1.5Gi": "1.5GiB",
+    "topic_memory: 1.5Gi": "1.5Gi",
     "service: {name: a, id: 1, Tags: ['1']}": {"name": "a", "id": "1", "Tags": ["1"]},
     "watch: off": "off",
     "Watch: on": "on",

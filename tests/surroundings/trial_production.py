@@ -122,7 +122,7 @@ def start_prometheus(hosts: list[Host], settings: str) -> None:
     host.write(HOME + "/alerts.yml", (ROOT / "examples/monitoring/alerts.yml").read_text())
     host.run("cp /etc/bruit/ca.pem .; systemd-run -u prometheus --same-dir /programs/prometheus", HOME)
     host.wait_for(f"curl -s 127.0.0.1:9090/api/v1/query -d 'query=sum(up)' | grep '\"{len(hosts)}\"'")
-    host.run("curl -fsS 127.0.0.1:9090/api/v1/rules | grep bruit_members")
+    host.run("curl -fsS 127.0.0.1:9090/api/v1/rules | grep BruitMemberFailed")
     host.run("if bruit kv get -token-file=prometheus.token shop/colour; then exit 1; fi", HOME)
     say("Prometheus scrapes all hosts by HTTPS, has the alerts, and can read no key")
 
