@@ -641,6 +641,8 @@ void br_dials_add_seeds(struct bruit_engine *engine);
 void br_dials_review(struct bruit_engine *engine, uint32_t slot);
 /* The earliest failure of those that are silent and have not refused, or BRUIT_NEVER. */
 bruit_time br_dials_silent_since(const struct bruit_engine *engine);
+/* Whether a join has sent our state, so that the other side may list us before we list it. */
+bool br_dials_is_join_unanswered(const struct bruit_engine *engine);
 /* Makes the next dials, and adds to `*progress`. Returns whether an answer to one, or to a join, is worth the wait. */
 bool br_dials_go_on(struct bruit_engine *engine, uint64_t *progress);
 void br_dials_looked(struct bruit_engine *engine, const struct br_look *look, int error);

@@ -87,6 +87,52 @@ static void test_leaves_alone_at_once(void **state)
     world_free(w);
 }
 
+/* The program ends as soon as its leave is done, at each moment of its join. */
+static void test_a_leave_during_the_join_is_no_failure(void **state)
+{
+    size_t leaves = 0;
+    (void)state;
+    for (bruit_time after = 0; after < 300 * MS; after += 10 * MS) {
+        struct world *w = world_new(140);
+        w->latency = 50 * MS;
+        for (uint32_t i = 0; i < 2; i++)
+            assert_int_equal(world_start(w, world_add(w)), 0);
+        assert_int_equal(world_join(w, 1, 0), 0);
+        world_run(w, after);
+        world_leave(w, 1, 5 * S);
+        for (int waited = 0; leave_done(w, 1) == NULL; waited++) {
+            assert_true(waited < 5000);
+            world_run(w, MS);
+        }
+        world_kill(w, 1);
+        world_run(w, 30 * S);
+        assert_int_equal(world_events(w, 0, BRUIT_EVENT_MEMBER, "n1", BRUIT_CHANGE_FAILED), 0);
+        leaves += world_events(w, 0, BRUIT_EVENT_MEMBER, "n1", BRUIT_CHANGE_LEFT);
+        world_free(w);
+    }
+    assert_true(leaves >= 15);
+}
+
+/* The seed's kernel accepts the connection, and its process never answers. */
+static void test_a_leave_waits_one_second_for_a_seed_that_hangs(void **state)
+{
+    struct world *w = alone(141);
+    struct bruit_join_target seed = {.addr = world_addr(9, 9, 7946)};
+    uint32_t request;
+    (void)state;
+    assert_int_equal(bruit_join(w->nodes[0].engine, &seed, 1, 0, &request, w->now), 0);
+    world_settle(w, 0);
+    world_line_opened(w, world_line_to(w, &seed.addr));
+    world_run(w, 100 * MS);
+    world_leave(w, 0, 5 * S);
+    world_run(w, 990 * MS);
+    assert_null(leave_done(w, 0));
+    world_run(w, 20 * MS);
+    assert_non_null(leave_done(w, 0));
+    assert_int_equal(leave_done(w, 0)->error, 0);
+    world_free(w);
+}
+
 /* One of five leaves: everybody sees it left, nobody sees it fail, well within its time. */
 static void test_everybody_sees_it_leave(void **state)
 {
@@ -323,6 +369,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_says_goodbye_in_its_own_name),
         cmocka_unit_test(test_leaves_alone_at_once),
+        cmocka_unit_test(test_a_leave_during_the_join_is_no_failure),
+        cmocka_unit_test(test_a_leave_waits_one_second_for_a_seed_that_hangs),
         cmocka_unit_test(test_everybody_sees_it_leave),
         cmocka_unit_test(test_a_goodbye_that_cannot_be_told_times_out),
         cmocka_unit_test(test_requests_after_leaving_are_refused),

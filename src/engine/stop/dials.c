@@ -157,6 +157,16 @@ static bool may_bring_members(const struct br_stream *stream)
             (stream->purpose == BR_STREAM_LOOK && stream->look.reason != BR_LOOK_PORT));
 }
 
+bool br_dials_is_join_unanswered(const struct bruit_engine *engine)
+{
+    for (uint32_t i = 0; i < engine->streams.count; i++) {
+        const struct br_stream *stream = engine->streams.items[i];
+        if (may_bring_members(stream) && stream->purpose != BR_STREAM_LOOK && stream->stage != BR_STREAM_OPENING)
+            return true;
+    }
+    return false;
+}
+
 bool br_dials_go_on(struct bruit_engine *engine, uint64_t *progress)
 {
     BR_ASSERT(bruit_is_flushing(engine));

@@ -342,6 +342,9 @@ bool br_handover_look(struct bruit_engine *engine)
     bruit_time patience = is_at_stake || !bruit_is_stopping(engine) ? HANDOVER_PATIENCE : HANDOVER_SHORT_PATIENCE;
     /* Unlike a stop, a flush can wait for the only other member to return from its restart. */
     is_waiting |= !bruit_is_stopping(engine) && held > 0 && !does_anybody_stay(engine) && is_anybody_restarting(engine);
+    /* Without the seed's answer we would tell nobody of our stop, and the seed would report us as failed. */
+    is_waiting |= bruit_is_stopping(engine) && stop->kind != BRUIT_STOP_FAIL &&
+                  !br_is_anybody_else_live(&engine->core) && br_dials_is_join_unanswered(engine);
     is_waiting &= br_time_since(since, now) < patience;
     is_waiting |= awaits_join && !stop->dials.is_own_seed;
     if (!is_waiting || now >= stop->limit_at)
