@@ -49,7 +49,9 @@ def change_ca(members: dict[str, Host], is_lost: bool) -> int:
 def expect_old_ca_refused(outsider: Host, members: dict[str, Host]) -> None:
     """The outsider trusts both CAs, so only the members can refuse."""
     first = members["web1"]
-    line = first.run("bruit invite -ca-file=both.pem -ca-key-file=old/ca-key.pem outsider", HOME)
+    invite = "bruit invite -ca-file=both.pem -ca-key-file=old/ca-key.pem"
+    first.run(f"{invite} outsider 2>&1 | grep 'has dropped'", HOME)
+    line = first.run(f"{invite} -rpc-addr=127.0.0.1:1 outsider 2>/dev/null", HOME)  # a thief asks no agent
     outsider.run(f"""systemctl stop bruit; rm -rf /var/lib/bruit/* /etc/bruit/member* /etc/bruit/*.pem
                      echo {line} | bruit accept -node=outsider; systemctl start bruit""")
     for host in members.values():
