@@ -114,22 +114,42 @@ static void test_a_leave_during_the_join_is_no_failure(void **state)
 }
 
 /* The seed's kernel accepts the connection, and its process never answers. */
-static void test_a_leave_waits_one_second_for_a_seed_that_hangs(void **state)
+static struct world *joining_a_seed_that_hangs(void)
 {
     struct world *w = alone(141);
     struct bruit_join_target seed = {.addr = world_addr(9, 9, 7946)};
     uint32_t request;
-    (void)state;
     assert_int_equal(bruit_join(w->nodes[0].engine, &seed, 1, 0, &request, w->now), 0);
     world_settle(w, 0);
     world_line_opened(w, world_line_to(w, &seed.addr));
     world_run(w, 100 * MS);
+    return w;
+}
+
+static void test_a_leave_waits_one_second_for_a_seed_that_hangs(void **state)
+{
+    struct world *w = joining_a_seed_that_hangs();
+    (void)state;
     world_leave(w, 0, 5 * S);
     world_run(w, 990 * MS);
     assert_null(leave_done(w, 0));
     world_run(w, 20 * MS);
     assert_non_null(leave_done(w, 0));
     assert_int_equal(leave_done(w, 0)->error, 0);
+    world_free(w);
+}
+
+static void test_a_restart_waits_one_second_for_a_seed_that_hangs(void **state)
+{
+    struct world *w = joining_a_seed_that_hangs();
+    (void)state;
+    assert_int_equal(bruit_stop(w->nodes[0].engine, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT, 5 * S, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, 990 * MS);
+    assert_null(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE));
+    world_run(w, 20 * MS + BRUIT_RESTART_LEAD);
+    assert_non_null(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE));
+    assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE)->error, 0);
     world_free(w);
 }
 
@@ -371,6 +391,7 @@ int main(void)
         cmocka_unit_test(test_leaves_alone_at_once),
         cmocka_unit_test(test_a_leave_during_the_join_is_no_failure),
         cmocka_unit_test(test_a_leave_waits_one_second_for_a_seed_that_hangs),
+        cmocka_unit_test(test_a_restart_waits_one_second_for_a_seed_that_hangs),
         cmocka_unit_test(test_everybody_sees_it_leave),
         cmocka_unit_test(test_a_goodbye_that_cannot_be_told_times_out),
         cmocka_unit_test(test_requests_after_leaving_are_refused),
