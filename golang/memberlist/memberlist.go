@@ -31,9 +31,10 @@ type Memberlist struct {
 	exclusive chan struct{} // see exclusively
 	framing   sync.Mutex    // see longRequest
 	warned    sync.Map
-	syncs     atomic.Int32 // that wait for delegates
-	rejoins   atomic.Int32 // that are under way
-	joinCalls atomic.Int32 // of the application, that are under way
+	syncs     atomic.Int32              // that wait for delegates
+	rejoins   atomic.Int32              // that are under way
+	joinCalls atomic.Int32              // of the application, that are under way
+	passedOn  atomic.Pointer[time.Time] // when the receivers of our latest broadcast will have passed it on
 	mayRejoin bool
 	view      view
 
@@ -176,6 +177,7 @@ func (m *Memberlist) adoptMeta() {
 }
 
 // Leave tells the cluster that this member goes, and waits until gossip has spread that. A timeout of 0 is none.
+// The application's latest broadcasts get a lead of one gossip interval, or of 1 s or half the timeout if that is less.
 // The member goes on answering until Shutdown. Further calls do nothing.
 func (m *Memberlist) Leave(timeout time.Duration) error {
 	began := time.Now()

@@ -157,6 +157,9 @@ func (m *Memberlist) sendBroadcasts(targets int) {
 			room -= seal + padding*int(engine.Bit(c.ProtocolVersion == 1))
 		}
 		messages := c.Delegate.GetBroadcasts(messageOverhead, room)
+		if len(messages) > 0 {
+			m.passedOn.Store(new(time.Now().Add(m.gossipInterval())))
+		}
 		if err := m.sendPacked(target.addrPort(), Address{Name: target.Name}, messages); err != nil {
 			m.logf("ERR", "Failed to send gossip to %s: %v", target.Address(), err)
 		}
@@ -164,11 +167,16 @@ func (m *Memberlist) sendBroadcasts(targets int) {
 }
 
 // gossipLast sends as many broadcasts as memberlist's leave takes along. The engine's may end before the next round.
+// It then lets the receivers pass them on. Otherwise our leave would overtake the application's own farewell, and the
+// applications of other members would take us for failed.
 func (m *Memberlist) gossipLast(limit time.Duration) {
 	var rounds worker
 	rounds.add(func() {
 		for range m.config.RetransmitMult {
 			m.gossipRound()
+		}
+		if passedOn := m.passedOn.Load(); passedOn != nil {
+			await(nil, m.ended, max(time.Until(*passedOn), 1))
 		}
 	})
 	rounds.flushWithin(limit)

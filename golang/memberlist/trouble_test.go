@@ -101,6 +101,29 @@ func TestALeaveTakesTheLastBroadcastsAlong(t *testing.T) {
 	b.awaits(t, "NotifyMsg last")
 }
 
+// Docker's networkdb counts a member as failed if NotifyLeave comes before that member's own farewell.
+func TestALeaveGivesTheLastBroadcastsARoundsLead(t *testing.T) {
+	t.Parallel()
+	const interval = 400 * time.Millisecond
+	a, b := start(t, "a", func(c *Config, _ *app) { c.GossipInterval = interval }), start(t, "b")
+	must(t, a.join(b))
+	b.awaits(t, "NotifyJoin a")
+	left := make(chan time.Time, 1)
+	inside := func(delegate string) {
+		if delegate == "NotifyLeave" {
+			left <- time.Now()
+		}
+	}
+	b.inside.Store(&inside)
+	queued := time.Now()
+	a.queue.QueueBroadcast(news("farewell"))
+	must(t, a.Leave(0))
+	b.awaits(t, "NotifyLeave a")
+	if lead := (<-left).Sub(queued); lead < interval {
+		t.Fatalf("the leave came %v after the farewell was queued", lead)
+	}
+}
+
 func TestAQuickRestartShowsItsVersion(t *testing.T) {
 	t.Parallel()
 	version := func(number uint8, port uint16) func(*Config, *app) {
