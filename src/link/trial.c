@@ -35,7 +35,7 @@ void br_link_try(struct br_links *links, struct br_link *link, unsigned channel,
         return;
     trials->users |= (uint16_t)(1u << channel);
     trials->until[way] = BRUIT_NEVER;
-    trials->owed |= 1u << (way == BR_LINE_OUT ? TRIAL_FIRST : TRIAL_ASK);
+    trials->owed |= (uint8_t)(1u << (way == BR_LINE_OUT ? TRIAL_FIRST : TRIAL_ASK));
     links->may_owe = true;
 }
 

@@ -141,7 +141,7 @@ static struct br_history_trace *find_trace(struct br_history_shares *shares, siz
 {
     struct br_history_trace *oldest = NULL;
     bool is_service = br_history_share_rules[index].kind == BR_HISTORY_SERVICE;
-    size_t first = (is_service ? 0 : TRACES / 2) + (subject >> 32) * TRACE_WAYS % (TRACES / 2);
+    size_t first = (is_service ? 0 : TRACES / 2) + (size_t)((subject >> 32) * TRACE_WAYS % (TRACES / 2));
     for (size_t i = first; i < first + TRACE_WAYS && shares->traces != NULL; i++) {
         if (shares->traces[i].subject == (uint32_t)subject)
             return &shares->traces[i];
