@@ -48,9 +48,9 @@ set(BRUIT_TEST_LINK_module br-engine br-cipher) # an engine hosts the module
 set(BRUIT_TEST_LINK_engine br-engine br-cipher)
 set(BRUIT_TEST_LINK_sim br-sim-tool br-sim-model br-sim br-engine br-cipher)
 set(BRUIT_TEST_LINK_text br-text)
-set(BRUIT_TEST_LINK_driver br-thread br-readers br-uv br-engine br-cipher)
 # The status module calls the engine that hosts it. A test that needs the module alone must take the engine first.
 set(BRUIT_HOSTED -Wl,-u,br_native_engine_new)
+set(BRUIT_TEST_LINK_driver ${BRUIT_HOSTED} br-thread br-readers br-uv br-engine br-cipher)
 set(BRUIT_TEST_LINK_agent ${BRUIT_HOSTED} br-agent br-uv br-sim br-engine br-cipher)
 set(BRUIT_TEST_LINK_cli ${BRUIT_HOSTED} br-cli br-agent br-uv br-engine br-cipher)
 
