@@ -84,9 +84,11 @@ static void test_a_script_leads_a_session_and_has_three_descriptors(void **state
 
 static void test_a_failed_start_is_an_error_and_leaves_no_child(void **state)
 {
+    (void)state;
+    if (getenv("BRUIT_TEST_EMULATED") != NULL)
+        skip(); /* qemu turns vfork() into fork(), so posix_spawn() learns no error of exec() */
     size_t size = (size_t)4 << 20;
     char *command = calloc(size + 1, 1);
-    (void)state;
     run(memset(command, ' ', size));
     assert_int_equal(process.error, UV_E2BIG);
     assert_true(waitpid(-1, NULL, WNOHANG) == -1 && errno == ECHILD);

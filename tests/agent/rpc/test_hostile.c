@@ -263,8 +263,10 @@ static void test_texts_of_a_megabyte_get_a_clear_answer(void **state)
         {"force-leave", "Node", bruit_strerror(BRUIT_EINVAL)},
         {"install-key", "Key", "query exceeds limit of 1024 bytes"},
     };
-    char *large = long_text();
     (void)state;
+    if (getenv("BRUIT_TEST_EMULATED") != NULL)
+        skip(); /* qemu lacks sock_diag, so the agent cannot tell our user and keeps the keyring from us */
+    char *large = long_text();
     start("");
     f.answers_at_once = true;
     struct client client = open_client(0), good = open_client(0);

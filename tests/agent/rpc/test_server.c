@@ -93,6 +93,8 @@ static void test_recorded_authentication_gets_the_same_answers(void **state)
 static void test_recorded_command_line_gets_the_same_answers(void **state)
 {
     (void)state;
+    if (getenv("BRUIT_TEST_EMULATED") != NULL)
+        skip(); /* qemu lacks sock_diag, so the agent cannot tell our user and keeps the keyring from us */
     f.answers_at_once = true;
     start("");
     replay("rpc-cli-join", 1 << 20, false);
@@ -332,6 +334,8 @@ static void test_failed_join_and_key_commands_carry_a_body(void **state)
 {
     static const char *const names[] = {"install-key", "use-key", "remove-key", "list-keys", "join"};
     (void)state;
+    if (getenv("BRUIT_TEST_EMULATED") != NULL)
+        skip(); /* qemu lacks sock_diag, so the agent cannot tell our user and keeps the keyring from us */
     start("");
     struct client client = open_client(0);
     handshake(&client);

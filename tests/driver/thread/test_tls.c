@@ -27,6 +27,7 @@ static atomic_int failures, expiry_warnings;
 
 static const char setup_script[] =
     "set -e; exec 2>log\n"
+    "unset GCONV_PATH\n" /* under qemu, it names modules that the host's iconv cannot load */
     "new() { n=$1; shift; openssl req -config /dev/null -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "
     "-subj /CN=$n -keyout $n.key -out $n.pem \"$@\"; }\n"
     "leaf() { new $1 -CA $2.pem -CAkey $2.key -addext subjectAltName=DNS:$3.test -days $4; }\n"
