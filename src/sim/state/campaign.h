@@ -342,6 +342,8 @@ bool br_state_may_have_ended(const struct br_state *state, const struct br_write
 bool br_state_hides(const struct br_state *state, uint32_t node, const struct br_write *write);
 /* A node that owns a value which must last, or BR_STATE_NONE. */
 uint32_t br_state_find_owner(const struct br_state *state);
+/* An owner that still runs, and that some node does not list as live; or BR_STATE_NONE. */
+uint32_t br_state_find_missed_owner(const struct br_state *state);
 /* A node no longer shows this write. */
 void br_state_check_end(struct br_state *state, uint32_t node, uint32_t number);
 

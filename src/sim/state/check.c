@@ -353,6 +353,9 @@ void br_state_explain_unequal(struct br_state *state)
         if (state->nodes[i].request_count > 0 && bruit_sim_engine(state->sim, i) != NULL)
             br_state_fail(state, "unequal", "n%u was never told what became of w%u", (unsigned)i,
                           (unsigned)state->nodes[i].requests[0].write);
+    uint32_t owner = br_state_find_missed_owner(state);
+    if (owner != BR_STATE_NONE)
+        br_state_fail(state, "unequal", "n%u runs, and not all list it as live", (unsigned)owner);
     br_state_fail(state, "unequal", "the stores say that they differ, but no key does");
 }
 

@@ -39,6 +39,26 @@ bool br_state_hides(const struct br_state *state, uint32_t node, const struct br
     return false;
 }
 
+static bool is_live_for_all(const struct br_state *state, uint32_t owner)
+{
+    for (uint32_t i = 0; i < state->config->nodes; i++) {
+        int belief = bruit_sim_belief(state->sim, i, owner);
+        if (bruit_sim_engine(state->sim, i) != NULL && belief != BRUIT_ALIVE && belief != BRUIT_SUSPECT)
+            return false;
+    }
+    return true;
+}
+
+uint32_t br_state_find_missed_owner(const struct br_state *state)
+{
+    for (uint32_t i = 0; i < state->history.count; i++) {
+        const struct br_write *write = &state->history.writes[i];
+        if (write->is_owned && !br_state_may_have_ended(state, write) && !is_live_for_all(state, write->node))
+            return write->node;
+    }
+    return BR_STATE_NONE;
+}
+
 uint32_t br_state_find_owner(const struct br_state *state)
 {
     for (uint32_t i = 0; i < state->history.count; i++) {

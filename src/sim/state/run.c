@@ -285,16 +285,18 @@ static bool is_equal(const struct br_state *state)
     return br_state_is_equal(state);
 }
 
-/* Equal, and still equal after a while without a word. */
+/*
+ * Equal, and still equal after a while without a word. Member lists may converge later than stores: a node that has
+ * missed the return of an owner hides its values until the next push/pull. So we wait for the lists too.
+ */
 static bool wait_until_equal(struct br_state *state)
 {
-    bruit_time start = bruit_sim_now(state->sim), equal_since = BRUIT_NEVER;
+    bruit_time start = bruit_sim_now(state->sim), equal_since = BRUIT_NEVER, quiet_since = BRUIT_NEVER;
     for (bruit_time now = start; now < start + PATIENCE && !br_state_is_over(state); now = bruit_sim_now(state->sim)) {
-        if (!is_equal(state))
-            equal_since = BRUIT_NEVER;
-        else if (equal_since == BRUIT_NEVER)
-            equal_since = now;
-        if (equal_since != BRUIT_NEVER && now >= equal_since + QUIET) {
+        equal_since = is_equal(state) ? br_time_min(equal_since, now) : BRUIT_NEVER;
+        bool is_quiet = equal_since != BRUIT_NEVER && br_state_find_missed_owner(state) == BR_STATE_NONE;
+        quiet_since = is_quiet ? br_time_min(quiet_since, now) : BRUIT_NEVER;
+        if (is_quiet && now >= quiet_since + QUIET) {
             br_state_count(state, BR_STATE_QUIET_MS, (equal_since - start) / BRUIT_MILLISECOND);
             return true;
         }
