@@ -271,8 +271,12 @@ func TestCrashedMembersThatRestartSoonAreTakenBack(t *testing.T) {
 	}
 }
 
+// awaitsLinks also outlasts the gossip about the join, which would reach a successor at the same address.
 func (a *app) awaitsLinks(t *testing.T, other *app) {
-	eventually(t, "time for the links", func() bool { return len(a.noted("NotifyPingComplete "+other.config.Name)) > 2 })
+	t.Helper()
+	eventually(t, "three probes", func() bool { return len(a.noted("NotifyPingComplete "+other.config.Name)) > 2 })
+	a.awaits(t, "The watch link with "+other.config.Name+" is up")
+	other.awaits(t, "The watch link with "+a.config.Name+" is up")
 }
 
 // crash ends gone, and returns when a has forgotten it.

@@ -173,7 +173,7 @@ func TestALoneMemberDoesNotJoinACallerThatItRefuses(t *testing.T) {
 	a, b := start(t, "a", func(_ *Config, a *app) { a.bans = "b" }), start(t, "b")
 	must(t, b.join(a))
 	eventually(t, "three seconds of probes", func() bool { return len(b.noted("NotifyPingComplete")) > 15 })
-	a.has(t, 1, "MergeRemoteState")
+	a.has(t, 1, "MergeRemoteState of b/4 true") // on a busy machine b may also sync, but that is no join
 }
 
 func TestAMessageOutlastsALongWaitForTheEngine(t *testing.T) {
